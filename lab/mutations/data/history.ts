@@ -11,7 +11,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a past listing omits the names that were removed since',
     history,
-    'if (!change.exists) removed.add(name);',
+    'if (!change.exists) removed.add(name, change.nameBytes);',
     'if (!change.exists) removed.delete(name);',
   ],
   [
@@ -65,7 +65,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a long read continues after its revision was released',
     'src/server/revisions/keyView.ts',
-    ' && history.retainedAfter <= this.revision',
+    ' && history.retainedAfter <= revision',
     '',
   ],
 ];

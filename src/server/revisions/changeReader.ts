@@ -8,12 +8,16 @@ import { HISTORY_LEVEL } from '../../protocol/history.js';
 import { REVISIONS_LEVEL, type ChangePage, type NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { InputError } from '../../protocol/inputError.js';
-import { changePage, needOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
+import { changePage, needOf, readsHistory, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { IndexNeed } from '../stateMachine/changeIndex.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import { CursorError, isAtEnd } from '../stateMachine/cursor.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { ChangeWaiters } from './changeWaiters.js';
+import type { Reserve } from './keyView.js';
+
+/** The memory of a record's object and of its text. Its name and value are shared with the state. */
+const RECORD_BYTES = 256;
 
 interface ReaderParts {
   readonly state: ServiceState;
@@ -29,8 +33,11 @@ interface ReaderParts {
   readonly inSlices: (work: Sliced<unknown>) => unknown;
   /** A long poll ends when this index changes, so that its client learns of new members while the old ones answer. */
   readonly membersIndex?: () => number;
-  /** Called as soon as a page exists, before other readers build theirs. Throws if memory is short. */
-  readonly admit?: (caller: Caller, records: number) => void;
+  /** Builds a page between other work, once there is memory for it. @default at once */
+  readonly build?: <Result>(
+    caller: Caller,
+    work: (reserve: Reserve) => Sliced<Result>,
+  ) => Result | Promise<Result>;
 }
 
 export interface ReadLimits {
@@ -83,7 +90,7 @@ export class ChangeReader {
    * @throws ServiceError, always with the outcome `notDone`; InputError for an invalid cursor
    */
   async page(query: ChangeQuery, waitMs: number, given: ReadLimits): Promise<ChangePage> {
-    const { state, waiters, clock, membersIndex } = this.parts;
+    const { waiters, clock, membersIndex } = this.parts;
     const members = membersIndex?.();
     const { of, prefix, isExact } = query;
     const { caller, deadline = new Deadline(TIMEOUT_MS, clock) } = given;
@@ -94,19 +101,19 @@ export class ChangeReader {
     await this.readWithRevisions(limits);
     for (let isConfirmed = true; ;) {
       const asked = { ...query, cursor, unchangedUntil };
-      const need = withServiceErrors(() => needOf(state, asked));
-      if (!state.changes[of].isPrepared(need)) {
-        await deadline.excluding(this.index(of, need));
-        continue;
-      }
-      const page = changePage(state, asked);
-      if (page === undefined) {
+      const built =
+        this.parts.build?.(caller, (reserve) => this.pageInSlices(asked, reserve)) ?? this.pageNow(asked);
+      const page = built instanceof Promise ? await built : built;
+      if (page === 'noTimeline') {
         await this.beginTimeline(limits);
         await this.readWithRevisions(limits);
         isConfirmed = true;
         continue;
       }
-      this.parts.admit?.(caller, page.records.length);
+      if (!('records' in page)) {
+        await deadline.excluding(this.index(of, page));
+        continue;
+      }
       if (page.records.length > 0 || page.more) return page;
       if (query.at !== undefined && query.isEveryChange !== true) return page;
       // Even an empty page is news to a reader that does not know yet that its copy is complete.
@@ -120,6 +127,23 @@ export class ChangeReader {
       else
         unchangedUntil = await deadline.excluding(waitFor(waiters.wait(of, prefix, leftMs, isExact), caller));
     }
+  }
+
+  /** The page, or what it needs first. */
+  private pageNow(query: ChangeQuery): ChangePage | IndexNeed | 'noTimeline' {
+    const { state } = this.parts;
+    const need = withServiceErrors(() => needOf(state, query));
+    return state.changes[query.of].isPrepared(need) ? (changePage(state, query) ?? 'noTimeline') : need;
+  }
+
+  /** One change can wake a thousand readers, and a page has a whole revision, so each reader waits for its turn. */
+  private *pageInSlices(query: ChangeQuery, reserve: Reserve): Sliced<ReturnType<ChangeReader['pageNow']>> {
+    const { state } = this.parts;
+    do yield;
+    while (readsHistory(query) && !state[query.of].history.linkSome());
+    const page = this.pageNow(query);
+    if (page !== 'noTimeline' && 'records' in page) reserve(page.records.length * RECORD_BYTES);
+    return page;
   }
 
   private beginTimeline(limits: ReadLimits): Promise<void> {

@@ -5,7 +5,7 @@ import type { Sliced } from '../../wire/slices/sliced.js';
 import type { History } from '../stateMachine/history.js';
 import { type KeyRange, boundsOf, isWithin } from '../stateMachine/keyRange.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
-import { type NameRange, mergedNames } from '../stateMachine/sortedKeys.js';
+import { type NameRange, mergedNames, workOf } from '../stateMachine/sortedKeys.js';
 import { type StoredValue, bytesOfStored } from '../stateMachine/storedValue.js';
 import { plainValueOf } from '../stateMachine/txnCommand.js';
 
@@ -39,6 +39,8 @@ export interface RangeResult {
 }
 
 const KEYS_PER_SLICE = 1_000;
+/** The first slice runs at once, however many calls have arrived together, so it must be short. */
+const KEYS_AT_ONCE = 32;
 /** Sorting cannot yield to other work. */
 const SORTED_KEYS_MAX = 100_000;
 /** The memory of the objects that carry a key to a client. */
@@ -54,16 +56,29 @@ export function answerBytesOf({ name, stored }: KeyVersion, withValue = true): n
   return KEY_OBJECT_BYTES + (withValue ? bytesOfStored(name, stored) : name.length);
 }
 
+/** The history of keys. @throws ServiceError unless this server has all changes after this revision */
+export function retainedHistory({ keys: { history } }: ServiceState, revision: number): History<StoredValue> {
+  if (history.isKept && history.retainedAfter <= revision) return history;
+  throw new ServiceError(
+    'timedOut',
+    'the revision of this call was discarded before its answer was complete',
+  );
+}
+
+/** Counts memory for an answer. After a result of false, the reader keeps no keys, and only counts their size. */
+export type Reserve = (bytes: number) => boolean;
+
 /** The keys at one revision. Entries may be applied, and the revision compacted, between the slices of a read. */
 export class KeyView {
   /** These ranges are read at the next revision, so that a transaction sees its own writes so far. */
   private readonly written: NameRange[] = [];
+  /** The work that is left in this slice. */
+  private workLeft = KEYS_AT_ONCE;
 
-  /** @param reserve counts memory for the answer, and throws if memory is short */
   constructor(
     private readonly state: ServiceState,
     private readonly revision: number,
-    private readonly reserve: (bytes: number) => void,
+    private readonly reserve: Reserve = () => true,
   ) {}
 
   includeWrite(range: KeyRange): void {
@@ -75,33 +90,48 @@ export class KeyView {
     const { limit = Infinity, sortBy, isDescending = false, filter, wants = 'values' } = query;
     const needed = wants === 'count' ? 0 : sortBy === undefined ? limit + 1 : Infinity;
     const found: KeyVersion[] = [];
-    let count = 0;
+    let [count, matches] = [0, 0];
     const visit = (key: KeyVersion): boolean => {
       count += 1;
-      if (found.length < needed && filter?.(key) !== false) {
-        this.reserve(answerBytesOf(key, sortBy === undefined ? wants === 'values' : sortBy === 'value'));
-        found.push(key);
+      if (matches < needed && filter?.(key) !== false) {
+        matches += 1;
+        const withValue = sortBy === undefined ? wants === 'values' : sortBy === 'value';
+        if (this.reserve(answerBytesOf(key, withValue))) found.push(key);
+        else found.length = 0;
       }
       // Within a transaction that has written, only the scan can count the keys.
-      return found.length < needed || this.written.length > 0;
+      return matches < needed || this.written.length > 0;
     };
     if (query.end === undefined) {
+      while (!this.linkSome()) yield;
       const key = this.get(query.key);
       if (key !== undefined) visit(key);
-    } else if (!(yield* this.scan(boundsOf(query), isDescending && sortBy === undefined, visit)))
-      count = yield* this.count(boundsOf(query));
+    } else {
+      const [bounds, isReversed] = [boundsOf(query), isDescending && sortBy === undefined];
+      const needsScan = needed > 0 || this.written.length > 0;
+      if (!needsScan || !(yield* this.scan(bounds, isReversed, visit))) count = yield* this.count(bounds);
+    }
+    if (sortBy !== undefined && found.length > KEYS_AT_ONCE) yield;
     const keys = (sortBy === undefined ? found : sorted(found, sortBy, isDescending)).slice(0, limit);
     if (sortBy !== undefined && wants === 'values') for (const key of keys) this.reserve(answerBytesOf(key));
-    return { keys, count, more: found.length > limit };
+    return { keys, count, more: matches > limit };
   }
 
   private get history(): History<StoredValue> {
-    const { history } = this.state.keys;
-    if (history.isKept && history.retainedAfter <= this.revision) return history;
-    throw new ServiceError(
-      'timedOut',
-      'the revision of this call was discarded before its answer was complete',
-    );
+    return retainedHistory(this.state, this.revision);
+  }
+
+  /** Does a slice of the work that a read of the past would otherwise do at once. True if none is left. */
+  private linkSome(): boolean {
+    const { history } = this;
+    return history.lastRevision <= this.revision || history.linkSome();
+  }
+
+  /** Returns true if it is time to yield. */
+  private spend(work: number): boolean {
+    if ((this.workLeft -= work) > 0) return false;
+    this.workLeft = KEYS_PER_SLICE;
+    return true;
   }
 
   private get(name: string): KeyVersion | undefined {
@@ -119,13 +149,13 @@ export class KeyView {
     visit: (key: KeyVersion) => boolean,
   ): Sliced<boolean> {
     for (let rest: NameRange | undefined = bounds; rest !== undefined;) {
+      while (!this.linkSome()) yield;
       const names = this.namesIn(rest, isReversed);
-      let visited = 0;
       rest = undefined;
       for (const name of names) {
         const key = this.get(name);
         if (key !== undefined && !visit(key)) return false;
-        if ((visited += 1) < KEYS_PER_SLICE) continue;
+        if (!this.spend(workOf(name))) continue;
         rest = isReversed
           ? { ...bounds, end: bytesOfName(name) }
           : { ...bounds, from: `${bytesOfName(name)}\0` };
@@ -147,16 +177,18 @@ export class KeyView {
   private *count(bounds: NameRange): Sliced<number> {
     const { lastRevision } = this.history;
     let count = this.state.keys.sorted.count(bounds);
-    for (let counted = this.revision; counted < lastRevision;) {
+    if (lastRevision <= this.revision) return count;
+    for (let counted = 0; ;) {
+      while (!this.linkSome()) yield;
       const { history } = this;
-      const { changes, until } = history.retainedSlice(counted + 1, KEYS_PER_SLICE);
+      const { changes, cutAt = Infinity } = history.retainedSlice(this.revision + 1, counted, this.workLeft);
       for (const change of changes)
         if (change.revision <= lastRevision && isWithin(bounds, bytesOfName(change.name)))
           count += Number(change.previous !== undefined) - Number(history.writtenBy(change) !== undefined);
-      counted = until;
-      if (counted < lastRevision) yield;
+      counted += changes.length;
+      if (this.spend(cutAt > lastRevision ? changes.length : Infinity)) yield;
+      if (cutAt > lastRevision) return count;
     }
-    return count;
   }
 }
 

@@ -1,22 +1,24 @@
 import type { Clock, Defer } from '../../node/clock.js';
 import { bytesOfName } from '../../protocol/binaryNames.js';
 import { ServiceError } from '../../protocol/errors.js';
-import type { NamedChange } from '../../protocol/records.js';
 import { type KeyRange, boundsOf, isWithin } from '../stateMachine/keyRange.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { NameRange } from '../stateMachine/sortedKeys.js';
-import { type KeyVersion, keyVersionOf, answerBytesOf } from './keyView.js';
+import {
+  BATCH_BYTES,
+  type EventBatch,
+  eventBytesOf,
+  eventOf,
+  type KeyEvent,
+  LargeRevision,
+} from './largeRevision.js';
 import { type WatchGroup, WatchIndex } from './watchIndex.js';
-
-export interface KeyEvent extends NamedChange {
-  /** Undefined for a deletion. */
-  readonly written: KeyVersion | undefined;
-  readonly previous: KeyVersion | undefined;
-}
 
 /** The events of a range in some whole revisions. Watchers at the same position get the same object. */
 export interface EventPage {
   readonly events: readonly KeyEvent[];
+  /** Instead of `events`, the events of the revision `until` if they are too large to hold. */
+  readonly batches?: readonly EventBatch[];
   /** The watcher now has every event up to this revision. */
   readonly until: number;
 }
@@ -39,8 +41,11 @@ export interface RangeWatcher {
 }
 
 const WATCHERS_MAX = 50_000;
-const PAGE_BYTES = 128 * 1024;
+/** A page ends after the revision that reaches this size. No revision in a page is larger. */
+const PAGE_BYTES = BATCH_BYTES;
 const CHANGES_PER_PAGE = 1_000;
+/** An entry that takes more work to find its watchers wakes all of them, and they look for their events in slices. */
+const WAKING_WORK_MAX = 200_000;
 /** Deliveries yield to heartbeats and other calls after this long. */
 const TURN_MS = 4;
 
@@ -57,11 +62,15 @@ export class WatchHub {
   private isScheduled = false;
   /** The page that was built last, which the next watcher probably needs too. */
   private last: { readonly bounds: NameRange; readonly next: number; readonly page: EventPage } | undefined;
+  /** By the first change of each, so that they are released together. */
+  private readonly large = new WeakMap<object, LargeRevision>();
 
+  /** @param onLargeRead called with the size of a large revision whenever its events are needed */
   constructor(
     private readonly state: ServiceState,
     private readonly clock: Pick<Clock, 'now'>,
     private readonly defer: Defer,
+    private readonly onLargeRead: (bytes: number) => void = () => undefined,
   ) {}
 
   /** Never calls the sink before it has returned. @throws ServiceError if there are too many watchers */
@@ -104,10 +113,20 @@ export class WatchHub {
     const { seen } = this;
     if (this.all.size === 0 || history.lastRevision === seen) return;
     this.seen = history.lastRevision;
-    if (history.retainedAfter > seen) for (const watcher of this.all) this.wake(watcher, seen + 1);
-    else
-      for (const { name, revision } of history.retainedSlice(seen + 1, Infinity).changes)
-        this.index.forEachIdle(bytesOfName(name), (watcher) => this.wake(watcher, revision));
+    if (history.retainedAfter > seen || !this.wakeAffected(seen + 1))
+      for (const watcher of this.all) this.wake(watcher, seen + 1);
+  }
+
+  /** Returns false if that is too much work. */
+  private wakeAffected(from: number): boolean {
+    const { changes, cutAt } = this.state.keys.history.retainedSlice(from, 0, 4 * CHANGES_PER_PAGE);
+    if (cutAt !== undefined) return false;
+    let work = 0;
+    for (const { name, revision } of changes) {
+      if (work > WAKING_WORK_MAX) return false;
+      work += this.index.forEachIdle(bytesOfName(name), (watcher) => this.wake(watcher, revision));
+    }
+    return true;
   }
 
   private wake(watcher: RangeWatcher, revision: number): void {
@@ -128,58 +147,77 @@ export class WatchHub {
   }
 
   private serveDue(): void {
-    const { history } = this.state.keys;
     const endsAtMs = this.clock.now() + TURN_MS;
     for (const watcher of this.due) {
-      const {
-        group: { bounds, idle },
-        sink,
-        next,
-      } = watcher;
       this.due.delete(watcher);
-      if (sink.isFull) continue;
-      if (next <= history.retainedAfter || !history.isKept) {
-        this.remove(watcher);
-        sink.compacted(history.retention.compacted);
-        continue;
-      }
-      // A page for a revision that did not exist yet covers nothing, and must be built again.
-      if (this.last?.bounds !== bounds || this.last.next !== next || this.last.page.until < next)
-        this.last = { bounds, next, page: this.pageOf(bounds, next) };
-      const { page } = this.last;
-      watcher.next = Math.max(next, page.until + 1);
-      (page.until < this.seen ? this.due : idle).add(watcher);
-      sink.deliver(page);
+      if (watcher.sink.isFull) continue;
+      this.serve(watcher);
       if (this.clock.now() >= endsAtMs) return;
     }
   }
 
-  private pageOf(bounds: NameRange, from: number): EventPage {
+  private serve(watcher: RangeWatcher): void {
+    const { history } = this.state.keys;
+    const { group, sink, next } = watcher;
+    const { bounds, idle } = group;
+    if (next <= history.retainedAfter || !history.isKept) {
+      this.remove(watcher);
+      sink.compacted(history.retention.compacted);
+      return;
+    }
+    const { last } = this;
+    // A page for a revision that did not exist yet covers nothing, and must be built again.
+    const isKnown = last?.bounds === bounds && last.next === next && last.page.until >= next;
+    const page = isKnown ? last.page : this.pageOf(bounds, next);
+    if (page === undefined) {
+      this.due.add(watcher);
+      return;
+    }
+    this.last = { bounds, next, page };
+    watcher.next = Math.max(next, page.until + 1);
+    (page.until < this.seen ? this.due : idle).add(watcher);
+    sink.deliver(page);
+  }
+
+  /** Undefined if it has only done a slice of the preparation, which all watchers share. */
+  private pageOf(bounds: NameRange, from: number): EventPage | undefined {
     const { state } = this;
     const { history } = state.keys;
-    const { changes, until } = history.retainedSlice(from, CHANGES_PER_PAGE);
-    const events: KeyEvent[] = [];
-    let [bytes, lastRevision] = [0, 0];
-    for (const change of changes) {
-      const { name, revision } = change;
-      if (bytes >= PAGE_BYTES && revision > lastRevision) return { events, until: lastRevision };
-      if (!isWithin(bounds, bytesOfName(name))) continue;
-      const [written, previous] = [history.writtenBy(change), change.previous].map(
-        (stored) => stored && keyVersionOf(state, name, stored),
-      );
-      const event = { name, revision, written, previous };
-      events.push(event);
-      bytes += eventBytesOf(event, true);
-      lastRevision = revision;
-    }
-    return { events, until };
+    if (!history.linkSome()) return undefined;
+    const [first] = history.retainedSlice(from, 0, 1).changes;
+    if (first === undefined) return { events: [], until: history.lastRevision };
+    const page = this.large.has(first) ? undefined : this.smallPageOf(bounds, from);
+    if (page !== undefined) return page;
+    const large = this.large.get(first) ?? new LargeRevision(state, first.revision, this.onLargeRead);
+    this.large.set(first, large);
+    if (!large.divideSome()) return undefined;
+    const batches = large.batchesIn(bounds);
+    const isSmall = batches.reduce((sum, { bytes }) => sum + bytes, 0) <= PAGE_BYTES;
+    return isSmall
+      ? { events: batches.flatMap((batch) => batch.events()), until: first.revision }
+      : { events: [], batches, until: first.revision };
   }
-}
 
-/** The approximate memory that an event takes in an answer. */
-export function eventBytesOf({ written, previous }: KeyEvent, withPrevious: boolean): number {
-  return (
-    (written === undefined ? 0 : answerBytesOf(written)) +
-    (previous === undefined ? 0 : answerBytesOf(previous, withPrevious))
-  );
+  /** The revisions before the first large one. Undefined if there are none. */
+  private smallPageOf(bounds: NameRange, from: number): EventPage | undefined {
+    const { history } = this.state.keys;
+    const { changes, cutAt } = history.retainedSlice(from, 0, CHANGES_PER_PAGE);
+    const events: KeyEvent[] = [];
+    let [bytes, current, isCut] = [0, 0, false];
+    /** The revisions before the current one. */
+    let whole = { until: 0, count: 0, bytes: 0 };
+    for (const change of changes) {
+      if (change.revision > current) whole = { until: current, count: events.length, bytes };
+      current = change.revision;
+      if (isWithin(bounds, bytesOfName(change.name))) {
+        const event = eventOf(this.state, change);
+        events.push(event);
+        bytes += eventBytesOf(event);
+      }
+      isCut = current === cutAt || whole.bytes >= PAGE_BYTES || bytes - whole.bytes > PAGE_BYTES;
+      if (isCut) break;
+    }
+    if (!isCut) return { events, until: cutAt === undefined ? history.lastRevision : current };
+    return whole.until === 0 ? undefined : { events: events.slice(0, whole.count), until: whole.until };
+  }
 }

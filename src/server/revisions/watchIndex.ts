@@ -36,13 +36,17 @@ export class WatchIndex<Watcher> {
     this.countLength(prefix, -1);
   }
 
-  forEachIdle(key: ByteString, visit: (watcher: Watcher) => void): void {
+  /** @returns the work that it took: the number of lookups and of ranges that were compared */
+  forEachIdle(key: ByteString, visit: (watcher: Watcher) => void): number {
+    let work = this.lengths.size;
     for (const length of this.lengths.keys()) {
       const groups = length > key.length ? undefined : this.byPrefix.get(key.slice(0, length));
-      if (groups !== undefined)
-        for (const { bounds, idle } of groups.values())
-          if (idle.size > 0 && isWithin(bounds, key)) idle.forEach(visit);
+      if (groups === undefined) continue;
+      work += groups.size;
+      for (const { bounds, idle } of groups.values())
+        if (idle.size > 0 && isWithin(bounds, key)) idle.forEach(visit);
     }
+    return work;
   }
 
   private countLength({ length }: ByteString, change: number): void {

@@ -1,34 +1,31 @@
 import { ServiceError } from '../../protocol/errors.js';
 import { isLeaseId } from '../../protocol/history.js';
-import { InputError, TooLargeError } from '../../protocol/inputError.js';
-import { whenReady, inSlices } from '../../wire/slices/inSlices.js';
-import { type RangeQuery, KeyView } from '../revisions/keyView.js';
+import { InputError } from '../../protocol/inputError.js';
+import type { RangeQuery } from '../revisions/keyView.js';
 import {
   type TxnObstacle,
   type Txn,
   partsOfTxn,
-  type TxnOutcome,
   txnOutcomeIn,
   type KeyComparison,
 } from '../stateMachine/txn.js';
-import { obstacleToRead, TxnPlan } from '../stateMachine/txnCommand.js';
+import { obstacleToRead } from '../stateMachine/txnCommand.js';
+import { buildAnswer } from './answerMemory.js';
+import { LargeEntries } from './largeEntries.js';
+import { readRange, readTxn } from './rangeReads.js';
 import { type RequestContext, detached } from './context.js';
 import { requireAnyPrefix, requireRange, permits, requireName, requireLease } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
-import type { ReserveMemory, RevisionService } from './revisionService.js';
+import type { RevisionService } from './revisionService.js';
 import type { Replica } from '../replica/replica.js';
 import { type ActionAnswer, type RangeAction, type TxnAnswer, readsState, TxnAnswers } from './txnAnswers.js';
 
 /** The budget for the history of keys, unless the operator has chosen one. */
 const HISTORY_BYTES = 64 * 1024 * 1024;
-export const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
-/** The memory of an answer is reserved in steps of this size, so a small answer reserves none. */
-const RESERVED_STEP_BYTES = 64 * 1024;
 
 interface RangeParts {
   readonly log: ReplicatedLog;
   readonly revisions: Pick<RevisionService, 'requireHistoryLevel'>;
-  readonly reserve: ReserveMemory;
 }
 
 interface ReadOptions {
@@ -52,12 +49,15 @@ export class ObstacleError extends Error {
 export class RangeService {
   /** The highest revision of a write that this server has answered. A follower may not have applied it yet. */
   private answered = 0;
+  private readonly largeEntries: LargeEntries;
   private enabling: Promise<void> | undefined;
 
   constructor(
     private readonly replica: Pick<Replica, 'state' | 'node'>,
     private readonly services: RangeParts,
-  ) {}
+  ) {
+    this.largeEntries = new LargeEntries(replica.state.keys);
+  }
 
   /** The last revision that has changed a key, as far as this server knows. */
   get revision(): number {
@@ -105,17 +105,7 @@ export class RangeService {
     requireRange(context, 'read', query);
     await (serializable ? this.readOwnWrites(context) : this.services.log.linearizableRead(context));
     const { state } = this.replica;
-    const obstacle = obstacleToRead(state.keys, query.revision);
-    if (obstacle !== undefined) throw new ObstacleError(obstacle);
-    const revision = state.keys.history.lastRevision;
-    const view = new KeyView(state, query.revision || revision, this.reserverFor(context));
-    return whenReady(inSlices(view.read(query)), ({ keys, count, more }) => ({
-      keys,
-      count,
-      more,
-      action: { read: query },
-      revision,
-    }));
+    return unlessObstacle(await buildAnswer(context.caller, (reserve) => readRange(state, query, reserve)));
   }
 
   /** Needs the permissions for both branches. `serializable` applies only if no branch writes. */
@@ -128,21 +118,21 @@ export class RangeService {
     const { log } = this.services;
     const parts = partsOfTxn(txn);
     if (!permits(context.principal, 'write', 'keys', '')) await this.authorize(parts, context);
-    let outcome: TxnOutcome | TxnObstacle;
-    if (parts.some((part) => 'put' in part || 'delete' in part)) {
-      const { compare, success, failure } = txn;
-      outcome = txnOutcomeIn(await log.propose({ type: 'kvTxn', compare, success, failure }, context));
-    } else {
+    if (!parts.some((part) => 'put' in part || 'delete' in part)) {
       await (serializable ? this.readOwnWrites(context) : log.linearizableRead(context));
-      const { branches, obstacle } = new TxnPlan(state, txn);
-      outcome = obstacle ?? { revision: state.keys.history.lastRevision, hasChanged: false, branches };
+      return unlessObstacle(await buildAnswer(context.caller, (reserve) => readTxn(state, txn, reserve)));
     }
-    if (typeof outcome === 'string') throw new ObstacleError(outcome);
+    const { compare, success, failure } = txn;
+    const command = { type: 'kvTxn', compare, success, failure } as const;
+    const result = await this.largeEntries.inTurn(command, context, () => log.propose(command, context));
+    const outcome = unlessObstacle(txnOutcomeIn(result));
     this.answered = Math.max(this.answered, outcome.revision);
     try {
       if (state.revisions.current < outcome.revision && readsState(txn, outcome))
         await log.linearizableRead(context);
-      const answer = inSlices(new TxnAnswers(state, outcome, this.reserverFor(context)).to(txn));
+      const answer = buildAnswer(context.caller, (reserve) =>
+        new TxnAnswers(state, outcome, reserve).to(txn),
+      );
       return answer instanceof Promise ? await answer : answer;
     } catch (error) {
       // Any other error would tell the client that nothing was done.
@@ -190,18 +180,9 @@ export class RangeService {
     if (leases.size > 0) await this.services.log.linearizableRead(context);
     for (const id of leases) requireLease(context, 'write', this.replica.state.keys.leasedTo(id));
   }
+}
 
-  private reserverFor({ caller }: RequestContext): (bytes: number) => void {
-    let [total, reserved] = [0, 0];
-    return (bytes) => {
-      total += bytes;
-      if (total - reserved < RESERVED_STEP_BYTES) return;
-      if (total > ANSWER_BYTES_MAX)
-        throw new TooLargeError(
-          `an answer can take at most ${ANSWER_BYTES_MAX} bytes; read the range in pages, with a limit`,
-        );
-      this.services.reserve(caller, total - reserved);
-      reserved = total;
-    };
-  }
+function unlessObstacle<Result extends object>(result: Result | TxnObstacle): Result {
+  if (typeof result === 'string') throw new ObstacleError(result);
+  return result;
 }

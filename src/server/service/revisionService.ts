@@ -18,6 +18,7 @@ import { recordOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import { revisionOfMoment, versionAt } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { needsHistoryLevel } from '../stateMachine/transaction.js';
+import { buildAnswer } from './answerMemory.js';
 import { removedCountIn } from './commands.js';
 import type { RequestContext } from './context.js';
 import { type KeyValueService, leasesIn } from './keyValueService.js';
@@ -196,7 +197,7 @@ export function buildRevisionService(
     generateId,
     inSlices,
     membersIndex,
-    admit: (caller, records) => reserve(caller, records * RECORD_OBJECT_BYTES),
+    build: buildAnswer,
   });
   members.onChange(() => {
     if (membersIndex() > 0) waiters.wakeAll();

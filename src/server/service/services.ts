@@ -40,7 +40,6 @@ export interface Services {
   readonly members: MemberService;
   /** Checks no permissions. Outside the services, only peers and the leader's own tasks use it. */
   readonly log: ReplicatedLog;
-  readonly reserve: ReserveMemory;
   /** The number of calls that wait for a change. */
   readonly waitingReaders: () => number;
   close(): void;
@@ -87,7 +86,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     revisions,
     history: new HistoryService(replica, revisions, log),
     leases: new LeaseService(replica, revisions, log, leaseTimer),
-    ranges: new RangeService(replica, { log, revisions, reserve }),
+    ranges: new RangeService(replica, { log, revisions }),
     watches,
     browser: new BrowseService({ state, blocks, expiry, leaseTimer }),
     blocks: blockService,
@@ -97,7 +96,6 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     cluster: new ClusterService(replica, log, parts.pingPeer, options.electionMinMs),
     members: new MemberService(replica, parts, options),
     log,
-    reserve,
     waitingReaders: () => waiters.size,
     close: () => {
       expiry.close();

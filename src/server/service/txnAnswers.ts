@@ -1,7 +1,7 @@
 // The answers to the operations of a transaction. The log has only its outcome, so the server that has the client
 // reads them from its own history.
 import type { Sliced } from '../../wire/slices/sliced.js';
-import { type RangeQuery, type RangeResult, KeyView } from '../revisions/keyView.js';
+import { type RangeQuery, type RangeResult, type Reserve, KeyView } from '../revisions/keyView.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { TxnPut, TxnDelete, Txn, TxnOutcome } from '../stateMachine/txn.js';
 
@@ -41,7 +41,7 @@ export class TxnAnswers {
   constructor(
     private readonly state: ServiceState,
     private readonly outcome: TxnOutcome,
-    private readonly reserve: (bytes: number) => void,
+    private readonly reserve: Reserve,
   ) {
     this.revision = outcome.revision - Number(outcome.hasChanged);
     this.view = new KeyView(state, this.revision, reserve);

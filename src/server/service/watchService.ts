@@ -2,18 +2,17 @@ import { systemClock, systemDefer } from '../../node/clock.js';
 import { Deadline } from '../../node/deadline.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { completed } from '../../wire/slices/sliced.js';
+import { alwaysInSlices } from '../../wire/slices/inSlices.js';
 import type { Replica } from '../replica/replica.js';
 import { errorOf } from '../../util/errors.js';
-import { KeyView } from '../revisions/keyView.js';
+import { equivalentRevision } from '../revisions/emptyStart.js';
+import { RetainedChanges } from '../revisions/retainedChanges.js';
 import { WatchHub, type WatchSink, type RangeWatcher, type EventPage } from '../revisions/watchHub.js';
 import type { KeyRange } from '../stateMachine/keyRange.js';
 import { type RequestContext, NEVER_HANGS_UP } from './context.js';
 import { requireRange } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 
-/** This much of the newest changes stays in memory after a compaction, for the reads and watchers that are under way. */
-const RETAINED_BYTES = 16 * 1024 * 1024;
 const LEADER_CHECK_MS = 1_000;
 /** Longer than an election, so that streams outlive a change of the leader. */
 const LEADER_WAIT_MS = 3_000;
@@ -21,25 +20,30 @@ const LEADER_WAIT_MS = 3_000;
 /** Watches of ranges of keys, on any server, and the supervision of the calls that have no deadline. */
 export class WatchService {
   private readonly watchers: WatchHub;
+  private readonly retained: RetainedChanges;
   /** The function that fails each supervised call, and whether that call requires a leader. */
   private readonly calls = new Map<(error: Error) => void, boolean>();
   private timer: NodeJS.Timeout | undefined;
 
   constructor(
-    private readonly replica: Pick<Replica, 'state' | 'node' | 'onChange'>,
+    private readonly replica: Pick<Replica, 'state' | 'node' | 'onChange' | 'status'>,
     private readonly log: Pick<ReplicatedLog, 'linearizableRead'>,
   ) {
-    this.watchers = new WatchHub(replica.state, systemClock, systemDefer);
+    const { state, status } = replica;
+    this.retained = new RetainedChanges(state, systemClock, () => status.counts().stateBytesMax);
+    this.watchers = new WatchHub(state, systemClock, systemDefer, (bytes) => this.retained.noteRead(bytes));
   }
 
   /** Must precede all other calls. A server that offers no watches does not pay for their memory and timer. */
   start(): void {
     const { replica } = this;
     const { state, node } = replica;
-    this.timer = setInterval(() => void this.checkLeader(), LEADER_CHECK_MS).unref();
+    this.timer = setInterval(() => {
+      this.retained.update();
+      void this.checkLeader();
+    }, LEADER_CHECK_MS).unref();
     state.onApplied = () => {
-      // Installing a snapshot replaces the history.
-      state.keys.history.retainedBytesMin = RETAINED_BYTES;
+      this.retained.update();
       this.watchers.applied();
     };
     replica.onChange(() => {
@@ -61,6 +65,15 @@ export class WatchService {
   }
 
   /**
+   * The revision to pass to {@link watch} for a client that asks for this one. They differ before the history begins.
+   * Clients ask for revision 1 to get everything, and miss nothing if only their own range was empty.
+   */
+  async startFor(range: KeyRange, from: number, context: RequestContext): Promise<number> {
+    requireRange(context, 'read', range);
+    return alwaysInSlices(equivalentRevision(this.replica.state, from, from === 1 ? range : undefined));
+  }
+
+  /**
    * Begins to deliver the events from a revision on. A server that has not reached that revision waits for it.
    * @returns the compaction revision instead of a watcher if some of these events are compacted
    * @throws ServiceError
@@ -68,7 +81,7 @@ export class WatchService {
   watch(range: KeyRange, from: number, sink: WatchSink, context: RequestContext): RangeWatcher | number {
     requireRange(context, 'read', range);
     const { compacted, horizon } = this.replica.state.keys.history.retention;
-    if (from < compacted && from <= horizon && !(from === 1 && this.beganEmpty(range))) return compacted;
+    if (from < compacted && from <= horizon) return compacted;
     return this.watchers.add(range, Math.max(from, horizon + 1), sink);
   }
 
@@ -79,10 +92,10 @@ export class WatchService {
   nextChange(range: KeyRange, from: number, context: RequestContext): PendingCall<number> {
     let cancel = (): void => undefined;
     const promise = new Promise<number>((resolve) => {
-      const deliver = ({ events: [first] }: EventPage): void => {
-        if (first === undefined) return;
+      const deliver = ({ events: [first], batches, until }: EventPage): void => {
+        if (first === undefined && batches === undefined) return;
         cancel();
-        resolve(first.revision);
+        resolve(first?.revision ?? until);
       };
       const watcher = this.watch(range, from, { isFull: false, deliver, compacted: resolve }, context);
       if (typeof watcher === 'number') resolve(watcher);
@@ -110,16 +123,6 @@ export class WatchService {
 
   close(): void {
     clearInterval(this.timer);
-  }
-
-  /** Clients ask for revision 1 to get everything. They miss nothing if the range was empty when the history began. */
-  private beganEmpty(range: KeyRange): boolean {
-    const { state } = this.replica;
-    const { compacted, horizon } = state.keys.history.retention;
-    const view = new KeyView(state, compacted, () => undefined);
-    return (
-      compacted === horizon && completed(view.read({ ...range, revision: 0, wants: 'count' })).count === 0
-    );
   }
 
   /** A leader does not step down without a majority, so only a linearizable read shows that the cluster works. */

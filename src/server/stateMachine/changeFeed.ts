@@ -75,7 +75,7 @@ export function changePage(state: ServiceState, query: ChangeQuery): ChangePage 
   return { records: page.records, revision, cursor: next, more: stoppedAt !== undefined };
 }
 
-function readsHistory({ at, isEveryChange }: ChangeQuery): boolean {
+export function readsHistory({ at, isEveryChange }: ChangeQuery): boolean {
   return at !== undefined || isEveryChange === true;
 }
 

@@ -115,6 +115,13 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
     return this.removed.bytes;
   }
 
+  /** Whether a name that does not exist now was, or may have been, removed at or before this revision. */
+  mayHaveRemovedBy(revision: number): boolean {
+    const { horizon, order } = this.removed;
+    const pending = this.backlog?.changes[0];
+    return horizon > 0 || ((order.first ?? pending)?.revision ?? Infinity) <= revision;
+  }
+
   changing(name: string, before: Revised | undefined, exists: boolean): void {
     const { byName, byRevision, backlog } = this;
     if (!exists) byName?.names.delete(name);
@@ -133,8 +140,7 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
 
   expectRemovals(count: number): void {
     if (count < MANY_REMOVALS) return;
-    this.catchUp(Infinity);
-    this.backlog = { changes: [], next: 0 };
+    this.backlog ??= { changes: [], next: 0 };
     this.byRevision = undefined;
   }
 
@@ -145,6 +151,9 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
     for (const change of backlog.changes.slice(backlog.next, backlog.next + most)) this.updateRemoved(change);
     backlog.next += most;
     if (backlog.next >= backlog.changes.length) this.backlog = undefined;
+    // Under further large removals the backlog may never end, and must not keep what it has passed.
+    else if (2 * backlog.next > backlog.changes.length)
+      this.backlog = { changes: backlog.changes.slice(backlog.next), next: 0 };
   }
 
   private updateRemoved({ name, revision }: NamedChange): void {

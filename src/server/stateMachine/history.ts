@@ -1,26 +1,30 @@
+import type { ByteString } from '../../protocol/binaryNames.js';
 import type { NamedChange } from '../../protocol/records.js';
 import type { Revised } from './changeIndex.js';
 import type { Revisions } from './revisions.js';
 import { bytesOfRecord } from './sizes.js';
-import { SortedKeys } from './sortedKeys.js';
+import { SortedKeys, workOf } from './sortedKeys.js';
 import { firstOf } from './sortedSet.js';
 
 /** The memory of a change and of its date, besides the record that the change has replaced. */
 const CHANGE_BYTES = 96;
 /** A few milliseconds of work. Each entry frees a slice, which is more names than an entry can create. */
 const CHANGES_PER_SLICE = 4_000;
+const LINKS_PER_SLICE = 500;
 /** Bounds the work of the reader that comes first. A history with the default budget has fewer changes. */
 const UNLINKED_MAX = 100_000;
 
 /** A write or a removal. The record that it wrote is the `previous` of the name's next change, or the current record. */
-interface Change<Stored> extends NamedChange {
+export interface Change<Stored> extends NamedChange {
   /** Undefined if the name did not exist. */
   readonly previous: Stored | undefined;
   /** Whether `previous` is a list that the next version has only extended, so that it takes no space of its own. */
   readonly isShared: boolean;
   readonly bytes: number;
-  /** False for a removal. */
+  /** False for a removal. After loading a snapshot this is right only for a name's last change; use `writtenBy`. */
   readonly exists: boolean;
+  /** The bytes of a removed name, if they are known. */
+  readonly nameBytes: ByteString | undefined;
   isLinked: boolean;
   /** The adjacent changes of the same name. */
   earlier: Change<Stored> | undefined;
@@ -133,7 +137,14 @@ export class History<Stored extends Revised> {
   }
 
   /** Records a change. @param exists false for a removal */
-  add(name: string, revision: number, previous: Stored | undefined, exists: boolean, isShared = false): void {
+  add(
+    name: string,
+    revision: number,
+    previous: Stored | undefined,
+    exists: boolean,
+    isShared = false,
+    nameBytes?: ByteString,
+  ): void {
     const bytes = this.bytesToReplace(name, isShared ? undefined : previous);
     this.queue.push({
       name,
@@ -142,6 +153,7 @@ export class History<Stored extends Revised> {
       isShared,
       bytes,
       exists,
+      nameBytes,
       isLinked: false,
       earlier: undefined,
       later: undefined,
@@ -150,7 +162,7 @@ export class History<Stored extends Revised> {
     this.retainedBytes += bytes;
   }
 
-  /** Adds the newest changes to the chains of their names. */
+  /** Adds the newest changes to the chains of their names. Whatever follows the chains completes this work first. */
   link(most = Infinity): void {
     const { queue, newest, removed } = this;
     for (const end = Math.min(queue.length, this.linked + most); this.linked < end; this.linked += 1) {
@@ -160,10 +172,16 @@ export class History<Stored extends Revised> {
       change.isLinked = true;
       change.earlier = newest.get(name);
       if (change.earlier !== undefined) change.earlier.later = change;
-      if (!change.exists) removed.add(name);
+      if (!change.exists) removed.add(name, change.nameBytes);
       else if (change.earlier?.exists === false) removed.delete(name);
       newest.set(name, change);
     }
+  }
+
+  /** Does one slice of {@link link}, and returns whether all changes are linked. */
+  linkSome(): boolean {
+    this.link(LINKS_PER_SLICE);
+    return this.linked === this.queue.length;
   }
 
   /** The growth of the history by a change that replaces this record. */
@@ -278,14 +296,25 @@ export class History<Stored extends Revised> {
     return record;
   }
 
-  /** About `count` changes from a revision above {@link retainedAfter} on: all those up to the revision `until`. */
+  /**
+   * The next changes from a revision above {@link retainedAfter} on. They may end within a revision.
+   * @param skipped the number of changes to omit at the beginning
+   * @param most in the units of {@link workOf}
+   * @returns also the revision of the first change that has not fitted, if there is one
+   */
   retainedSlice(
     revision: number,
-    count: number,
-  ): { readonly changes: Change<Stored>[]; readonly until: number } {
-    const start = this.positionOf(revision, this.freed);
-    const until = this.queue[start + count]?.revision ?? this.lastRevision;
-    return { changes: this.queue.slice(start, this.positionOf(until + 1, start)) as Change<Stored>[], until };
+    skipped: number,
+    most: number,
+  ): { readonly changes: Change<Stored>[]; readonly cutAt: number | undefined } {
+    const { queue } = this;
+    const changes: Change<Stored>[] = [];
+    let at = this.positionOf(revision, this.freed) + skipped;
+    for (let work = 0, each = queue[at]; each !== undefined && work < most; each = queue[(at += 1)]) {
+      changes.push(each);
+      work += workOf(each.name);
+    }
+    return { changes, cutAt: queue[at]?.revision };
   }
 
   /** Below the compaction revision, a name can be read only at the very revision of a version that is still kept. */

@@ -1,4 +1,3 @@
-import { bytesOfName, nameOfBytes } from '../../protocol/binaryNames.js';
 import type { ChangeResult, JsonValue, KeyPage } from '../../protocol/command.js';
 import type { ChangeTracker } from './changeIndex.js';
 import { type Versioned, History } from './history.js';
@@ -199,7 +198,7 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
   /** Removes the keys of a lease, and returns their number. */
   deleteLeased(lease: string): number {
     // The order is part of the history, so it must not depend on how this server has received the keys.
-    const keys = [...this.leasedTo(lease)].map(bytesOfName).sort().map(nameOfBytes);
+    const keys = this.keys.sorted.inOrder(this.leasedTo(lease));
     this.keys.leased.delete(lease);
     this.deleteAll(keys);
     return keys.length;
@@ -249,7 +248,8 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
     const list = before !== undefined && 'list' in before ? before.list : undefined;
     if (list?.view !== undefined) list.view = undefined;
     const isShared = after !== undefined && 'list' in after && after.list.items === list?.items;
-    this.history.add(key, this.tracker?.revision ?? 0, before, after !== undefined, isShared);
+    const bytes = after === undefined ? this.keys.sorted.bytesOf(key) : undefined;
+    this.history.add(key, this.tracker?.revision ?? 0, before, after !== undefined, isShared, bytes);
   }
 
   private expiryFromNow(ttlMs: number): Expiry {

@@ -45,7 +45,10 @@ export class ServiceState implements StateMachine<CommandResult> {
   readonly epoch = new CollectionEpoch();
   readonly results = new StateChecksums();
   readonly level: ClusterLevel;
-  /** Called after each entry, and after a snapshot was installed. Must not change the replicated state. */
+  /**
+   * Called after each entry, before the histories release any changes, and after a snapshot was installed. Must not
+   * change the replicated state.
+   */
   onApplied: (() => void) | undefined;
   private readonly decoded = new DecodedCommands();
   private applied = 0;
@@ -114,13 +117,13 @@ export class ServiceState implements StateMachine<CommandResult> {
     this.applied = entry.index;
     this.revisions.enterTerm(entry.term);
     const result = this.effectOf(entry);
+    this.onApplied?.();
     if (this.level.current >= HISTORY_LEVEL) {
       this.files.history.settle(this.revisions.current);
       this.keys.history.settle(this.revisions.current);
       this.changes.keys.catchUp();
     }
     this.results.add(entry.index, result);
-    this.onApplied?.();
     return result;
   }
 

@@ -1,4 +1,4 @@
-import { type ByteString, isBinaryName, bytesOfName, nameOfBytes } from '../../protocol/binaryNames.js';
+import { type ByteString, bytesOfName, nameOfBytes } from '../../protocol/binaryNames.js';
 import type { KeyPage } from '../../protocol/command.js';
 import { SortedSet } from './sortedSet.js';
 
@@ -24,22 +24,51 @@ export const AFTER_ALL_BYTES = '\uffff';
 
 type Names = Generator<string, void, undefined>;
 
+/** The work of converting and comparing a name, in units of one short name. It lets a slice end early on long names. */
+export function workOf(name: string): number {
+  return 1 + (name.length >> 6);
+}
+
 /** A set of names in the order of their bytes, which for text is the order of code points. */
 export class SortedKeys {
   private readonly texts = new SortedSet<ByteString>(isLess);
   /** Most listings omit binary names, and must not have to skip them one by one. */
   private readonly binaries = new SortedSet<ByteString>(isLess);
+  /** Both forms of each name beyond ASCII. Converting all the names that one entry deletes would take seconds. */
+  private readonly bytesByName = new Map<string, ByteString>();
+  private readonly nameByBytes = new Map<ByteString, string>();
 
   get hasBinaryNames(): boolean {
     return this.binaries.first !== undefined;
   }
 
-  add(key: string): void {
-    (isBinaryName(key) ? this.binaries : this.texts).add(bytesOfName(key));
+  add(key: string, bytes = bytesOfName(key)): void {
+    if (bytes !== key) {
+      this.bytesByName.set(key, bytes);
+      this.nameByBytes.set(bytes, key);
+    }
+    this.setOf(key, bytes).add(bytes);
   }
 
   delete(key: string): void {
-    (isBinaryName(key) ? this.binaries : this.texts).delete(bytesOfName(key));
+    const bytes = this.bytesOf(key);
+    if (this.nameOf(bytes) !== key) return;
+    if (bytes !== key) {
+      this.bytesByName.delete(key);
+      this.nameByBytes.delete(bytes);
+    }
+    this.setOf(key, bytes).delete(bytes);
+  }
+
+  /** `bytesOfName` for a name of this set, without a conversion. */
+  bytesOf(name: string): ByteString {
+    return this.bytesByName.get(name) ?? name;
+  }
+
+  /** Sorts some names of this set. */
+  inOrder(names: Iterable<string>): string[] {
+    const sorted = Array.from(names, (name) => this.bytesOf(name)).sort();
+    return sorted.map((bytes) => this.nameOf(bytes));
   }
 
   /** @param prefixes the parts of the query's prefix to list, which must not overlap */
@@ -64,19 +93,31 @@ export class SortedKeys {
   after(prefix: string, last: string | undefined, withBinary = false): Names {
     const [start, next] = [bytesOfName(prefix), last === undefined ? '' : `${bytesOfName(last)}\0`];
     const range = { from: next > start ? next : start, end: start + AFTER_ALL_BYTES };
-    return withBinary ? this.range(range) : namesIn(this.texts, range, false);
+    return withBinary ? this.range(range) : this.namesAt(itemsIn(this.texts, range, false));
   }
 
   /** Includes binary names. The set must not change during the iteration. */
   range(range: NameRange, isReversed = false): Names {
-    const texts = namesIn(this.texts, range, isReversed);
-    return this.hasBinaryNames
-      ? mergedNames(texts, namesIn(this.binaries, range, isReversed), isReversed)
-      : texts;
+    const texts = itemsIn(this.texts, range, isReversed);
+    if (!this.hasBinaryNames) return this.namesAt(texts);
+    return this.namesAt(mergedNames(texts, itemsIn(this.binaries, range, isReversed), isReversed, String));
   }
 
   count({ from, end }: NameRange): number {
     return this.texts.count(from, end) + this.binaries.count(from, end);
+  }
+
+  private nameOf(bytes: ByteString): string {
+    return this.nameByBytes.get(bytes) ?? bytes;
+  }
+
+  private *namesAt(items: Iterable<ByteString>): Names {
+    for (const bytes of items) yield this.nameOf(bytes);
+  }
+
+  /** The same test as `isBinaryName`, without another conversion. */
+  private setOf(name: string, bytes: ByteString): SortedSet<ByteString> {
+    return bytes !== name && !name.isWellFormed() && bytes.isWellFormed() ? this.binaries : this.texts;
   }
 }
 
@@ -84,24 +125,25 @@ function isLess(a: ByteString, b: ByteString): boolean {
   return a < b;
 }
 
-function* namesIn(set: SortedSet<ByteString>, { from, end }: NameRange, isReversed: boolean): Names {
+function* itemsIn(set: SortedSet<ByteString>, { from, end }: NameRange, isReversed: boolean): Names {
   for (const bytes of isReversed ? set.before(end) : set.from(from)) {
     if (isReversed ? bytes < from : bytes >= end) return;
-    yield nameOfBytes(bytes);
+    yield bytes;
   }
 }
 
-/** The union of two sequences of names that are in order. */
+/** The union of two sequences of names that are in the order of their bytes. */
 export function* mergedNames(
   some: Iterable<string>,
   others: Iterator<string, void>,
   isReversed = false,
+  bytesOf: (name: string) => ByteString = bytesOfName,
 ): Names {
   let other = others.next();
   for (const name of some) {
     for (; other.done !== true; other = others.next()) {
       if (other.value === name) continue;
-      if (bytesOfName(other.value) < bytesOfName(name) === isReversed) break;
+      if (bytesOf(other.value) < bytesOf(name) === isReversed) break;
       yield other.value;
     }
     yield name;

@@ -23,7 +23,7 @@ import {
 type Store = Pick<CommandTarget, 'keys' | 'leases' | 'revisions'>;
 
 /** Comparing or copying this much of a value counts as touching one more key. */
-const BYTES_PER_KEY = 512;
+export const BYTES_PER_KEY = 512;
 
 /** What a transaction would do if it were applied now. */
 export class TxnPlan {
@@ -132,6 +132,9 @@ function applyPut(keys: KeyValue, action: TxnPut): void {
 
 function growthOf(keys: KeyValue, { actions, obstacle }: TxnPlan): number {
   if (obstacle !== undefined) return 0;
+  const [first] = actions;
+  if (actions.length === 1 && first !== undefined && 'delete' in first)
+    return [...keysIn(keys, first.delete)].reduce((sum, key) => sum - keys.bytesAt(key), 0);
   const sizes = new Map<string, number>();
   for (const action of actions)
     if ('delete' in action) for (const key of keysIn(keys, action.delete)) sizes.set(key, 0);

@@ -2,7 +2,13 @@ import { STATUS_CODES, type OutgoingHttpHeaders } from 'node:http';
 import { ignore } from '../net/connections.js';
 import { sliceQueue } from '../slices/sliceQueue.js';
 import { bytesOf, codingOf, readRequestBody, gzipped } from './body.js';
-import { openReplies, receivingBytes, type ByteBudget } from './limits.js';
+import {
+  type AnswerMemory,
+  UnfinishedReply,
+  openReplies,
+  receivingBytes,
+  type ByteBudget,
+} from './limits.js';
 import {
   lengthMissing,
   NO_EMBEDDING,
@@ -24,8 +30,8 @@ export interface Caller {
    * never called after the response.
    */
   onHangUp(listener: () => void): void;
-  /** Implements `reserveForReply` for a call that is not an {@link HttpCall}. */
-  reserve?(bytes: number): boolean;
+  /** Counts the objects that the answer will be built from towards the limit on unread replies. */
+  readonly answerMemory?: AnswerMemory | undefined;
 }
 
 export type CountedCall = Pick<ClientCall, 'surface' | 'method' | 'startedAt'>;
@@ -174,6 +180,8 @@ interface BodyLimits {
 
 /** One HTTP request and its response, for every API that is served over HTTP. */
 export class HttpCall extends ClientCall {
+  /** What {@link answerMemory} has returned, if it was used. */
+  reserved: UnfinishedReply | undefined;
   /** The path as it was sent, without the query; its percent signs are not decoded. */
   readonly path: string;
   /** Whether the request only reads: GET or HEAD. */
@@ -193,6 +201,14 @@ export class HttpCall extends ClientCall {
     // A connection that breaks is noticed by its closing.
     request.on('error', ignore);
     reply.on('error', ignore);
+  }
+
+  get answerMemory(): UnfinishedReply | undefined {
+    if (this.reserved === undefined && !this.isGone) {
+      const reserved = (this.reserved = new UnfinishedReply());
+      this.reply.once('close', () => reserved.release());
+    }
+    return this.isGone ? undefined : this.reserved;
   }
 
   /** Whether the client has disconnected, so that a response would be lost. */

@@ -57,6 +57,16 @@ export const receivingBytes = new ByteBudget(RECEIVING_BYTES_MAX);
 /** The limit on the total size of the replies that clients have not read yet. */
 export const OPEN_BYTES_MAX = 256 * 1024 * 1024;
 
+/** The replies that wait for memory are refused when none of them has been admitted for this long. */
+const WAIT_MS_MAX = 10_000;
+
+/** A reply that waits for memory. */
+interface Waiter {
+  /** Returns true if it has got its memory. */
+  readonly admit: () => boolean;
+  readonly refuse: () => void;
+}
+
 /** A piece of a reply, identified by its object. */
 interface Sized {
   readonly length: number;
@@ -70,8 +80,13 @@ export class OpenReplies {
   /** How many open replies hold each of the pieces. */
   private readonly holders = new Map<Sized, number>();
   private total = 0;
+  private readonly waiting = new Set<Waiter>();
+  private timer: NodeJS.Timeout | undefined;
 
-  constructor(private readonly bytesMax = OPEN_BYTES_MAX) {}
+  constructor(
+    private readonly bytesMax = OPEN_BYTES_MAX,
+    private readonly waitMsMax = WAIT_MS_MAX,
+  ) {}
 
   /** The total of all open replies, shared pieces counted once. */
   get bytes(): number {
@@ -93,7 +108,43 @@ export class OpenReplies {
     return () => {
       if (isOpen) for (const piece of pieces) this.release(piece);
       isOpen = false;
+      this.reconsider();
     };
+  }
+
+  /**
+   * Waiters are admitted in their order, as memory is released. Replies that fit at once do not queue behind them.
+   * @returns a function that leaves the queue
+   */
+  enqueue(waiter: Waiter): () => void {
+    this.waiting.add(waiter);
+    this.timer ??= setTimeout(() => this.refuseWaiting(), this.waitMsMax).unref();
+    this.admitWaiting();
+    return () => {
+      if (this.waiting.delete(waiter)) this.reconsider();
+    };
+  }
+
+  /** Not at once, because a reply releases its parts just before it is opened as a whole. */
+  private reconsider(): void {
+    if (this.timer !== undefined) queueMicrotask(() => this.admitWaiting());
+  }
+
+  private admitWaiting(): void {
+    if (this.timer === undefined) return;
+    for (const waiter of this.waiting) {
+      if (!waiter.admit()) return;
+      this.waiting.delete(waiter);
+      this.timer.refresh();
+    }
+    clearTimeout(this.timer);
+    this.timer = undefined;
+  }
+
+  private refuseWaiting(): void {
+    for (const waiter of this.waiting) if (!waiter.admit()) waiter.refuse();
+    this.waiting.clear();
+    this.timer = undefined;
   }
 
   private hold(piece: Sized): void {
@@ -116,25 +167,72 @@ export class OpenReplies {
 /** The process-wide limit. */
 export const openReplies = new OpenReplies();
 
+/** The memory of one call's answer. It is released when the client has read the answer, or is gone. */
+export interface AnswerMemory {
+  /** If memory is short, releases all that the call holds, and returns false. May throw if the client is gone. */
+  reserve(bytes: number): boolean;
+  /** Waits for this much memory, and reserves it. Resolves to false if none comes free. */
+  waitFor(bytes: number): Promise<boolean>;
+}
+
 /** The bytes that a reply holds while it is being built; many long replies may be built at once. */
-export class UnfinishedReply {
+export class UnfinishedReply implements AnswerMemory {
   private readonly releases: (() => void)[] = [];
-  private bytes = 0;
+  private held = 0;
+  private stopWaiting: (() => void) | undefined;
 
   constructor(private readonly replies = openReplies) {}
 
+  get bytes(): number {
+    return this.held;
+  }
+
   /** Reserves capacity for one more piece. Returns false if that would exceed the limit shared by all replies. */
-  add(piece: Sized): boolean {
-    const release = this.replies.open([piece], this.bytes);
+  add(piece: Sized, ownBytes = this.bytes): boolean {
+    const release = this.replies.open([piece], ownBytes);
     if (release === null) return false;
     this.releases.push(release);
-    this.bytes += piece.length;
+    this.held += piece.length;
     return true;
+  }
+
+  reserve(bytes: number): boolean {
+    if (this.add({ length: bytes })) return true;
+    this.release();
+    return false;
+  }
+
+  /** Counts bytes that exist already, even beyond the limit. */
+  exceed(bytes: number): void {
+    this.add({ length: bytes }, Infinity);
+  }
+
+  /**
+   * Waits for the capacity of a whole reply, and reserves it. It holds nothing meanwhile, so waiting replies cannot
+   * block each other. Resolves to false if it was refused or released.
+   */
+  waitFor(bytes: number): Promise<boolean> {
+    this.release();
+    return new Promise((resolve) => {
+      const refuse = (): void => resolve(false);
+      const admit = (): boolean => {
+        const isAdmitted = this.add({ length: bytes });
+        if (isAdmitted) resolve(true);
+        return isAdmitted;
+      };
+      const leave = this.replies.enqueue({ admit, refuse });
+      this.stopWaiting = () => {
+        leave();
+        refuse();
+      };
+    });
   }
 
   /** Called when the reply is abandoned, or just before it is opened as a whole. */
   release(): void {
+    this.stopWaiting?.();
+    this.stopWaiting = undefined;
     for (const release of this.releases.splice(0)) release();
-    this.bytes = 0;
+    this.held = 0;
   }
 }

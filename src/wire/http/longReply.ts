@@ -1,24 +1,14 @@
 import { sliceQueue } from '../slices/sliceQueue.js';
 import { bytesOf } from './body.js';
-import { HttpCall, type Caller } from './httpCall.js';
+import type { HttpCall, Caller } from './httpCall.js';
 import { UnfinishedReply } from './limits.js';
 
 /** The first piece of a reply does not count towards the limit while the rest is built, unless it exceeds this. */
 export const UNCOUNTED_BYTES = 16 * 1024;
 
-const reservations = new WeakMap<HttpCall, UnfinishedReply>();
-
-/**
- * Counts the objects that a reply will be built from towards the limit on unread replies, until the reply is sent.
- * Returns false if there is no room for them.
- */
+/** Reserves memory for the objects of a reply, without waiting. Returns false if there is no room. */
 export function reserveForReply(call: Caller, bytes: number): boolean {
-  if (bytes > UNCOUNTED_BYTES && call.reserve !== undefined) return call.reserve(bytes);
-  if (bytes <= UNCOUNTED_BYTES || !(call instanceof HttpCall) || call.isGone) return true;
-  const held = reservations.get(call) ?? new UnfinishedReply();
-  if (!reservations.has(call)) call.reply.once('close', () => held.release());
-  reservations.set(call, held);
-  return held.add({ length: bytes });
+  return bytes <= UNCOUNTED_BYTES || call.answerMemory?.reserve(bytes) !== false;
 }
 
 /** Each of these must answer the call, to which nothing has been sent. */
@@ -43,11 +33,14 @@ export function replyInSlices(
 ): void {
   const made: Uint8Array[] = [];
   let isShared = false;
-  let held: UnfinishedReply | undefined;
+  let held = call.reserved;
+  // A reply that has been granted memory for its objects uses it for its pieces too, and so is not refused halfway.
+  let prepaid = held?.bytes ?? 0;
   const add = (piece: Uint8Array): boolean => {
     made.push(piece);
     // Many replies are one short piece.
     if (made.length === 1 && piece.length <= UNCOUNTED_BYTES) return true;
+    if ((prepaid -= piece.length) >= 0) return true;
     held ??= new UnfinishedReply();
     return held.add(piece);
   };

@@ -18,6 +18,19 @@ export function inSlices<Result>(work: Sliced<Result>): Result | Promise<Result>
   if (first.done === true) return first.value;
   if (inFlight >= IN_FLIGHT_MAX) return completed(work);
   inFlight += 1;
+  return continued(work, () => (inFlight -= 1));
+}
+
+/**
+ * Like {@link inSlices}, however many jobs are in progress. For jobs whose memory is limited in another way, and that
+ * many clients can start in the same moment. The first slice should be short.
+ */
+export function alwaysInSlices<Result>(work: Sliced<Result>): Result | Promise<Result> {
+  const first = work.next();
+  return first.done === true ? first.value : continued(work);
+}
+
+function continued<Result>(work: Sliced<Result>, onEnd?: () => void): Promise<Result> {
   return new Promise<Result>((resolve, reject) => {
     sliceQueue.begin(() => {
       try {
@@ -27,7 +40,7 @@ export function inSlices<Result>(work: Sliced<Result>): Result | Promise<Result>
       } catch (error) {
         reject(error instanceof Error ? error : new Error(String(error)));
       }
-      inFlight -= 1;
+      onEnd?.();
       return false;
     });
   });

@@ -54,7 +54,7 @@ export class SliceQueue {
     let taken = 0;
     for (const slice of round) {
       taken += 1;
-      if (this.runFor(slice, endsAt - this.now())) again.push(slice);
+      if (this.runFor(slice, Math.min(TURN_MS_MAX / round.length, endsAt - this.now()))) again.push(slice);
       if (this.now() >= endsAt) break;
     }
     const added = this.waiting;

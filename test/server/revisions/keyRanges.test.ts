@@ -53,8 +53,7 @@ const command = fc.oneof(
   fc.constant(transact({ key: 'b', value: [1], ttl_ms: 5_000 })),
 );
 
-const viewOf = (state: ServiceState, revision: number): KeyView =>
-  new KeyView(state, revision, () => undefined);
+const viewOf = (state: ServiceState, revision: number): KeyView => new KeyView(state, revision);
 
 describe('transactions and reads on ranges of keys', () => {
   it('agree with the reference implementation, also at revisions that are compacted but retained', () => {
@@ -121,6 +120,15 @@ describe('transactions and reads on ranges of keys', () => {
       );
       expect(count).to.equal(names.length);
     });
+
+  it('count the keys of a past revision from a history that was loaded from a snapshot', () => {
+    const state = copyOf(
+      stateWithHistory(2_000, put('a', 1), remove('a'), put('a', 2), put('b', 1), remove('b')),
+    );
+    const countAt = (revision: number): number =>
+      completed(viewOf(state, revision).read({ ...ALL, revision: 0, wants: 'count' })).count;
+    expect([2, 3, 4, 5, 6, 7].map(countAt)).to.deep.equal([0, 1, 0, 1, 2, 1]);
+  });
 
   it('fail instead of mixing revisions once the changes are released', () => {
     const state = stateWithHistory(1, put('a', 1), put('a', 2), put('a', 3));

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { within } from '../../../lab/cluster/waiting.js';
 import { OpenReplies, UnfinishedReply } from '../../../src/wire/http/limits.js';
 
 const bytes = (length: number): Uint8Array => new Uint8Array(length);
@@ -47,5 +48,25 @@ describe('http: what all open replies hold', () => {
     expect(one.add(bytes(200))).to.equal(true);
     one.release();
     expect(replies.bytes).to.equal(0);
+  });
+
+  it('admits waiting replies in their order, and they hold nothing meanwhile', async () => {
+    const replies = new OpenReplies(100);
+    const [first, gone, second, third] = [0, 1, 2, 3].map(() => new UnfinishedReply(replies));
+    for (const reply of [first, second, third]) expect(reply?.reserve(30)).to.equal(true);
+    const waits = [gone, second, third].map(async (reply) => reply?.waitFor(80));
+    expect(replies.bytes).to.equal(30);
+    gone?.release();
+    first?.release();
+    expect([await waits[0], await waits[1], third?.bytes]).to.deep.equal([false, true, 0]);
+    second?.release();
+    expect([await waits[2], replies.bytes]).to.deep.equal([true, 80]);
+  });
+
+  it('refuses the waiting replies that do not fit when no memory comes free', async () => {
+    const replies = new OpenReplies(100, 1);
+    replies.open([bytes(60)]);
+    const waits = [50, 10].map((length) => new UnfinishedReply(replies).waitFor(length));
+    expect(await within(Promise.all(waits), 10_000, 'the refusal')).to.deep.equal([false, true]);
   });
 });

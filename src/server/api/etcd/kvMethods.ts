@@ -1,6 +1,6 @@
-import { inSlices } from '../../../wire/slices/inSlices.js';
+import { alwaysInSlices } from '../../../wire/slices/inSlices.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
-import { answerBytesOf } from '../../revisions/keyView.js';
+import { answerBytesOf, type KeyVersion } from '../../revisions/keyView.js';
 import { ObstacleError } from '../../service/rangeService.js';
 import type { RangeAction, ActionAnswer, TxnAnswer } from '../../service/txnAnswers.js';
 import {
@@ -14,9 +14,21 @@ import {
   txnIn,
   isSerializable,
 } from './kvRequests.js';
-import { type EtcdParts, type EtcdMethod, type EtcdContext, type Int64, keyValueMessage } from './method.js';
+import {
+  type EtcdParts,
+  type EtcdMethod,
+  type EtcdContext,
+  type Int64,
+  type Batch,
+  keyValueMessage,
+  LongList,
+} from './method.js';
 
-const BYTES_PER_SLICE = 512 * 1024;
+const BATCH_BYTES = 128 * 1024;
+/** The messages of a short answer are built at once. */
+const SHORT_BYTES = 16 * 1024;
+const BATCHES_PER_SLICE = 16;
+const OPERATIONS_PER_SLICE = 8;
 
 export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
   const write = async (action: RangeAction, context: EtcdContext): Promise<object> => {
@@ -24,7 +36,7 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
       { compare: [], success: [action], failure: [] },
       context,
     );
-    return inSlices(responseTo(answers[0] as ActionAnswer, header(revision)));
+    return alwaysInSlices(responseTo(answers[0] as ActionAnswer, header(revision)));
   };
   return [
     {
@@ -35,7 +47,7 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
         const answer = await ranges.read(rangeQueryIn(request), context, {
           serializable: request.serializable,
         });
-        return inSlices(responseTo(answer, header(answer.revision)));
+        return alwaysInSlices(responseTo(answer, header(answer.revision)));
       },
     },
     {
@@ -64,7 +76,7 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
         const answer = await ranges.transact(txnIn(request), context, {
           serializable: isSerializable(request),
         });
-        return inSlices(txnResponse(answer, header(answer.revision)));
+        return alwaysInSlices(txnResponse(answer, header(answer.revision)));
       },
     },
     {
@@ -80,17 +92,26 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
 }
 
 function* responseTo({ action, keys, count, more }: ActionAnswer, header: object): Sliced<object> {
+  if ('put' in action) return { header, prev_kv: keys[0] && keyValueMessage(keys[0]) };
   const withValues = !('read' in action) || action.read.wants === 'values';
-  const kvs: object[] = [];
-  let bytes = 0;
-  for (const key of keys) {
-    kvs.push(keyValueMessage(key, withValues));
-    if ((bytes += answerBytesOf(key, withValues)) < BYTES_PER_SLICE) continue;
-    bytes = 0;
-    yield;
-  }
+  const kvs = yield* listOf(keys, withValues);
   if ('read' in action) return { header, kvs, more, count };
-  return 'put' in action ? { header, prev_kv: kvs[0] } : { header, deleted: count, prev_kvs: kvs };
+  return { header, deleted: count, prev_kvs: kvs };
+}
+
+function* listOf(keys: readonly KeyVersion[], withValues: boolean): Sliced<readonly object[] | LongList> {
+  const batches: Batch[] = [];
+  for (let next = 0; next < keys.length;) {
+    const first = next;
+    let bytes = 0;
+    for (let key; bytes < BATCH_BYTES && (key = keys[next]) !== undefined; next += 1)
+      bytes += answerBytesOf(key, withValues);
+    const end = next;
+    const batch: Batch = () => keys.slice(first, end).map((key) => keyValueMessage(key, withValues));
+    if (first === 0 && bytes <= SHORT_BYTES) return batch();
+    if (batches.push(batch) % BATCHES_PER_SLICE === 1) yield;
+  }
+  return batches.length === 0 ? [] : new LongList(batches);
 }
 
 /** As in etcd, the header of an operation has only a revision, and that of a nested transaction is empty. */
@@ -105,6 +126,7 @@ function* txnResponse({ succeeded, answers }: TxnAnswer, header: object): Sliced
         responses.push(
           'put' in answer.action ? { response_put: response } : { response_delete_range: response },
         );
+      if (responses.length % OPERATIONS_PER_SLICE === 0) yield;
     }
   return { header, succeeded, responses };
 }

@@ -28,6 +28,18 @@ export interface EtcdContext extends RequestContext {
   readonly isSecure: boolean;
 }
 
+/** Some consecutive items of a {@link LongList}. It must always give the same items. */
+export type Batch = () => readonly object[];
+
+/**
+ * Stands for a repeated field in a response, whose items are built only while they are encoded. It has at least one
+ * item, and no batch is empty. The events of a watcher are not even encoded before its client is ready for them, and
+ * watchers that have the same batch share its encoding.
+ */
+export class LongList {
+  constructor(readonly batches: readonly Batch[]) {}
+}
+
 /** The responses of a stream. After its end, all calls are ignored. */
 export interface Outlet {
   /** Queues a message, even if the stream is full. Other streams may share the objects in the message. */

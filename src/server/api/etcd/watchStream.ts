@@ -1,19 +1,22 @@
 import { ServiceError } from '../../../protocol/errors.js';
 import { InputError } from '../../../protocol/inputError.js';
-import {
-  type RangeWatcher,
-  type WatchSink,
-  type EventPage,
-  eventBytesOf,
-  type KeyEvent,
-} from '../../revisions/watchHub.js';
+import type { EventBatch, KeyEvent } from '../../revisions/largeRevision.js';
+import type { EventPage, RangeWatcher, WatchSink } from '../../revisions/watchHub.js';
 import { type RequestContext, detached } from '../../service/context.js';
 import { PermissionError } from '../../service/permissions.js';
-import { ANSWER_BYTES_MAX } from '../../service/rangeService.js';
-import { boundsOf } from '../../stateMachine/keyRange.js';
+import { boundsOf, type KeyRange } from '../../stateMachine/keyRange.js';
 import { etcdError } from './errors.js';
 import { rangeIn, type RangeFields } from './kvRequests.js';
-import { type Int64, type Inlet, type EtcdParts, type Outlet, keyField, keyValueMessage } from './method.js';
+import {
+  type Batch,
+  type Int64,
+  type Inlet,
+  type EtcdParts,
+  type Outlet,
+  keyField,
+  keyValueMessage,
+  LongList,
+} from './method.js';
 
 interface CreateRequest extends RangeFields {
   readonly start_revision: Int64;
@@ -80,7 +83,10 @@ export class WatchStream implements Inlet<WatchRequest> {
       return;
     }
     await this.parts.ranges.readOwnWrites(detached(this.context));
-    if (create && !this.isClosed) this.create(create);
+    if (create) {
+      const start = await this.startOf(create);
+      if (!this.isClosed) this.create(create, start);
+    }
     if (progress) this.owesProgress = true;
     this.answerProgress();
   }
@@ -94,7 +100,18 @@ export class WatchStream implements Inlet<WatchRequest> {
     for (const { watcher } of this.watchers.values()) this.parts.watches.hub.resume(watcher);
   }
 
-  private create(request: CreateRequest): void {
+  /** 0 for the next revision. An invalid request is refused later. */
+  private async startOf(request: CreateRequest): Promise<number> {
+    const start = request.start_revision.toNumber();
+    try {
+      return await this.parts.watches.startFor(watchedIn(request), start, this.context);
+    } catch (error) {
+      reasonOf(error);
+      return start;
+    }
+  }
+
+  private create(request: CreateRequest, first: number): void {
     const { outlet, watchers } = this;
     const { watches } = this.parts;
     const header = this.parts.header(watches.revision);
@@ -102,14 +119,12 @@ export class WatchStream implements Inlet<WatchRequest> {
     const options = optionsIn(request, this.nextId);
     const { id } = options;
     try {
-      const range = rangeIn(
-        request.key.length === 0 ? { key: Buffer.of(0), range_end: request.range_end } : request,
-      );
+      const range = watchedIn(request);
       const { from, end } = boundsOf(range);
       if (from >= end) throw new InputError('mvcc: watcher range is empty');
       if (watchers.has(id.toString()))
         throw new InputError('mvcc: duplicate watch ID provided on the WatchStream');
-      const start = request.start_revision.toNumber() || watches.revision + 1;
+      const start = first || watches.revision + 1;
       const watcher = watches.watch(range, start, this.sinkFor(options), this.context);
       if (id === this.nextId) this.nextId += 1;
       if (typeof watcher !== 'number') watchers.set(id.toString(), { ...options, watcher });
@@ -134,32 +149,26 @@ export class WatchStream implements Inlet<WatchRequest> {
     };
   }
 
-  private deliver(
-    page: EventPage,
-    { id, omitsPuts, omitsDeletes, withPrevious, mayFragment, received }: WatchOptions,
-  ): void {
-    const wanted = page.events.filter(({ written }) => !(written === undefined ? omitsDeletes : omitsPuts));
-    if (wanted.length === 0) return;
-    received.revision = wanted.at(-1)?.revision ?? 0;
-    if (wanted.reduce((sum, event) => sum + eventBytesOf(event, withPrevious), 0) > ANSWER_BYTES_MAX) {
-      // The client lists the keys again, as after a compaction.
-      this.cancel(id, page.until + 1);
+  private deliver({ events, batches, until }: EventPage, options: WatchOptions): void {
+    const { id, received } = options;
+    // Some clients resume after the header's revision, so that revision must not be ahead of the events.
+    const header = this.parts.header(until);
+    if (batches !== undefined) {
+      const fragments = fragmentsOf(batches, options);
+      if (fragments.length > 0) received.revision = until;
+      for (const [at, list] of fragments.entries())
+        this.outlet.send({
+          header,
+          watch_id: id,
+          events: list,
+          fragment: at < fragments.length - 1 || undefined,
+        });
       return;
     }
-    // Some clients resume after the header's revision, so that revision must not be ahead of the events.
-    const header = this.parts.header(page.until);
-    let events: object[] = [];
-    let bytes = 0;
-    for (const event of wanted) {
-      const size = mayFragment ? eventBytesOf(event, withPrevious) : 0;
-      if (bytes > 0 && bytes + size > FRAGMENT_BYTES) {
-        this.outlet.send({ header, watch_id: id, events, fragment: true });
-        [events, bytes] = [[], 0];
-      }
-      events.push(eventMessage(event, withPrevious));
-      bytes += size;
-    }
-    this.outlet.send({ header, watch_id: id, events });
+    const wanted = wantedOf(events, options);
+    if (wanted.length === 0) return;
+    received.revision = wanted.at(-1)?.revision ?? 0;
+    this.outlet.send({ header, watch_id: id, events: wanted.map((event) => sharedMessage(event, options)) });
   }
 
   private cancel(id: number | Int64, compacted?: number): void {
@@ -204,6 +213,10 @@ export class WatchStream implements Inlet<WatchRequest> {
   }
 }
 
+function watchedIn(request: CreateRequest): KeyRange {
+  return rangeIn(request.key.length === 0 ? { key: Buffer.of(0), range_end: request.range_end } : request);
+}
+
 function optionsIn(request: CreateRequest, freeId: number): WatchOptions {
   return {
     id: request.watch_id.isZero() ? freeId : request.watch_id,
@@ -224,17 +237,55 @@ function reasonOf(error: unknown): string {
   throw error;
 }
 
+type EventOptions = Pick<WatchOptions, 'omitsPuts' | 'omitsDeletes' | 'withPrevious'>;
+
+function wantedOf(events: readonly KeyEvent[], { omitsPuts, omitsDeletes }: EventOptions): KeyEvent[] {
+  return events.filter(({ written }) => !(written === undefined ? omitsDeletes : omitsPuts));
+}
+
+/** The events of a large revision, as one list unless the client accepts fragments. */
+function fragmentsOf(batches: readonly EventBatch[], options: WatchOptions): LongList[] {
+  const { omitsPuts, omitsDeletes, mayFragment } = options;
+  const fragments: Batch[][] = [];
+  let bytes = 0;
+  for (const batch of batches) {
+    if (!(batch.hasPuts && !omitsPuts) && !(batch.hasDeletions && !omitsDeletes)) continue;
+    if (fragments.length === 0 || (mayFragment && bytes + batch.bytes > FRAGMENT_BYTES)) {
+      fragments.push([]);
+      bytes = 0;
+    }
+    fragments.at(-1)?.push(sharedBatch(batch, options));
+    bytes += batch.bytes;
+  }
+  return fragments.map((fragment) => new LongList(fragment));
+}
+
+/** For each batch of events, one batch of messages for each combination of options. */
+const batchesByOptions = new WeakMap<EventBatch, Batch[]>();
+
+function sharedBatch(batch: EventBatch, { omitsPuts, omitsDeletes, withPrevious }: EventOptions): Batch {
+  const known = batchesByOptions.get(batch) ?? [];
+  batchesByOptions.set(batch, known);
+  return (known[4 * Number(omitsPuts) + 2 * Number(omitsDeletes) + Number(withPrevious)] ??= () =>
+    wantedOf(batch.events(), { omitsPuts, omitsDeletes, withPrevious }).map((event) =>
+      eventMessage(event, withPrevious),
+    ));
+}
+
 /** The watchers of an event share its message. */
 const messages = { plain: new WeakMap<KeyEvent, object>(), withPrevious: new WeakMap<KeyEvent, object>() };
 
-function eventMessage(event: KeyEvent, withPrevious: boolean): object {
+function sharedMessage(event: KeyEvent, { withPrevious }: EventOptions): object {
   const known = withPrevious ? messages.withPrevious : messages.plain;
-  const { name, revision, written, previous } = event;
-  const message = known.get(event) ?? {
+  const message = known.get(event) ?? eventMessage(event, withPrevious);
+  known.set(event, message);
+  return message;
+}
+
+function eventMessage({ name, revision, written, previous }: KeyEvent, withPrevious: boolean): object {
+  return {
     type: written === undefined ? DELETE : PUT,
     kv: written === undefined ? { key: keyField(name), mod_revision: revision } : keyValueMessage(written),
     prev_kv: withPrevious ? previous && keyValueMessage(previous) : undefined,
   };
-  known.set(event, message);
-  return message;
 }

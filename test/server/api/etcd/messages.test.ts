@@ -2,9 +2,11 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import protobuf, { type Service, type Type } from 'protobufjs';
 import { root } from '../../../../lab/cluster/program.js';
+import { LongList } from '../../../../src/server/api/etcd/method.js';
 import { encoded, encodeFrame } from '../../../../src/server/api/etcd/transport/binaryMessages.js';
 import { requestsIn } from '../../../../src/server/api/etcd/transport/jsonRequests.js';
 import { encodeJson } from '../../../../src/server/api/etcd/transport/jsonResponses.js';
+import type { Encode } from '../../../../src/server/api/etcd/transport/pieces.js';
 import { schema, signatureOf } from '../../../../src/server/api/etcd/transport/schema.js';
 import { framed } from '../../../support/rawGrpc.js';
 
@@ -28,6 +30,25 @@ function methodOf(service: Service, name: string): unknown {
     responseStream,
     ...[requestType, responseType].map((type) => shapeOf(service.lookupType(type))),
   ];
+}
+
+function piecesOf(encode: Encode, type: Type, response: object): Buffer[] {
+  return [...encode(type, response)].filter((piece) => piece !== undefined);
+}
+
+/** The same response with its keys and events in batches. */
+function inBatches(value: unknown, name = '', onBuild = (): unknown => undefined): unknown {
+  if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return value;
+  if (!Array.isArray(value))
+    return Object.fromEntries(
+      Object.entries(value).map(([key, member]) => [key, inBatches(member, key, onBuild)]),
+    );
+  if (name === 'responses' || value.length === 0) return value.map((item) => inBatches(item));
+  const batchAt = (_: unknown, at: number) => (): object[] => {
+    onBuild();
+    return value.slice(100 * at, 100 * (at + 1)) as object[];
+  };
+  return new LongList(Array.from({ length: Math.ceil(value.length / 100) }, batchAt));
 }
 
 describe('the messages of the etcd API', () => {
@@ -55,21 +76,44 @@ describe('the messages of the etcd API', () => {
     ['KV/Txn', { succeeded: true, responses: [{ response_range: { kvs: [] } }, { response_txn: inner }] }],
     ['Watch/Watch', watched],
   ] as const)
-    it(`are the same in slices as in one step, for a long response of ${method}`, async () => {
+    it(`are the same in pieces and in batches as in one step, for a long response of ${method}`, () => {
       const type = signatureOf(method).response;
       const whole = encoded(type, response);
-      const [binary, json] = [encodeFrame(type, response), encodeJson(type, response)];
-      for (const result of [binary, json]) expect(result).to.be.instanceOf(Promise);
-      expect(Buffer.concat(await binary).equals(framed(whole))).to.equal(true);
-      expect(String(Buffer.concat(await json))).to.equal(JSON.stringify(type.decode(whole)));
+      for (const form of [response, inBatches(response) as object]) {
+        const [binary, json] = [piecesOf(encodeFrame, type, form), piecesOf(encodeJson, type, form)];
+        for (const pieces of [binary, json]) expect(pieces.length).to.be.above(2);
+        expect(Buffer.concat(binary).equals(framed(whole))).to.equal(true);
+        expect(String(Buffer.concat(json))).to.equal(JSON.stringify(type.decode(whole)));
+      }
     });
 
-  it('share the bytes of a large event among its watchers', async () => {
+  for (const [transport, encode] of Object.entries({ gRPC: encodeFrame, JSON: encodeJson })) {
     const type = signatureOf('Watch/Watch').response;
-    for (const encode of [encodeFrame, encodeJson]) {
-      const [one, other] = [await encode(type, watched), await encode(type, { ...watched, watch_id: 2 })];
+
+    it(`share the bytes of a large event among its watchers, in ${transport}`, () => {
+      const [one, other] = [
+        piecesOf(encode, type, watched),
+        piecesOf(encode, type, { ...watched, watch_id: 2 }),
+      ];
       expect(one.filter((piece) => other.includes(piece))).to.have.length(1);
-    }
+    });
+
+    it(`build each batch of events once for all its watchers, in ${transport}`, () => {
+      let built = 0;
+      const response = inBatches(watched, '', () => (built += 1)) as object;
+      for (let id = 0; id < 10; id += 1) piecesOf(encode, type, { ...response, watch_id: id });
+      expect(built).to.equal(watched.events.length / 100);
+    });
+  }
+
+  it('have a frame of the right length for more events than they keep encoded', () => {
+    const type = signatureOf('Watch/Watch').response;
+    const event = { kv: { value: Buffer.alloc(2 ** 20) } };
+    let built = 0;
+    const batches = Array.from({ length: 50 }, () => () => ((built += 1) > 0 ? [event] : []));
+    const [prefix, ...rest] = piecesOf(encodeFrame, type, { events: new LongList(batches) });
+    expect(prefix?.readUInt32BE(1)).to.equal(rest.reduce((sum, { length }) => sum + length, 0));
+    expect(built).to.be.above(batches.length);
   });
 
   describe('in JSON', () => {

@@ -2,11 +2,21 @@ import protobuf, { type Type } from 'protobufjs';
 import { errorOf } from '../../../../util/errors.js';
 import { PREFIX_BYTES } from '../../../../wire/grpc/frames.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
-import { inSlices } from '../../../../wire/slices/inSlices.js';
 import type { Sliced } from '../../../../wire/slices/sliced.js';
 import { TXN_PARTS_MAX } from '../../../stateMachine/txn.js';
 import { etcdError } from '../errors.js';
-import { type Encode, type Fields, isShort, lengthOf, oncePerEvent, Pieces } from './pieces.js';
+import { LongList } from '../method.js';
+import {
+  type Encode,
+  type Fields,
+  isShort,
+  lengthOf,
+  longEventsOf,
+  oncePerEvent,
+  Pieces,
+  type PieceStream,
+  SharedBatches,
+} from './pieces.js';
 
 const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
 /** More than the largest transaction has. Without this limit, one request could create 750,000 objects. */
@@ -41,7 +51,7 @@ export function encoded(type: Type, message: object): Buffer {
 let idleWriter: protobuf.Writer | undefined;
 
 export const encodeFrame: Encode = (type, response) => {
-  if (!isShort(response)) return inSlices(longFrame(type, response));
+  if (!isShort(response)) return longFrame(type, response);
   const writer = idleWriter ?? protobuf.Writer.create();
   idleWriter = undefined;
   const frame = type.encode(response, writer.bool(false).fixed32(0)).finish() as Buffer;
@@ -50,11 +60,25 @@ export const encodeFrame: Encode = (type, response) => {
   return [frame];
 };
 
-function* longFrame(type: Type, response: object): Sliced<Buffer[]> {
-  const pieces = yield* longMessage(type, response);
+const eventBatches = new SharedBatches((type, events) => encoded(type, { events }));
+
+/** A frame begins with its length, so long events are measured first, and encoded again when they are sent. */
+function* longFrame(type: Type, response: object): PieceStream {
+  const events = longEventsOf(response);
+  const pieces = yield* longMessage(
+    type,
+    events === undefined ? response : { ...response, events: undefined },
+  );
+  let length = lengthOf(pieces);
+  for (const batch of events?.batches ?? []) {
+    length += eventBatches.lengthOf(type, batch);
+    yield;
+  }
   const prefix = Buffer.alloc(PREFIX_BYTES);
-  prefix.writeUInt32BE(lengthOf(pieces), 1);
-  return [prefix, ...pieces];
+  prefix.writeUInt32BE(length, 1);
+  yield prefix;
+  yield* pieces;
+  for (const batch of events?.batches ?? []) yield eventBatches.bytesOf(type, batch);
 }
 
 const encodedEvent = oncePerEvent((type, event) => type.encode({ events: [event] }).finish() as Buffer);
@@ -65,6 +89,13 @@ function* longMessage(type: Type, message: object): Sliced<Buffer[]> {
   for (const { name, id, repeated, resolvedType } of type.fieldsArray) {
     const value = (message as Fields)[name];
     if (value === undefined) continue;
+    if (value instanceof LongList) {
+      for (const batch of value.batches) {
+        pieces.add(encoded(type, { [name]: batch() }));
+        yield;
+      }
+      continue;
+    }
     for (const item of (repeated ? value : [value]) as object[])
       if (name === 'events') {
         if (pieces.add(encodedEvent(type, item))) yield;

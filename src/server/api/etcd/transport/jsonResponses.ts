@@ -1,8 +1,15 @@
 // Responses as etcd's gateway writes them: no zero values, 64-bit numbers as strings, bytes in Base64, enums by name.
 import protobuf, { type Field, type Type } from 'protobufjs';
-import { inSlices } from '../../../../wire/slices/inSlices.js';
-import type { Sliced } from '../../../../wire/slices/sliced.js';
-import { type Encode, type Fields, isShort, lengthOf, oncePerEvent, Pieces } from './pieces.js';
+import { LongList } from '../method.js';
+import {
+  type Encode,
+  type Fields,
+  isShort,
+  oncePerEvent,
+  Pieces,
+  type PieceStream,
+  SharedBatches,
+} from './pieces.js';
 
 /** Some clients parse each HTTP chunk on its own, so a message up to this size is sent as one chunk. */
 const ONE_CHUNK_BYTES = 256 * 1024;
@@ -11,19 +18,21 @@ export const encodeJson = encoderBetween('', '');
 export const encodeJsonResult = encoderBetween('{"result":', '}\n');
 
 function encoderBetween(before: string, after: string): Encode {
-  function* long(type: Type, response: object): Sliced<Buffer[]> {
+  function* long(type: Type, response: object): PieceStream {
     const pieces = new Pieces();
+    let length = before.length + after.length;
     pieces.add(Buffer.from(before));
-    for (const part of partsOf(type, response))
-      if (pieces.add(typeof part === 'string' ? Buffer.from(part) : part)) yield;
+    for (const part of partsOf(type, response)) {
+      length += part.length;
+      if (!pieces.add(typeof part === 'string' ? Buffer.from(part) : part)) continue;
+      if (length > ONE_CHUNK_BYTES) yield* pieces.take();
+      else yield;
+    }
     pieces.add(Buffer.from(after));
-    const all = pieces.flush();
-    return lengthOf(all) > ONE_CHUNK_BYTES ? all : [Buffer.concat(all)];
+    yield* length > ONE_CHUNK_BYTES ? pieces.flush() : [Buffer.concat(pieces.flush())];
   }
   return (type, response) =>
-    isShort(response)
-      ? [Buffer.from(before + messageText(type, response) + after)]
-      : inSlices(long(type, response));
+    isShort(response) ? [Buffer.from(before + messageText(type, response) + after)] : long(type, response);
 }
 
 function presentFields({ fieldsArray }: Type, message: object): Field[] {
@@ -51,6 +60,11 @@ function valueText({ resolvedType, long }: Field, value: unknown): string {
 }
 
 const encodedEvent = oncePerEvent((type, event) => Buffer.from(messageText(type, event)));
+const eventBatches = new SharedBatches((type, events) => Buffer.from(listText(type, events)));
+
+function listText(type: Type, items: readonly object[]): string {
+  return items.map((item) => messageText(type, item)).join();
+}
 
 function* partsOf(type: Type, message: object): Generator<string | Buffer> {
   yield '{';
@@ -58,12 +72,19 @@ function* partsOf(type: Type, message: object): Generator<string | Buffer> {
     const { name, repeated, resolvedType } = field;
     const value = (message as Fields)[name];
     yield `${position > 0 ? ',' : ''}"${name}":${repeated ? '[' : ''}`;
-    for (const [at, item] of ((repeated ? value : [value]) as object[]).entries()) {
-      if (at > 0) yield ',';
-      if (name === 'events') yield encodedEvent(resolvedType as Type, item);
-      else if (resolvedType instanceof protobuf.Type && !isShort(item)) yield* partsOf(resolvedType, item);
-      else yield valueText(field, item);
-    }
+    if (value instanceof LongList)
+      for (const [at, batch] of value.batches.entries()) {
+        if (at > 0) yield ',';
+        const items = resolvedType as Type;
+        yield name === 'events' ? eventBatches.bytesOf(items, batch) : listText(items, batch());
+      }
+    else
+      for (const [at, item] of ((repeated ? value : [value]) as object[]).entries()) {
+        if (at > 0) yield ',';
+        if (name === 'events') yield encodedEvent(resolvedType as Type, item);
+        else if (resolvedType instanceof protobuf.Type && !isShort(item)) yield* partsOf(resolvedType, item);
+        else yield valueText(field, item);
+      }
     if (repeated) yield ']';
   }
   yield '}';

@@ -1,14 +1,23 @@
 // What the two encodings of long responses have in common.
 import type { Type } from 'protobufjs';
+import { ByteBudget } from '../../../../wire/http/limits.js';
+import { type Batch, LongList } from '../method.js';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Encodes and frames a response. A long response is encoded in slices, and may share pieces with others. */
-export type Encode = (type: Type, response: object) => Buffer[] | Promise<Buffer[]>;
+/** The pieces of a long response, each encoded on demand. `undefined` ends a slice that has not completed a piece. */
+export type PieceStream = Generator<Buffer | undefined, void, undefined>;
+
+/** Encodes and frames a response. Long responses may share pieces. */
+export type Encode = (type: Type, response: object) => Buffer[] | PieceStream;
 
 const SHORT_BYTES = 8 * 1024;
 const FIELD_BYTES = 16;
+/** The objects around a piece, and the pool of buffers that a short piece keeps in memory. */
+const PIECE_OVERHEAD_BYTES = 8 * 1024;
 const PIECE_BYTES = 64 * 1024;
+/** The encodings of the latest batches of events. A watcher that is further behind encodes its batches again. */
+const recentBatches = new ByteBudget(32 * 1024 * 1024);
 
 /** Whether a message is encoded in one step. */
 export function isShort(message: object): boolean {
@@ -18,6 +27,7 @@ export function isShort(message: object): boolean {
 function roomAfter(value: unknown, room: number): number {
   let left = room - FIELD_BYTES;
   if (typeof value !== 'object') return left;
+  if (value instanceof LongList) return -1;
   if (value instanceof Uint8Array) return left - value.length;
   if (Array.isArray(value))
     for (let at = 0; at < value.length && left >= 0; at += 1) left = roomAfter(value[at], left);
@@ -37,6 +47,37 @@ export function oncePerEvent(encode: (type: Type, event: object) => Buffer): typ
     if (bytes === undefined) known.set(event, (bytes = encode(type, event)));
     return bytes;
   };
+}
+
+/** The events of a response, if they are to be encoded only as fast as the client reads them. */
+export function longEventsOf(response: object): LongList | undefined {
+  const { events } = response as Fields;
+  return events instanceof LongList ? events : undefined;
+}
+
+/** Encodes batches of events. Their watchers share the length of each, and its bytes while it is recent. */
+export class SharedBatches {
+  private readonly known = new WeakMap<Batch, { readonly length: number; bytes: Buffer | undefined }>();
+
+  constructor(private readonly encode: (type: Type, events: readonly object[]) => Buffer) {}
+
+  lengthOf(type: Type, batch: Batch): number {
+    return (this.known.get(batch) ?? this.bytesOf(type, batch)).length;
+  }
+
+  bytesOf(type: Type, batch: Batch): Buffer {
+    const known = this.known.get(batch)?.bytes;
+    if (known !== undefined) return known;
+    const bytes = this.encode(type, batch());
+    this.known.set(batch, recent(bytes));
+    return bytes;
+  }
+}
+
+function recent(bytes: Buffer): { readonly length: number; bytes: Buffer | undefined } {
+  const entry: ReturnType<typeof recent> = { length: bytes.length, bytes };
+  recentBatches.open(() => (entry.bytes = undefined)).hold(PIECE_OVERHEAD_BYTES + entry.length);
+  return entry;
 }
 
 /** Joins short parts into pieces that are worth a write. Long parts are not copied. */
@@ -64,5 +105,10 @@ export class Pieces {
     this.parts = [];
     this.partBytes = 0;
     return this.pieces;
+  }
+
+  /** Removes and returns the completed pieces. */
+  take(): Buffer[] {
+    return this.pieces.splice(0);
   }
 }

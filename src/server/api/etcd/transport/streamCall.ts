@@ -1,33 +1,56 @@
+import { ServiceError } from '../../../../protocol/errors.js';
 import type { GrpcError } from '../../../../wire/grpc/status.js';
 import { OpenReplies } from '../../../../wire/http/limits.js';
 import { sliceQueue } from '../../../../wire/slices/sliceQueue.js';
 import type { EtcdContext, Inlet, Outlet } from '../method.js';
 import { pushAll } from '../../../../util/arrays.js';
 import { EtcdCall } from './call.js';
+import { longEventsOf, type PieceStream } from './pieces.js';
 
 /** After this many requests of one stream, other work gets a turn. */
 const REQUESTS_PER_SLICE = 32;
 
 /** Streams have a limit of their own, so that stalled watchers cannot take the memory that reads need. */
 const unread = new OpenReplies(128 * 1024 * 1024);
-/** The streams that count towards that limit, beginning with the stream that has read nothing for the longest time. */
-const behind = new Set<StreamCall>();
+/** From this many unread bytes on, events wait in the history, and the streams that have stalled are aborted. */
+const CROWDED_BYTES = 96 * 1024 * 1024;
+const STALLED_MS = 2_000;
+/** The same for the batches that unfinished long responses list, each of which takes some bytes of memory. */
+const CROWDED_BATCHES = 1_000_000;
+let listedBatches = 0;
+/** The streams that count towards the limit, beginning with the stream that has read nothing for the longest time. */
+const behind = new Map<StreamCall, { readonly sinceMs: number }>();
+
+/** A response that is encoded only as fast as the client reads it. */
+interface LongResponse {
+  readonly pieces: PieceStream;
+  readonly batches: number;
+}
+
+function isCrowded(): boolean {
+  return unread.bytes >= CROWDED_BYTES || listedBatches >= CROWDED_BATCHES;
+}
 
 /** A call with any number of responses. Its caller hangs up however it ends. */
 export class StreamCall extends EtcdCall implements Outlet {
   private inlet: Inlet | undefined;
   private input: 'ready' | 'busy' | 'ended' = 'ready';
   private requests = 0;
-  /** The responses behind one that is being encoded in slices. */
-  private unencoded: object[] | undefined;
-  private unsent: Buffer[] = [];
+  private readonly unsent: (Buffer | LongResponse)[] = [];
+  private isEncoding = false;
+  /** Something was held back because the streams were crowded. */
+  private needsRoom = false;
   private releases: (() => void)[] = [];
+  /** For the piece of a long response that was written last. */
+  private releasePiece: (() => void) | undefined;
   private isBlocked = false;
   private isFinished = false;
   private status: GrpcError | undefined;
 
   get isFull(): boolean {
-    return this.isBlocked || this.unencoded !== undefined || this.isFinished;
+    if (this.isBusy) return true;
+    if (isCrowded()) this.needsRoom = true;
+    return isCrowded();
   }
 
   /** @returns false if the method has refused the call */
@@ -38,7 +61,7 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   readable(): void {
     this.guarded(() => {
-      while (this.input === 'ready' && !this.isSettled && !this.isFull) {
+      while (this.input === 'ready' && !this.isSettled && !this.isBusy) {
         const request = this.nextRequest();
         if (request !== undefined) this.receive(request);
         else if (this.exchange.isComplete) {
@@ -67,17 +90,31 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   drained(): void {
     this.unreadSince = undefined;
-    if (behind.delete(this)) behind.add(this);
+    if (behind.delete(this)) behind.set(this, { sinceMs: performance.now() });
     sliceQueue.add(() => {
       this.isBlocked = false;
+      this.releasePiece?.();
       this.resume();
       return false;
     });
   }
 
+  override checkTime(now: number): void {
+    super.checkTime(now);
+    if (isCrowded() && this.isBlocked && now - (behind.get(this)?.sinceMs ?? now) > STALLED_MS) this.abort();
+    else if (this.needsRoom && unread.bytes < CROWDED_BYTES) {
+      this.needsRoom = false;
+      this.resume();
+    }
+  }
+
   override closed(): void {
     this.discard();
     super.closed();
+  }
+
+  private get isBusy(): boolean {
+    return this.isBlocked || this.unsent.length > 0 || this.isFinished;
   }
 
   private receive(request: object): void {
@@ -97,53 +134,79 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   private encode(response: object): void {
     if (this.isFinished) return;
-    if (this.unencoded !== undefined) {
-      this.unencoded.push(response);
+    const encoding = this.endpoint.encode(this.endpoint.response, response);
+    const batches = longEventsOf(response)?.batches.length;
+    if (batches !== undefined && !Array.isArray(encoding)) {
+      listedBatches += batches;
+      this.unsent.push({ pieces: encoding, batches });
+      this.write();
       return;
     }
-    const pieces = this.endpoint.encode(this.endpoint.response, response);
-    if (Array.isArray(pieces)) {
-      this.queue(pieces);
-      return;
-    }
-    const later: object[] = (this.unencoded = []);
-    pieces
-      .then((all) => {
-        this.unencoded = undefined;
-        this.queue(all);
-        for (const next of later) this.encode(next);
-        this.resume();
-      })
-      .catch((error: unknown) => {
-        this.endpoint.events.internalError(this, error);
-        this.abort();
-      });
+    const pieces = Array.isArray(encoding) ? encoding : [...encoding].filter((piece) => piece !== undefined);
+    pushAll(this.unsent, pieces);
+    this.write();
+    const release = this.isBusy ? this.count(pieces) : undefined;
+    if (release !== undefined) this.releases.push(release);
   }
 
   /** At the limit on unread bytes, the slowest streams are aborted. Their clients reconnect and resume. */
-  private queue(pieces: readonly Buffer[]): void {
-    if (this.isFinished) return;
-    pushAll(this.unsent, pieces);
-    this.write();
-    if (!this.isBlocked) return;
-    behind.add(this);
-    for (const slowest of behind) {
+  private count(pieces: readonly Buffer[]): (() => void) | undefined {
+    if (!behind.has(this)) behind.set(this, { sinceMs: performance.now() });
+    for (const slowest of behind.keys()) {
       const release = unread.open(pieces, behind.size === 1 ? unread.bytes : 0);
-      if (release !== null) this.releases.push(release);
-      else slowest.abort();
-      if (release !== null || slowest === this) return;
+      if (release !== null) return release;
+      slowest.abort();
+      if (slowest === this) break;
     }
+    return undefined;
   }
 
   private write(): void {
-    for (let piece; !this.isBlocked && (piece = this.unsent.shift()) !== undefined;)
-      this.isBlocked = !this.exchange.write(piece);
+    for (let next; !this.isBlocked && !this.isEncoding && (next = this.unsent[0]) !== undefined;)
+      if (Buffer.isBuffer(next)) {
+        this.unsent.shift();
+        this.isBlocked = !this.exchange.write(next);
+      } else {
+        const response = next;
+        this.isEncoding = true;
+        sliceQueue.add(() => (this.isEncoding = this.encodeSome(response)) || this.afterEncoding(response));
+      }
+  }
+
+  /** Sends the next piece of a long response. Returns whether another piece can follow now. */
+  private encodeSome({ pieces, batches }: LongResponse): boolean {
+    if (this.isFinished) return false;
+    if (unread.bytes >= CROWDED_BYTES) {
+      this.needsRoom = true;
+      return false;
+    }
+    try {
+      const { done, value: piece } = pieces.next();
+      if (done === true) {
+        this.unsent.shift();
+        listedBatches -= batches;
+      } else if (piece !== undefined && !this.exchange.write(piece)) {
+        this.isBlocked = true;
+        this.releasePiece = this.count([piece]);
+      }
+      return done !== true && !this.isBlocked;
+    } catch (error) {
+      // A message that has begun cannot be ended. If its revision is gone, the client learns that when it resumes.
+      if (!(error instanceof ServiceError)) this.endpoint.events.internalError(this, error);
+      this.abort();
+      return false;
+    }
+  }
+
+  private afterEncoding(response: LongResponse): false {
+    if (this.unsent[0] !== response) this.resume();
+    return false;
   }
 
   private flush(): void {
     this.write();
-    if (this.isFull) return;
-    this.release();
+    if (!this.isBlocked && !this.unsent.some((each) => Buffer.isBuffer(each))) this.release();
+    if (this.isBusy) return;
     if (!this.isSettled) return;
     this.isFinished = true;
     if (this.status === undefined) this.exchange.end();
@@ -164,12 +227,13 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   private discard(): void {
     this.isFinished = true;
-    this.unsent = [];
+    for (const each of this.unsent.splice(0)) if (!Buffer.isBuffer(each)) listedBatches -= each.batches;
     this.release();
   }
 
   private release(): void {
     behind.delete(this);
+    this.releasePiece?.();
     for (const release of this.releases) release();
     this.releases = [];
   }

@@ -1,16 +1,18 @@
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
-import { UnfinishedReply } from '../../../../wire/http/limits.js';
+import { type AnswerMemory, UnfinishedReply } from '../../../../wire/http/limits.js';
 import { UNCOUNTED_BYTES } from '../../../../wire/http/longReply.js';
+import { alwaysInSlices } from '../../../../wire/slices/inSlices.js';
+import type { Sliced } from '../../../../wire/slices/sliced.js';
 import { sliceQueue } from '../../../../wire/slices/sliceQueue.js';
 import { etcdError } from '../errors.js';
 import { EtcdCall } from './call.js';
-import { lengthOf } from './pieces.js';
+import { lengthOf, type PieceStream } from './pieces.js';
 
 /** A call with one request and one response. Its caller never hangs up after the response. */
-export class UnaryCall extends EtcdCall {
+export class UnaryCall extends EtcdCall implements AnswerMemory {
+  readonly answerMemory: AnswerMemory = this;
   private hasRequest = false;
   private held: UnfinishedReply | undefined;
-  private heldBytes = 0;
   private unsent: Buffer[] | undefined;
 
   readable(): void {
@@ -49,16 +51,26 @@ export class UnaryCall extends EtcdCall {
     super.closed();
   }
 
-  /** Also fails once the client is gone, which stops the work on its response. */
   reserve(bytes: number): boolean {
-    this.heldBytes += bytes;
-    return !this.isSettled && (this.held ??= new UnfinishedReply()).add({ length: bytes });
+    this.requireClient();
+    return (this.held ??= new UnfinishedReply()).reserve(bytes);
+  }
+
+  async waitFor(bytes: number): Promise<boolean> {
+    this.requireClient();
+    return (this.held ??= new UnfinishedReply()).waitFor(bytes);
+  }
+
+  /** Stops the work on a response that nobody waits for. */
+  private requireClient(): void {
+    if (this.isSettled) throw new GrpcError(GRPC.canceled, 'context canceled');
   }
 
   private answer(response: object): void {
     if (this.isSettled) return;
     try {
-      const pieces = this.endpoint.encode(this.endpoint.response, response);
+      const encoding = this.endpoint.encode(this.endpoint.response, response);
+      const pieces = Array.isArray(encoding) ? encoding : alwaysInSlices(this.collect(encoding));
       if (Array.isArray(pieces)) this.send(pieces);
       else pieces.then((all) => this.send(all)).catch((error: unknown) => this.fail(error));
     } catch (error) {
@@ -66,11 +78,25 @@ export class UnaryCall extends EtcdCall {
     }
   }
 
+  private *collect(stream: PieceStream): Sliced<Buffer[]> {
+    const pieces: Buffer[] = [];
+    yield;
+    for (const piece of stream) {
+      this.requireClient();
+      if (piece !== undefined) pieces.push(piece);
+      yield;
+    }
+    return pieces;
+  }
+
   private send(pieces: Buffer[]): void {
     if (this.isSettled) return;
-    const unreserved = lengthOf(pieces) - this.heldBytes;
+    const reserved = this.held?.bytes ?? 0;
+    const unreserved = lengthOf(pieces) - reserved;
+    // Base64 may make an answer larger than the memory that it was granted. It exists now, and is not refused for that.
+    if (unreserved > 0 && unreserved < reserved) this.held?.exceed(unreserved);
     // "Too many requests" tells a client that nothing was done, which is certain only for a read.
-    if (unreserved > UNCOUNTED_BYTES && !this.reserve(unreserved))
+    else if (unreserved > UNCOUNTED_BYTES && !this.reserve(unreserved))
       throw etcdError(this.method === 'KV/Range' ? 'tooManyRequests' : 'timedOut');
     this.settle();
     this.unsent = pieces;
