@@ -11,6 +11,8 @@ export interface Mutation {
   readonly title: string;
   readonly source: string;
   readonly edits: readonly Edit[];
+  /** The suite to try first. By default, the edited files decide. */
+  readonly suite?: string;
 }
 
 /** Thrown when a mutation no longer matches the source. It must be updated, or the run would prove nothing. */

@@ -65,10 +65,7 @@ export function isKilled({ verdict }: Result): boolean {
 
 async function tryMutation(copy: Workspace, mutation: Mutation, suites: readonly Suite[]): Promise<Result> {
   const startedAt = performance.now();
-  const ordered = inOrderFor(
-    mutation.edits.map(({ file }) => file),
-    suites,
-  );
+  const ordered = inOrderFor(mutation, suites);
   const { suite, verdict } = await copy.withMutation(mutation, () =>
     firstFailure(copy, ordered, mutation.id),
   );

@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
+import type { Mutation } from './mutation.js';
 
 /** How a suite ended. `broken`: it could not even be loaded, so nothing has been shown. */
 export type SuiteResult =
@@ -176,13 +177,15 @@ export function allSuites(seeds: number): Suite[] {
   ];
 }
 
-/** The suites whose home contains the mutated files come first, the most specific one before all; the rest by cost. */
-export function inOrderFor(files: readonly string[], suites: readonly Suite[]): Suite[] {
-  const nearness = ({ home = [] }: Suite): number =>
-    Math.max(
-      0,
-      ...[home].flat().map((path) => (files.some((file) => file.startsWith(path)) ? path.length : 0)),
-    );
+/** First the mutation's own suite, then those whose home contains its files, the most specific first; the rest by cost. */
+export function inOrderFor({ edits, suite }: Mutation, suites: readonly Suite[]): Suite[] {
+  const nearness = ({ name, home = [] }: Suite): number =>
+    name === suite
+      ? Number.MAX_SAFE_INTEGER
+      : Math.max(
+          0,
+          ...[home].flat().map((path) => (edits.some(({ file }) => file.startsWith(path)) ? path.length : 0)),
+        );
   return suites.toSorted((a, b) => nearness(b) - nearness(a));
 }
 

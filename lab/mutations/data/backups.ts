@@ -57,7 +57,7 @@ const rows: readonly Row[] = [
     'if (value === undefined || call.reply.write(value)) return true;',
     'if (value === undefined || [call.reply.write(value)].length > 0) return true;',
   ],
-  ['an abandoned backup keeps its frozen view', service, 'caller.onHangUp(release);', ''],
+  ['an abandoned backup keeps its frozen view', service, 'context.caller.onHangUp(release);', ''],
   [
     'a restore raises the epoch by one, which the old cluster may have reached',
     newHistory,

@@ -27,6 +27,11 @@ import { syncMutations } from './sync.js';
 import { storageMutations } from './storage.js';
 import { tlsMutations } from './tls.js';
 
+/** For groups that edit files outside their suite's home, and would otherwise pass minutes of other suites first. */
+function firstBy(suite: string, mutations: readonly Mutation[]): Mutation[] {
+  return mutations.map((mutation) => ({ ...mutation, suite }));
+}
+
 /** Every mutation, in the order of the table. */
 export const allMutations: readonly Mutation[] = [
   ...replication,
@@ -40,20 +45,20 @@ export const allMutations: readonly Mutation[] = [
   ...snapshotMutations,
   ...storageMutations,
   ...httpMutations,
-  ...tlsMutations,
-  ...accessMutations,
+  ...firstBy('tls', tlsMutations),
+  ...firstBy('access', accessMutations),
   ...sessionMutations,
   ...memoryMutations,
   ...identityMutations,
   ...membershipMutations,
   ...moveMutations,
   ...handOverMutations,
-  ...blockMutations,
-  ...backupMutations,
+  ...firstBy('blocks', blockMutations),
+  ...firstBy('backups', backupMutations),
   ...syncMutations,
-  ...healthMutations,
-  ...levelMutations,
+  ...firstBy('verdict', healthMutations),
+  ...firstBy('levels', levelMutations),
   ...revisionMutations,
   ...historyMutations,
-  ...contractMutations,
+  ...firstBy('contract', contractMutations),
 ];

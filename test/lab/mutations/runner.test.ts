@@ -2,17 +2,32 @@ import { expect } from 'chai';
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { transform } from 'esbuild';
 import { allMutations } from '../../../lab/mutations/data/index.js';
 import { bugCount, unexpressed } from '../../../lab/mutations/data/unexpressed.js';
 import { mutate, OutdatedMutation, type Mutation } from '../../../lab/mutations/mutation.js';
 import { report } from '../../../lab/mutations/report.js';
 import { isKilled, runMutations, type RunOptions } from '../../../lab/mutations/runner.js';
-import type { Suite, SuiteResult } from '../../../lab/mutations/suites.js';
+import { allSuites, inOrderFor, type Suite, type SuiteResult } from '../../../lab/mutations/suites.js';
 import { readSource } from '../../../lab/mutations/workspace.js';
 
 describe('mutations', () => {
   it('all still apply, each edit exactly once', () => {
     for (const mutation of allMutations) mutate(mutation, readSource);
+  });
+
+  // A mutant that does not load would fail the nightly run whose sample has it.
+  it('all leave code that can be parsed', async function () {
+    this.timeout(60_000);
+    for (const mutation of allMutations)
+      for (const [file, text] of mutate(mutation, readSource))
+        await transform(text, { loader: 'ts', sourcefile: `${mutation.id}: ${file}` });
+  });
+
+  it('are first tried by the suite that they name', () => {
+    const suites = allSuites(1);
+    for (const mutation of allMutations.filter(({ suite }) => suite !== undefined))
+      expect(inOrderFor(mutation, suites)[0]?.name, mutation.id).to.equal(mutation.suite);
   });
 
   it('have names of their own', () => {
