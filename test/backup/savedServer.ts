@@ -50,7 +50,6 @@ export class SavedServer {
     const server = new SavedServer(port);
     const replica = {
       state: server.state,
-      router: { read: () => ({ promise: server.confirm(), cancel: () => undefined }) as never },
       node: {
         status: { core: { cluster: 'old', term: 3 } },
         cutLinks: new CutLinks(),
@@ -61,7 +60,13 @@ export class SavedServer {
     };
     const own = new CollectedStore(server.store);
     const routes = [
-      new BackupHttp(new BackupService(replica, { program: '0.1.0', bucket: false })),
+      new BackupHttp(
+        new BackupService(
+          replica,
+          { linearizableRead: () => server.confirm() },
+          { program: '0.1.0', bucket: false },
+        ),
+      ),
       new BlocksHttp(new BlockService(replica, new ClusterBlocks(0, own, peers), own), replica.node.cutLinks),
     ];
     const front = new HttpListener({ xmlrpc: { dispatch: () => true }, routes });
