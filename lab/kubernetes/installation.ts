@@ -1,32 +1,46 @@
 import assert from 'node:assert/strict';
-import { cpSync, rmSync } from 'node:fs';
+import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryFile, temporaryFolder } from '../cluster/cluster.js';
 import { Program, root, surfstoreCommand } from '../cluster/program.js';
+import { OpenCall } from '../cluster/waiting.js';
 import { outputOf, whileRunning } from '../etcd/store.js';
+import type { ControlPlane } from './controlPlane.js';
 import type { PodNetwork } from './network.js';
-import type { ApiObject, Labels, PodTemplate, Specs } from './objects.js';
+import type { ApiObject, Labels, PodObject, PodTemplate, Specs } from './objects.js';
 import { Pod, type PodHost } from './pod.js';
 
 const NAME = 'surfstore';
+const SERVERS = `app.kubernetes.io/name=${NAME}`;
 const PROBE_MS = 250;
+const SCRIPT_MS = 600_000;
 
-/** A copy of the manifests on a real API server. This class does the work of the controllers and of the cluster's DNS. */
+/** kubectl validates strictly by default. Here a warning is an error too. Without a kubelet, `exec` needs a substitute. */
+const PRELUDE = `program=("$@")
+surfstore() { "\${program[@]}" "$@"; }
+kubectl() {
+  if [ "\${3-}" != exec ]; then command kubectl --warnings-as-errors "$@"; return; fi
+  mapfile -t entrance <"$ENTRANCES/\${4#pod/}" && "\${entrance[@]}" "\${@:6}"
+}`;
+
+/** A copy of the manifests on a real control plane. This class does the work of the kubelet and of the cluster's DNS. */
 export class Installation implements PodHost {
   readonly folder = temporaryFolder();
   readonly resolverFile: string;
   private readonly pods = new Map<number, Pod>();
   private readonly claims = temporaryFolder();
+  /** A file for each running pod, with the words that run a command in it. */
+  private readonly entrances = temporaryFolder();
   private readonly env: Labels;
   private objects: readonly ApiObject[] = [];
 
   constructor(
     readonly network: PodNetwork,
-    kubeconfig: string,
+    readonly plane: ControlPlane,
   ) {
     cpSync(join(root, 'packaging', 'kubernetes'), this.folder, { recursive: true });
-    this.env = { KUBECONFIG: temporaryFile('kubeconfig', kubeconfig), HOME: temporaryFolder() };
+    this.env = { KUBECONFIG: plane.kubeconfigFile, HOME: temporaryFolder(), ENTRANCES: this.entrances };
     this.resolverFile = network.resolverFile;
     network.resolve = (name) => this.resolve(name);
   }
@@ -72,38 +86,54 @@ export class Installation implements PodHost {
     await this.shell(`kubectl -n ${NAME} create --dry-run=server --validate=strict -f '${file}'`);
   }
 
-  /** Starts the pods that the StatefulSet lacks, and stops those that it no longer has. */
+  /** Runs all pods of the StatefulSet, once the controller has created and deleted as many as it needs to. */
   async reconcile(): Promise<void> {
-    const { replicas, podManagementPolicy } = this.statefulSet;
-    await this.stop(...[...this.pods.keys()].filter((index) => index >= replicas));
-    for (let index = 0; index < replicas; index += 1) {
-      if (!this.pods.has(index)) await this.start(index);
-      if (podManagementPolicy !== 'Parallel') await this.ready(index);
-    }
+    const { replicas } = this.statefulSet;
+    await whileRunning(this.plane.controllers, `${replicas} pods`, async () => {
+      await this.tendPods();
+      return (await this.plane.pods(SERVERS)).filter(({ spec }) => spec.nodeName).length === replicas;
+    });
+    await this.tendPods();
+    for (let index = 0; index < replicas; index += 1) if (!this.pods.has(index)) await this.start(index);
   }
 
-  async start(index: number, address?: string): Promise<void> {
-    const { template, volumeClaimTemplates } = this.statefulSet;
-    const name = `${NAME}-${index}`;
-    const claims = volumeClaimTemplates.map(({ metadata }) => ({
-      name: metadata.name,
-      persistentVolumeClaim: { claimName: `${metadata.name}-${name}` },
-    }));
-    const metadata = {
-      labels: { ...template.metadata.labels, 'apps.kubernetes.io/pod-index': String(index) },
+  /**
+   * Like {@link change}, while the pods follow the controller. A pod that was stopped stays down until it is replaced.
+   *
+   * @throws if a pod is deleted while another one is not ready
+   */
+  async rollOut(script: string): Promise<void> {
+    const call = new OpenCall(this.change(script));
+    const requireOthers = async (index: number): Promise<void> => {
+      for (let other = 0; other < this.statefulSet.replicas; other += 1) {
+        const isReady = (await this.pods.get(other)?.probe('readinessProbe'))?.isPassed;
+        assert.ok(other === index || isReady, `pod ${index} is deleted while pod ${other} is not ready`);
+      }
     };
-    const spec = { ...template.spec, volumes: [...template.spec.volumes, ...claims] };
-    this.pods.set(index, await this.run(name, { metadata, spec }, address));
+    do await this.tendPods(requireOthers);
+    while (call.isWaiting);
+    await this.tendPods(requireOthers);
+    await call.value(SCRIPT_MS);
   }
 
-  async run(name: string, template: PodTemplate, address = this.network.newAddress()): Promise<Pod> {
+  async start(index: number, address = this.network.newAddress()): Promise<void> {
+    const object = (await this.plane.pods(SERVERS)).find((each) => indexOf(each) === index);
+    const pod = new Pod(`${NAME}-${index}`, object ?? assert.fail(`no pod ${index}`), address, this);
+    writeFileSync(join(this.entrances, pod.name), pod.entrance().join('\n'));
+    this.pods.set(index, pod);
+  }
+
+  async run(name: string, template: PodTemplate): Promise<Pod> {
     await this.admit(name, template.spec);
-    return new Pod(name, template, address, this);
+    return new Pod(name, template, this.network.newAddress(), this);
   }
 
   async stop(...indexes: readonly number[]): Promise<void> {
     await Promise.all(indexes.map((index) => this.pod(index).terminate()));
-    for (const index of indexes) this.pods.delete(index);
+    for (const index of indexes) {
+      rmSync(join(this.entrances, this.pod(index).name));
+      this.pods.delete(index);
+    }
   }
 
   loseVolumes(...indexes: readonly number[]): void {
@@ -120,12 +150,30 @@ export class Installation implements PodHost {
         );
   }
 
-  /** kubectl validates strictly by default. Here a warning is an error too. */
+  /** One pass of a kubelet: it starts new pods, ends deleted ones, and reports which are ready. */
+  private async tendPods(onDeleted?: (index: number) => Promise<void>): Promise<void> {
+    const { plane, pods } = this;
+    for (const object of await plane.pods(SERVERS)) {
+      const index = indexOf(object);
+      if (object.metadata.deletionTimestamp !== undefined) {
+        await onDeleted?.(index);
+        if (pods.has(index)) await this.stop(index);
+        await plane.remove(object);
+      } else if (object.spec.nodeName === undefined) {
+        await plane.bind(object);
+        await this.start(index);
+      } else {
+        const isReady = (await pods.get(index)?.probe('readinessProbe'))?.isPassed === true;
+        const wasReady = object.status.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
+        if (isReady !== wasReady) await plane.report(object, isReady);
+      }
+    }
+    await sleep(PROBE_MS);
+  }
+
   private shell(script: string): Promise<string> {
-    const prelude =
-      'program=("$@"); surfstore() { "${program[@]}" "$@"; }; kubectl() { command kubectl --warnings-as-errors "$@"; }';
-    const command = ['bash', '-eo', 'pipefail', '-c', `${prelude}\n${script}`, 'bash', ...surfstoreCommand];
-    return outputOf(new Program(command, { cwd: this.folder, env: this.env }));
+    const command = ['bash', '-eo', 'pipefail', '-c', `${PRELUDE}\n${script}`, 'bash', ...surfstoreCommand];
+    return outputOf(new Program(command, { cwd: this.folder, env: this.env }), SCRIPT_MS);
   }
 
   /** There is no proxy, so the name of any Service resolves to its pods. */
@@ -140,4 +188,8 @@ export class Installation implements PodHost {
       .filter((pod) => (host ?? pod.name) === pod.name && (pod.isReady || publishNotReadyAddresses))
       .map(({ address }) => address);
   }
+}
+
+function indexOf({ metadata }: PodObject): number {
+  return Number(metadata.labels['apps.kubernetes.io/pod-index']);
 }

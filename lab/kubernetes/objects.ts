@@ -17,6 +17,8 @@ interface Probe {
 export type ProbeName = 'startupProbe' | 'livenessProbe' | 'readinessProbe';
 
 interface Container extends Partial<Record<ProbeName, Probe>> {
+  readonly name: string;
+  readonly image: string;
   readonly command?: readonly string[];
   readonly args: readonly string[];
   readonly env?: readonly {
@@ -59,14 +61,21 @@ export interface PodTemplate {
   };
 }
 
+export interface PodObject extends PodTemplate {
+  readonly metadata: {
+    readonly name: string;
+    readonly uid: string;
+    readonly labels: Labels;
+    readonly deletionTimestamp?: string;
+  };
+  readonly spec: PodTemplate['spec'] & { readonly nodeName?: string };
+  readonly status: { readonly conditions?: readonly { readonly type: string; readonly status: string }[] };
+}
+
 export interface Specs {
   readonly StatefulSet: {
     readonly serviceName: string;
     readonly replicas: number;
-    readonly podManagementPolicy: string;
-    readonly minReadySeconds: number;
-    readonly template: PodTemplate;
-    readonly volumeClaimTemplates: readonly ApiObject[];
   };
   readonly Service: { readonly selector: Labels; readonly publishNotReadyAddresses?: boolean };
   readonly Job: { readonly template: PodTemplate };

@@ -55,20 +55,25 @@ export class Pod {
   }
 
   exec(...command: readonly string[]): Program {
+    return new Program([...this.entrance(), ...command]);
+  }
+
+  /** The words that make the command after them run in the container. */
+  entrance(): string[] {
     const { containers, volumes, securityContext: ids } = this.template.spec;
     const mounts = containers[0].volumeMounts.flatMap(({ name, mountPath, readOnly }) => [
       readOnly === true ? '--ro-bind' : '--bind',
       this.prepare(volumes.find((volume) => volume.name === name) ?? assert.fail(`no volume ${name}`)),
       mountPath,
     ]);
-    return new Program([
+    return [
       ...['ip', 'netns', 'exec', this.address, 'bwrap', ...IMAGE, ...mounts],
       ...['--ro-bind', this.host.resolverFile, '/etc/resolv.conf', '--remount-ro', '/', '--chdir', '/'],
       ...['--unshare-pid', '--as-pid-1', '--unshare-uts', '--hostname', this.name],
       ...[...this.env].flatMap((variable) => ['--setenv', ...variable]),
       ...['setpriv', `--reuid=${ids.runAsUser}`, `--regid=${ids.runAsGroup}`, `--groups=${ids.fsGroup}`],
-      ...['--inh-caps=-all', '--bounding-set=-all', ...command],
-    ]);
+      ...['--inh-caps=-all', '--bounding-set=-all'],
+    ];
   }
 
   /** Updates the files of ConfigMaps and Secrets. */

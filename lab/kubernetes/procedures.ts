@@ -7,8 +7,8 @@ import { KeyValueClient } from '../../src/client/index.js';
 import { atEnd } from '../cluster/cluster.js';
 import { root } from '../cluster/program.js';
 import { OpenCall, timed, until } from '../cluster/waiting.js';
-import { startApiServer } from '../etcd/kubernetes.js';
 import { outputOf } from '../etcd/store.js';
+import { ControlPlane } from './controlPlane.js';
 import { Installation } from './installation.js';
 import { PodNetwork } from './network.js';
 import type { Pod } from './pod.js';
@@ -59,11 +59,12 @@ class Load {
 
 export async function runProcedures(): Promise<void> {
   const network = new PodNetwork();
-  const site = new Installation(network, (await startApiServer()).api.kubeconfig);
+  const site = new Installation(network, await ControlPlane.start());
   await install(site);
   const load = new Load(site);
   for (const procedure of [
-    rollingRestart,
+    upgradeWithServerDown,
+    upgrade,
     swappedAddresses,
     scaleUp,
     scaleDown,
@@ -92,20 +93,34 @@ async function runJob(site: Installation, name: string): Promise<string> {
   return outputOf((await site.run(name, site.get('Job', name).spec.template)).program, STEP_MS);
 }
 
+/** The first block of commands under a heading of the manual. A script of the manifests runs with our `kubectl`. */
+function commandsUnder(heading: string, ...scriptArguments: readonly string[]): string {
+  const [, section = ''] = readFileSync(join(root, 'docs', 'operating.md'), 'utf8').split(`\n${heading}\n`);
+  const commands = /```sh\n(.*?)```/s.exec(section)?.[1] ?? assert.fail(`no commands under ${heading}`);
+  return commands.replace('sh roll.sh', `(set -- ${scriptArguments.join(' ')}; . ./roll.sh)`);
+}
+
+/** The controller counts the Job's pod as ready only if it has not given up on the Job. */
+async function outlastsFailures(site: Installation, job: string): Promise<void> {
+  const pod = await until(
+    'the pod of the Job',
+    async () => (await site.plane.pods(`job-name=${job}`))[0],
+    STEP_MS,
+  );
+  await site.plane.report(pod, true, 1_000);
+  await site.change(`kubectl -n surfstore wait job/${job} --for 'jsonpath={.status.ready}=1'
+    test -z "$(kubectl -n surfstore get job/${job} -o 'jsonpath={.status.conditions}')"`);
+}
+
 async function install(site: Installation): Promise<void> {
-  const manual = readFileSync(join(root, 'docs', 'operating.md'), 'utf8');
-  const commands =
-    /## On Kubernetes.*?```sh\n(.*?)```/s.exec(manual)?.[1] ?? assert.fail('no commands in the manual');
-  await site.change(`${commands}\nkubectl -n surfstore create serviceaccount default`);
+  await site.change(commandsUnder('## On Kubernetes'));
+  await site.reconcile();
   await assert.rejects(
     site.admit('plain', { containers: [{ name: 'plain', image: 'plain' }] }),
     /violates PodSecurity "restricted/,
   );
-  const [first, second] = await Promise.all([
-    runJob(site, 'surfstore-init'),
-    runJob(site, 'surfstore-init'),
-    site.reconcile(),
-  ]);
+  await outlastsFailures(site, 'surfstore-init');
+  const [first, second] = await Promise.all([runJob(site, 'surfstore-init'), runJob(site, 'surfstore-init')]);
   await site.ready(...ALL);
   await surfstore(site.pod(1), 'put', FILE, 'file');
   // The pod's user is unknown to the system, and has no home directory.
@@ -117,13 +132,26 @@ async function install(site: Installation): Promise<void> {
   console.log(`installed, with two init Jobs at once: ${first}; ${second}`);
 }
 
-async function rollingRestart(site: Installation): Promise<void> {
-  for (const index of ALL.toReversed()) {
-    await site.stop(index);
-    await site.start(index);
-    await site.ready(index);
-    await sleep(1_000 * site.statefulSet.minReadySeconds);
-  }
+/** The StatefulSet has the default strategy at first, as it had in release 0.5. */
+async function upgradeWithServerDown(site: Installation): Promise<void> {
+  await site.change(`sed -i.new '/^  updateStrategy:/d' servers.yaml
+    kubectl apply -k .
+    mv servers.yaml.new servers.yaml
+    kubectl -n surfstore wait statefulset/surfstore --for 'jsonpath={.spec.updateStrategy.rollingUpdate.partition}=0'
+    sed -i 's/newTag: [^ ]*/newTag: next/' kustomization.yaml`);
+  await site.stop(0);
+  await assert.rejects(site.rollOut(commandsUnder('### Update the pods', '5s')), /ended with 1/);
+  // The script stops at the first pod if that one is down, and at the health check if another one is.
+  await site.start(0);
+  await site.ready(0);
+  await site.stop(1);
+  await assert.rejects(site.rollOut(commandsUnder('### Update the pods', '5s')), /degraded/);
+  await site.start(1);
+}
+
+async function upgrade(site: Installation): Promise<void> {
+  await site.rollOut(commandsUnder('### Update the pods'));
+  for (const index of ALL) assert.match(site.pod(index).template.spec.containers[0].image, /:next$/);
 }
 
 /** The names lead to the wrong pods for the first seconds. */
@@ -213,9 +241,13 @@ async function lostMajorityAndRestore(site: Installation, load: Load): Promise<v
   await site.start(2);
   assert.match(await runJob(site, 'surfstore-init'), /already belongs/);
 
-  await site.stop(...ALL);
+  await site.change('kubectl -n surfstore scale statefulset/surfstore --replicas 0');
+  await site.reconcile();
   site.loseVolumes(...ALL);
-  await site.change('kubectl apply -f restore.yaml');
+  await site.change(`kubectl -n surfstore delete pvc -l app.kubernetes.io/name=surfstore
+    kubectl apply -f restore.yaml`);
   await runJob(site, 'surfstore-restore');
+  await site.change(`kubectl -n surfstore delete job surfstore-restore
+    kubectl -n surfstore scale statefulset/surfstore --replicas 3`);
   await site.reconcile();
 }

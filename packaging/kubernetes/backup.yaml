@@ -13,9 +13,12 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
+      # No backup starts while another is active, so one that cannot finish must fail before the next is due.
+      activeDeadlineSeconds: 43200
       template:
         spec:
-          restartPolicy: OnFailure
+          # With OnFailure, a Job that gives up deletes its pod, and with it the log.
+          restartPolicy: Never
           automountServiceAccountToken: false
           enableServiceLinks: false
           securityContext:

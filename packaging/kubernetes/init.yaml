@@ -3,7 +3,9 @@ apiVersion: batch/v1
 kind: Job
 metadata: { name: surfstore-init }
 spec:
-  # A Job cannot be updated, so it must be gone before the image changes.
+  # Volumes may take any time to arrive. The Job never gives up, so only a success is ever deleted.
+  backoffLimit: 2147483647
+  # A Job's template cannot be updated, so the Job must be gone before the image changes.
   ttlSecondsAfterFinished: 60
   template:
     spec:

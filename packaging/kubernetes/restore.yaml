@@ -14,7 +14,6 @@ kind: Job
 metadata: { name: surfstore-restore, namespace: surfstore }
 spec:
   backoffLimit: 0
-  ttlSecondsAfterFinished: 600
   template:
     spec:
       restartPolicy: Never

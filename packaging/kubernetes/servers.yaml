@@ -28,9 +28,11 @@ metadata: { name: surfstore }
 spec:
   serviceName: surfstore-peers
   replicas: 3
-  # No server becomes ready alone. Updates still replace one pod at a time.
+  # No server becomes ready alone.
   podManagementPolicy: Parallel
-  minReadySeconds: 5
+  # A rolling update would stop a server while another one is down, so roll.sh replaces the pods instead. The null
+  # removes the default settings from a StatefulSet that was created with rolling updates.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   selector: { matchLabels: { app.kubernetes.io/name: surfstore } }
   volumeClaimTemplates:
     - metadata: { name: data }
