@@ -25,6 +25,7 @@ import { NodeFileSystem } from '../sync/nodeFileSystem.js';
 import { problemOfPrefix } from '../sync/prefix.js';
 import { otherSpellingInFeed, otherSpellingInMap } from '../sync/prefixSpelling.js';
 import { TRANSFERS_AT_ONCE } from '../sync/round.js';
+import { StampSweep } from '../sync/stampSweep.js';
 import { SyncState } from '../sync/state.js';
 import { syncFolder } from '../sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../sync/syncOptions.js';
@@ -41,6 +42,9 @@ const BLOCK_SIZE_MAX = 8 * 1024 * 1024;
 
 /** How long `--watch` waits before it retries a failed sync, unless a change triggers a sync earlier. */
 const RETRY_MS = 30_000;
+
+/** The interval at which an idle watch looks for changes that cause no event. */
+const SWEEP_MS = 2_000;
 
 interface SyncFlags {
   readonly allow: readonly SafetyCheckKind[];
@@ -64,6 +68,8 @@ interface SyncArguments {
 
 /** A running command, and what its syncs share. */
 interface SyncJob extends SyncArguments {
+  /** The folder as the user named it. */
+  readonly path: string;
   readonly cache: MapCache;
   /** The store of the last sync, if the next one may reuse it. */
   kept?: { readonly store: ClusterStore; readonly addresses: string } | undefined;
@@ -115,8 +121,13 @@ async function run(path: string, args: SyncArguments): Promise<void> {
     const folder = await openFolder(path);
     // Read the file here only to print its warnings.
     if (existsSync(args.server)) readCluster(args.server);
-    const release = flags.dryRun === true ? undefined : await lockFolder(folder, () => stopper.lose());
-    const job: SyncJob = { ...args, cache: new MapCache(new NodeFileSystem(folder), flags.prefix ?? '') };
+    const release =
+      flags.dryRun === true ? undefined : await lockFolder(folder, (reason) => stopper.lose(reason));
+    const job: SyncJob = {
+      ...args,
+      path,
+      cache: new MapCache(new NodeFileSystem(folder), flags.prefix ?? ''),
+    };
     try {
       process.exitCode = await (flags.watch === true ? keepInSync : syncAndReport)(folder, job, stopper);
     } finally {
@@ -177,18 +188,26 @@ async function keepInSync(folder: string, job: SyncJob, stopper: Stopper): Promi
   tuneV8();
   const schedule = new SyncSchedule(WATCH_TIMES, watchClock);
   const incremental = new IncrementalState();
+  const onChanged = (name?: string): void => {
+    incremental.changedHere(name);
+    schedule.changedHere();
+  };
   const watcher = new FolderWatcher(folder, {
     isDeep: job.flags.tree === true,
-    onChanged: (name) => {
-      incremental.changedHere(name);
-      schedule.changedHere();
-    },
-    onPolling: (message) => stopper.report.note(message),
+    givenPath: job.path,
+    onChanged,
+    onNote: (message) => stopper.report.note(message),
   });
+  const sweep = new StampSweep(new NodeFileSystem(folder));
+  const sweeps = setInterval(() => {
+    if (!stopper.isIdle || watcher.isPolling || incremental.state === undefined) return;
+    void sweep.step(incremental.state).then((names) => names.forEach(onChanged));
+  }, SWEEP_MS);
   job.watch = { watcher, incremental };
   try {
     return await syncOnSchedule(folder, job, stopper, schedule);
   } finally {
+    clearInterval(sweeps);
     await watcher.close();
     const { state } = incremental;
     if (!stopper.signal.aborted && state !== undefined && (await unlessRefused(state.isCurrent())) === true)
@@ -219,6 +238,7 @@ async function syncOnSchedule(
         () => schedule.stop(),
         () => schedule.next(),
       );
+      stopper.signal.throwIfAborted();
       if (!isTime) break;
       stopper.report = quietWhenEqual(reportFor(flags));
       exitCode = await syncOrReportError(folder, job, stopper);
@@ -346,7 +366,8 @@ class Stopper {
   private readonly controller = new AbortController();
   private readonly timer: NodeJS.Timeout | undefined;
   private reason: string | undefined;
-  private cause: 'deadline' | 'lost lock' | undefined;
+  /** Why the lock was lost; undefined while it is held. */
+  private loss: string | undefined;
   private readonly notes = new Set<string>();
   private stopIdling: (() => void) | undefined;
 
@@ -357,13 +378,17 @@ class Stopper {
   ) {
     // Every request in flight listens to this signal, and there may be many.
     setMaxListeners(0, this.signal);
-    if (deadlineMs !== undefined) this.timer = setTimeout(() => this.abort('deadline'), deadlineMs);
+    if (deadlineMs !== undefined) this.timer = setTimeout(() => this.controller.abort(), deadlineMs);
     process.on('SIGINT', this.onSignal);
     process.on('SIGTERM', this.onSignal);
   }
 
   get signal(): AbortSignal {
     return this.controller.signal;
+  }
+
+  get isIdle(): boolean {
+    return this.stopIdling !== undefined;
   }
 
   waiting(reason: string | undefined): void {
@@ -379,12 +404,15 @@ class Stopper {
     this.notes.add(text);
   }
 
-  lose(): void {
-    this.abort('lost lock');
+  lose(reason: string): void {
+    this.loss = reason;
+    this.controller.abort();
+    this.stopIdling?.();
   }
 
-  /** Waits for something. A signal during the wait calls `stop`, because no file is in progress. */
+  /** Waits for something. A signal or a lost lock during the wait calls `stop`, because no file is in progress. */
   async whileIdle<T>(stop: () => void, wait: () => Promise<T>): Promise<T> {
+    this.signal.throwIfAborted();
     this.report.end();
     this.stopIdling = stop;
     try {
@@ -408,9 +436,9 @@ class Stopper {
       return error instanceof Error ? error : new Error(String(error));
     }
     const waited = this.reason === undefined ? '' : `: ${this.reason}`;
-    if (this.cause === 'deadline')
+    if (this.loss === undefined)
       return new CommandError(`the deadline has passed${waited}; run it again to continue`, EXIT.noLeader);
-    return new CommandError('another process has taken over the folder; nothing was lost');
+    return new CommandError(`${this.loss}; nothing was lost`);
   }
 
   private readonly onSignal = (): void => {
@@ -425,11 +453,6 @@ class Stopper {
     // Restore the cursor, which the progress bar has hidden.
     this.report.end();
     process.exit(SYNC_EXIT.interrupted);
-  }
-
-  private abort(cause: 'deadline' | 'lost lock'): void {
-    this.cause = cause;
-    this.controller.abort();
   }
 }
 

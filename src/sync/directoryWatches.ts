@@ -10,6 +10,8 @@ export interface FolderEvents {
   /** Whether the content of this subfolder is wanted. */
   enters(directory: string): boolean;
   entered(directory: string): void;
+  /** The top folder is missing or unreadable, so nothing is watched. */
+  lost(): void;
   failed(error: unknown): void;
 }
 
@@ -53,7 +55,10 @@ export class DirectoryWatches {
     this.work = this.work.then(async () => {
       this.queued.delete(path);
       const outdated = [...this.detach(path)];
+      // An unmount ends the watches of files too. The full round that follows asks for them again.
+      if (path === '') this.watchFiles(new Map());
       await this.attach(path);
+      if (!this.directories.has('')) this.events.lost();
       // A directory that is watched again keeps its watch in the kernel, and so loses no event.
       for (const watcher of outdated) watcher.close();
       if (!this.isClosed) this.events.changed(path === '' ? undefined : path);
@@ -69,8 +74,8 @@ export class DirectoryWatches {
       this.files.delete(name);
     }
     for (const [name, inode] of linked) {
-      if (this.files.has(name)) continue;
-      this.files.set(name, { inode, watcher: this.open(name, () => this.receive(name)) });
+      if (this.files.has(name) || this.isClosed) continue;
+      this.files.set(name, { inode, watcher: this.open(join(this.folder, name), () => this.receive(name)) });
       // The file may have been written since the scan.
       this.events.changed(name);
     }
@@ -94,7 +99,12 @@ export class DirectoryWatches {
   private async attach(path: string): Promise<void> {
     const parent = this.directories.get(parentOf(path));
     if (this.isClosed || (path !== '' && (parent === undefined || !this.isWanted(path)))) return;
-    const watcher = this.open(path, (name) => this.receive(name === null ? undefined : join(path, name)));
+    // An event of the directory itself, such as its move or unmount, carries the last part of the watched path. A final
+    // dot tells it from the event of a child with the directory's name.
+    const watcher = this.open(`${join(this.folder, path)}/.`, (name) => {
+      const changed = name === null ? '.' : join(path, name);
+      this.receive(changed === '.' ? undefined : changed);
+    });
     if (watcher === undefined) return;
     parent?.subfolders.add(path);
     this.directories.set(path, { watcher, subfolders: new Set() });
@@ -109,7 +119,7 @@ export class DirectoryWatches {
       if (!HARMLESS_CODES.includes(systemCodeOf(error))) this.events.failed(error);
     };
     try {
-      return watch(join(this.folder, path), (_kind, name) => onEvent(name)).on('error', failed);
+      return watch(path, (_kind, name) => onEvent(name)).on('error', failed);
     } catch (error) {
       failed(error);
       return undefined;

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { BigIntStats } from 'node:fs';
 import { mkdir, readdir, readFile, readlink, realpath, rm, stat, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -81,30 +82,36 @@ export function folderRegistry(folder: string): FolderRegistry {
  * Two that do so at the same moment see each other's claims, and neither takes over. The processes of another container
  * are invisible and may have any pid: such an owner counts as alive while it renews the lock.
  *
+ * @param onLost is told why the lock could not be renewed
  * @returns a function that releases the lock @throws FolderError
  */
-export async function lockFolder(folder: string, onLost: () => void): Promise<() => Promise<void>> {
+export async function lockFolder(
+  folder: string,
+  onLost: (reason: string) => void,
+): Promise<() => Promise<void>> {
   const own = join(folder, OWN_FOLDER);
   const lockfilePath = join(own, 'lock');
   const space = await pidSpace();
   const claim = join(own, `${CLAIM}${process.pid}.${hostWord()}${space}`);
   await mkdir(own, { recursive: true });
   await writeFile(claim, '');
+  const locked = await stat(folder, { bigint: true });
   try {
     for (let isFirst = true; ; isFirst = false) {
       try {
+        let loss: Promise<void> | undefined;
         const release = await lockfile.lock(own, {
           lockfilePath,
           stale: LOCK_STALE_MS,
           update: LOCK_RENEWAL_MS,
-          onCompromised: onLost,
+          onCompromised: (error) => (loss = whyLost(folder, locked, space, error).then(onLost)),
         });
         // Remove the claims of killed owners, then rewrite ours: an earlier owner may have removed it by mistake.
         for (const { path, isUnseen } of await otherClaims(own, space))
           if (isUnseen) await rm(path, { force: true });
         await writeFile(claim, '');
         return async () => {
-          await release();
+          await (loss ?? release());
           await rm(claim, { force: true });
         };
       } catch (error) {
@@ -121,6 +128,29 @@ export async function lockFolder(folder: string, onLost: () => void): Promise<()
     await rm(claim, { force: true });
     throw error;
   }
+}
+
+/** @param locked the folder when it was locked @param error of the failed renewal */
+async function whyLost(folder: string, locked: BigIntStats, space: string, error: Error): Promise<string> {
+  const own = join(folder, OWN_FOLDER);
+  try {
+    const now = await stat(folder, { bigint: true });
+    // A new folder may get the inode of the old one. Systems without a birth time report the ctime instead.
+    const isNewer = now.birthtimeNs !== locked.birthtimeNs && locked.birthtimeNs !== locked.ctimeNs;
+    if (now.dev !== locked.dev || now.ino !== locked.ino || isNewer)
+      return `the folder ${folder} was replaced, or a disk was mounted or unmounted there: check the folder, and sync again`;
+    if (!(await readdir(folder)).includes(OWN_FOLDER))
+      return `${own} was removed, alone or with the folder: check the folder, and sync again`;
+    if ((await otherClaims(own, space)).length > 0) return 'another process has taken over the folder';
+  } catch (cause) {
+    if (['ENOENT', 'ENOTDIR'].includes(systemCodeOf(cause)))
+      return `the folder ${folder} was moved or removed, or its disk was unmounted: sync again where it is now`;
+  }
+  // The library has replaced the code of the error, but not its message.
+  const code = /^E[A-Z]+(?=:)/.exec(error.message)?.[0] ?? 'ENOENT';
+  return code === 'ENOENT'
+    ? `another program has removed or changed the lock in ${own}: sync again`
+    : `the lock in ${own} cannot be renewed (${code}): sync again when the folder is writable`;
 }
 
 interface Claim {

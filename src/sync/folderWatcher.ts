@@ -1,11 +1,12 @@
-import { statfs } from 'node:fs/promises';
-import { basename, join, relative, resolve, sep } from 'node:path';
-import { watch } from 'chokidar';
+import { realpath, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
 import { messageOf } from '../util/errors.js';
 import { DirectoryWatches, type FolderEvents } from './directoryWatches.js';
-import { systemCodeOf } from './fileSystem.js';
+import { systemCodeOf, unlessRefused } from './fileSystem.js';
 import type { IgnoreRules } from './ignoreRules.js';
-import { INDEX_FILE, isTemporary, OWN_FOLDER } from './names.js';
+import { locationOf } from './location.js';
+import { IGNORE_FILE, INDEX_FILE, isTemporary, OWN_FOLDER } from './names.js';
+import { PortableWatches } from './portableWatches.js';
 import { POLL_MS } from './watch.js';
 
 /** File systems on which other machines make changes without any event here, by their type in Linux's statfs(2). */
@@ -33,6 +34,8 @@ interface WatchHost {
   readonly pollMs: number;
   /** The interval between full rounds, which make up for lost events. */
   readonly rescanMs: number;
+  /** The interval between checks of where the folder's path leads. */
+  readonly locateMs: number;
 }
 
 const SYSTEM: WatchHost = {
@@ -40,6 +43,7 @@ const SYSTEM: WatchHost = {
   platform: process.platform,
   pollMs: POLL_MS,
   rescanMs: 3_600_000,
+  locateMs: 2_000,
 };
 
 interface WatcherOptions extends Partial<WatchHost> {
@@ -47,17 +51,22 @@ interface WatcherOptions extends Partial<WatchHost> {
   readonly isDeep: boolean;
   /** @param name undefined if anything may have changed */
   readonly onChanged: (name?: string) => void;
-  /** Called once, with a message for the user, when polling begins. */
-  readonly onPolling: (message: string) => void;
+  /** The folder as the user named it, possibly through symbolic links. @default its real path */
+  readonly givenPath?: string;
+  /** Called with a message for the user when polling begins, or the given path leads elsewhere. */
+  readonly onNote: (message: string) => void;
 }
-
-type Watches = Pick<DirectoryWatches, 'renew' | 'watchFiles' | 'close'>;
 
 /** Reports the changes in a folder, except for the client's own files. Polls where events cannot be relied on. */
 export class FolderWatcher {
   private readonly options: WatcherOptions & WatchHost;
-  private readonly watches: Watches;
+  private readonly watches: DirectoryWatches | PortableWatches;
   private readonly rescans: NodeJS.Timeout;
+  private locating: NodeJS.Timeout | undefined;
+  /** Where the watches were set; undefined if the folder could not be watched. */
+  private location: string | undefined;
+  /** Where the given path led at the last check. */
+  private target: string;
   private polling: NodeJS.Timeout | undefined;
   private inspecting = Promise.resolve();
   private rules: IgnoreRules | undefined;
@@ -68,6 +77,7 @@ export class FolderWatcher {
     options: WatcherOptions,
   ) {
     this.options = { ...SYSTEM, ...options };
+    this.target = folder;
     const { isDeep, onChanged, platform, rescanMs } = this.options;
     const events: FolderEvents = {
       changed: (name) => {
@@ -75,14 +85,21 @@ export class FolderWatcher {
       },
       enters: (directory) => isDeep && !isOwn(directory) && this.rules?.isIgnored(`${directory}/`) !== true,
       entered: (directory) => void (this.inspecting = this.inspecting.then(() => this.inspect(directory))),
+      lost: () => (this.location = undefined),
       failed: (error) => {
         const advice =
           systemCodeOf(error) === 'ENOSPC' ? '; raise fs.inotify.max_user_watches, and start again' : '';
         this.poll(`it cannot be watched: ${messageOf(error)}${advice}`);
+        // The sync and other programs need the descriptors or watches that have run out.
+        void this.watches.close();
       },
     };
+    const isWanted = (file: string): boolean =>
+      file === IGNORE_FILE || (!isOwn(file) && this.rules?.isIgnored(file) !== true);
     this.watches =
-      platform === 'linux' ? new DirectoryWatches(folder, events) : portableWatches(folder, isDeep, events);
+      platform === 'linux'
+        ? new DirectoryWatches(folder, events)
+        : new PortableWatches(folder, events, isWanted);
     this.rescans = setInterval(() => void this.watches.renew(), rescanMs);
   }
 
@@ -93,28 +110,49 @@ export class FolderWatcher {
 
   /** Resolves once all directories that these rules do not ignore are watched. Call before each scan. */
   async follow(rules: IgnoreRules): Promise<void> {
-    const isNew = this.rules === undefined || this.rules.source !== rules.source;
+    const last = this.rules;
     this.rules = rules;
-    if (isNew) await this.watches.renew();
+    if (last === undefined) await this.locate();
+    else if (last.source !== rules.source) await this.watches.renew();
   }
 
   /** @param linked the inodes of the files that can be written through another directory */
   watchFiles(linked: ReadonlyMap<string, string>): void {
-    this.watches.watchFiles(linked);
+    if (this.watches instanceof DirectoryWatches) this.watches.watchFiles(linked);
   }
 
   close(): Promise<void> {
     this.isClosed = true;
     clearInterval(this.rescans);
+    clearTimeout(this.locating);
     clearInterval(this.polling);
     return this.watches.close();
   }
 
+  /** Renews the watches whenever the folder's path leads to other directories than those that are watched. */
+  private async locate(): Promise<void> {
+    const { folder } = this;
+    const { givenPath = folder, locateMs, onNote } = this.options;
+    const location = await locationOf(folder);
+    if (location !== this.location) {
+      this.location = location;
+      await this.watches.renew();
+    }
+    const target = (await unlessRefused(realpath(givenPath))) ?? this.target;
+    if (this.isClosed) return;
+    if (target !== this.target && target !== folder)
+      onNote(
+        `warning: ${givenPath} now leads to ${target}, which is not synced: this watch stays in ${folder}`,
+      );
+    this.target = target;
+    this.locating = setTimeout(() => void this.locate(), locateMs);
+  }
+
   private poll(why: string): void {
-    const { onChanged, onPolling, pollMs } = this.options;
+    const { onChanged, onNote, pollMs } = this.options;
     if (this.isPolling || this.isClosed) return;
     this.polling = setInterval(onChanged, pollMs);
-    onPolling(`the folder is scanned every ${pollMs / 1_000} s: ${why}`);
+    onNote(`the folder is scanned every ${pollMs / 1_000} s: ${why}`);
   }
 
   /** Any subfolder may be a mount. */
@@ -131,32 +169,4 @@ export class FolderWatcher {
 
 function isOwn(name: string): boolean {
   return [OWN_FOLDER, INDEX_FILE].includes(name.split('/', 1)[0] ?? '') || isTemporary(name);
-}
-
-/** For systems other than Linux. The library watches every file, and keeps its watches up to date. */
-function portableWatches(folder: string, isDeep: boolean, events: FolderEvents): Watches {
-  const nameOf = (path: string): string => relative(folder, path).split(sep).join('/');
-  const watcher = watch(folder, {
-    ignoreInitial: true,
-    followSymlinks: false,
-    // The sync itself reports what it cannot read.
-    ignorePermissionErrors: true,
-    ignored: (path) => isOwn(nameOf(path)),
-    ...(isDeep ? {} : { depth: 0 }),
-  });
-  const ready = new Promise<void>((done) => watcher.once('ready', done).once('error', () => done()));
-  watcher.on('all', (_event, path) => events.changed(nameOf(path)));
-  // The library drops the event of an edit that restores the modification time.
-  watcher.on('raw', (_event, path: string | null, details) => {
-    const { watchedPath = folder } = details as { readonly watchedPath?: string };
-    // The watch of a file reports the file's own name.
-    const isItself = path === basename(watchedPath);
-    events.changed(path === null ? undefined : nameOf(isItself ? watchedPath : resolve(watchedPath, path)));
-  });
-  watcher.on('error', (error) => events.failed(error));
-  return {
-    renew: () => ready.then(() => events.changed()),
-    watchFiles: () => undefined,
-    close: () => watcher.close(),
-  };
 }

@@ -366,7 +366,7 @@ function isUnreadable(name: string): boolean {
   return name.includes('\ufffd');
 }
 
-function isStamped({ stamp }: BaseEntry, { size, mtimeMs, inode, ctimeMs }: FileStat): boolean {
+export function isStamped({ stamp }: BaseEntry, { size, mtimeMs, inode, ctimeMs }: FileStat): boolean {
   return (
     stamp?.size === size && stamp.mtimeMs === mtimeMs && stamp.inode === inode && stamp.ctimeMs === ctimeMs
   );

@@ -1,9 +1,19 @@
 import { expect } from 'chai';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { until } from '../../lab/cluster/waiting.js';
 import { FolderError, lockFolder } from '../../src/sync/folder.js';
 
 describe('the lock of a folder', () => {
@@ -55,6 +65,38 @@ describe('the lock of a folder', () => {
     }
     throw new Error('the folder could be locked');
   }
+
+  it('says why it was lost', async () => {
+    const losses: [string, (folder: string) => void][] = [
+      ['was moved or removed', (folder) => rmSync(folder, { recursive: true })],
+      [
+        'was replaced',
+        (folder) => {
+          renameSync(folder, `${folder}-old`);
+          mkdirSync(folder);
+        },
+      ],
+      ['.surfstore was removed', (folder) => rmSync(join(folder, '.surfstore'), { recursive: true })],
+      ['has removed or changed the lock', (folder) => utimesSync(join(folder, '.surfstore/lock'), 1, 1)],
+      [
+        'another process has taken over',
+        (folder) => {
+          writeFileSync(join(folder, '.surfstore/owner.1.elsewhere'), '');
+          utimesSync(join(folder, '.surfstore/lock'), 1, 1);
+        },
+      ],
+    ];
+    await Promise.all(
+      losses.map(async ([expected, lose]) => {
+        const folder = mkdtempSync(join(root, 'folder-'));
+        const reasons: string[] = [];
+        const release = await lockFolder(folder, (reason) => reasons.push(reason));
+        lose(folder);
+        expect(await until('the loss', () => reasons[0])).to.include(expected);
+        await release();
+      }),
+    );
+  });
 
   it('leaves nothing behind once it is released', async () => {
     const release = await lock();

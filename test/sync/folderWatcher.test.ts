@@ -20,16 +20,16 @@ describe('the watcher of a folder', () => {
     watcher = new FolderWatcher(at(''), {
       isDeep: true,
       onChanged: (name) => names.push(name),
-      onPolling: (note) => notes.push(note),
+      onNote: (note) => notes.push(note),
       ...options,
     });
-    await watcher.follow({ isIgnored: (name) => name === 'ignored/' });
+    await watcher.follow({ isIgnored: (name) => /^ignored\/|\.log$/.test(name) });
     names = [];
     return watcher;
   }
 
   beforeEach(() => {
-    root = fs.mkdtempSync(join(tmpdir(), 'watched-'));
+    root = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'watched-')));
     [names, notes] = [[], []];
     for (const folder of ['sub/deeper', 'ignored', '.surfstore'])
       fs.mkdirSync(at(folder), { recursive: true });
@@ -50,6 +50,69 @@ describe('the watcher of a folder', () => {
       await reported('sub/deeper/song');
     });
 
+  for (const platform of new Set([process.platform, 'darwin'] as const))
+    describe(`with the watches for ${platform}`, () => {
+      /** Edits a file until it is reported, because the watches are renewed some time after the change. */
+      const followsEdits = (name: string) => {
+        names = [];
+        return until(`an event for ${name}`, () => (fs.appendFileSync(at(name), 'x'), names.includes(name)));
+      };
+
+      for (const [what, path] of [
+        ['the folder', 'folder'],
+        ['a subfolder', 'folder/sub'],
+        ['a parent of the folder', ''],
+      ] as const)
+        it(`follows ${what} that is replaced by its copy`, async () => {
+          await start({ platform, locateMs: 10 });
+          const [original, aside] = [join(root, path), fs.mkdtempSync(`${root}-aside`)];
+          fs.cpSync(original, join(aside, 'copy'), { recursive: true });
+          fs.renameSync(original, join(aside, 'original'));
+          fs.renameSync(join(aside, 'copy'), original);
+          await followsEdits('sub/deeper/song').finally(() => fs.rmSync(aside, { recursive: true }));
+        });
+
+      it('follows a folder that is moved away, and comes back', async () => {
+        await start({ platform, locateMs: 10 });
+        fs.renameSync(at(''), join(root, 'away'));
+        await reported(undefined);
+        fs.renameSync(join(root, 'away'), at(''));
+        await followsEdits('a');
+      });
+
+      it("reports edits in folders that are named like an editor's temporary files", async () => {
+        for (const folder of ['old~', '.a.swp']) fs.mkdirSync(at(folder));
+        await start({ platform });
+        for (const name of ['old~/file', '.a.swp/file']) {
+          fs.writeFileSync(at(name), 'new');
+          await reported(name);
+        }
+      });
+
+      it("leaves out the client's files, and ignored folders until the rules change", async () => {
+        await start({ platform });
+        for (const name of ['.surfstore/base', 'index.txt', 'ignored/file', 'a'])
+          fs.writeFileSync(at(name), 'new');
+        await reported('a');
+        expect(new Set(names)).to.have.keys('a');
+        await watcher?.follow({ isIgnored: () => false, source: 'new' });
+        fs.writeFileSync(at('ignored/file'), 'newer');
+        await reported('ignored/file');
+      });
+    });
+
+  it('warns once when the symbolic link that named the folder leads elsewhere', async () => {
+    const givenPath = join(root, 'link');
+    fs.symlinkSync(at(''), givenPath);
+    await start({ givenPath, locateMs: 10 });
+    fs.unlinkSync(givenPath);
+    fs.symlinkSync(root, givenPath);
+    await until('a warning', () => notes.length > 0);
+    expect(notes).to.deep.equal([
+      `warning: ${givenPath} now leads to ${root}, which is not synced: this watch stays in ${at('')}`,
+    ]);
+  });
+
   it('asks for a full round from time to time, however busy the folder is', async () => {
     await start({ rescanMs: 100 });
     await until('a full round', () => (fs.writeFileSync(at('a'), 'new'), names.includes(undefined)));
@@ -60,15 +123,21 @@ describe('the watcher of a folder', () => {
       if (process.platform !== 'linux') this.skip();
     });
 
-    it("leaves out the client's files, and ignored folders until the rules change", async () => {
-      await start();
-      for (const name of ['.surfstore/base', 'index.txt', 'ignored/file', 'a'])
-        fs.writeFileSync(at(name), 'new');
-      await reported('a');
-      expect(new Set(names)).to.have.keys('a');
-      await watcher?.follow({ isIgnored: () => false, source: 'new' });
-      fs.writeFileSync(at('ignored/file'), 'newer');
-      await reported('ignored/file');
+    it('notices by an event that the folder was moved, and not in a change of a file with its name', async () => {
+      await start({ locateMs: 3_600_000 });
+      fs.writeFileSync(at('folder'), 'new');
+      await reported('folder');
+      expect(names).not.to.include(undefined);
+      fs.renameSync(at(''), join(root, 'away'));
+      await reported(undefined);
+    });
+
+    it('lets the portable watcher hold no watch for an ignored file', async () => {
+      const watches = () => process.getActiveResourcesInfo().filter((kind) => kind === 'FSEventWrap').length;
+      await until('the watches of other tests are closed', () => watches() === 0);
+      for (const name of ['ignored/file', 'debug.log']) fs.writeFileSync(at(name), 'old');
+      await start({ platform: 'darwin' });
+      expect(watches(), 'three directories and three files').to.equal(6);
     });
 
     it('reports an edit in a renamed directory under its new path', async () => {
