@@ -18,6 +18,7 @@ import type { AttributeView, SyncedView } from './attributeView.js';
 import { systemCodeOf, reasonOf, type FileSystem, type NewAttributes } from './fileSystem.js';
 import type { LeftFile } from './names.js';
 import { foldedName, type AttributeOperation } from './plan.js';
+import { precedesUpload } from './privateModes.js';
 import type { SyncState } from './state.js';
 
 type LocalAttributes = KnownAttributes['seen'];
@@ -58,7 +59,9 @@ export class AttributeChanges {
     const here = this.view.here.get(name);
     const version = this.options.trees.remote.get(name)?.version;
     if (here === undefined || version === undefined)
-      return this.view.isInStore(name) ? { line, seen: 'kept' } : { line: noAttributes, seen: 'gone' };
+      return this.view.isInStore(name) || this.isAwaited(name, line)
+        ? { line, seen: 'kept' }
+        : { line: noAttributes, seen: 'gone' };
     const known = this.options.state.attributes.get(name);
     // Ignore a time that refers to a version that does not exist yet, because that time would win every merge.
     const theirs = (line.time?.version ?? 0) > version ? { mode: line.mode } : line;
@@ -89,6 +92,13 @@ export class AttributeChanges {
       seen: { mode: mode ?? known?.seen.mode, ms: mtimeMs ?? known?.seen.ms },
     };
     return { line: merged, seen: await this.change(name, { mode, mtimeMs }, taken) };
+  }
+
+  /** Whether a private file is about to be uploaded. Its sender has a record, and drops the line if the file is gone. */
+  private isAwaited(name: string, line: Attributes): boolean {
+    const known = this.options.state.attributes.get(name);
+    if (known === undefined) return precedesUpload(line);
+    return this.options.scan.files.has(name) && known.stored.mode === undefined && line.time === undefined;
   }
 
   /** @param taken the record that is valid right after the change, in case the client is killed at that point */

@@ -1,5 +1,12 @@
 import { noAttributes, type Attributes, type KnownAttributes } from './attributeMerge.js';
-import { directoryOf, hashOf, unlessRefused, type FileStat, type FileSystem } from './fileSystem.js';
+import {
+  directoryOf,
+  hashOf,
+  parentOf,
+  unlessRefused,
+  type FileStat,
+  type FileSystem,
+} from './fileSystem.js';
 import { attributesEntryOf, isOutside, OWN_FOLDER, problemOfName } from './names.js';
 import { foldedName, isSame, LATEST_MS, type Content, type RemoteFile, type SyncEvent } from './plan.js';
 import type { Scan } from './scan.js';
@@ -229,6 +236,7 @@ export class Arrivals {
   /** The local folders, by their case-folded names. */
   private folders: Map<string, string> | undefined;
   private readonly made = new Set<string>();
+  private readonly restricted = new Map<string, Promise<void>>();
   /**
    * Serializes folder creation by case-folded name. On a disk that ignores case, two spellings of a folder must not be
    * created at the same time.
@@ -241,6 +249,7 @@ export class Arrivals {
     private readonly scan: Scan,
     private readonly entries: AttributeEntries,
     private readonly arrived: Set<string>,
+    private readonly onRestricted: (path: string) => void,
   ) {}
 
   /**
@@ -250,17 +259,25 @@ export class Arrivals {
    */
   async forFile(name: string, version: number): Promise<Arrival> {
     this.arrived.add(name);
+    for (let folder = parentOf(name); folder !== ''; folder = parentOf(folder)) {
+      const restricting = this.restricted.get(folder) ?? this.restrict(folder);
+      this.restricted.set(folder, restricting);
+      await restricting;
+    }
     const line = await this.entries.lineOf(name);
     const known = this.state.attributes.get(name);
     const mode = this.scan.files.get(name)?.stat.mode;
     const isModeOurs = known !== undefined && mode !== undefined && mode !== known.seen.mode;
+    // The permissions of a file that was uploaded from here count as a change if they are not the default.
+    const usual = await this.state.usualMode();
+    const lastMode = known?.seen.mode ?? (mode === usual ? undefined : usual);
     const wanted = isModeOurs ? mode : (line.mode ?? mode);
     return {
       mode: wanted === undefined ? undefined : wanted | FILE_MODE_MIN,
       mtimeMs: line.time?.version === version ? line.time.ms : undefined,
       known: (stat) => ({
         stored: { mode: isModeOurs ? known.stored.mode : line.mode, time: line.time },
-        seen: { mode: isModeOurs ? known.seen.mode : stat.mode, ms: syncedTimeMs(stat.mtimeMs) },
+        seen: { mode: isModeOurs ? lastMode : stat.mode, ms: syncedTimeMs(stat.mtimeMs) },
       }),
     };
   }
@@ -308,6 +325,22 @@ export class Arrivals {
     return undefined;
   }
 
+  /** If another client has made an existing folder more private, it becomes so before anything is downloaded into it. */
+  private async restrict(folder: string): Promise<void> {
+    const { files, state, scan } = this;
+    const [path, here] = [`${folder}/`, scan.folders.get(folder)];
+    const known = state.attributes.get(path);
+    if (here === undefined || here !== known?.seen.mode) return;
+    const stored = await this.entries.lineOf(path);
+    if (stored.mode === undefined || stored.mode === known.stored.mode) return;
+    const mode = stored.mode | FOLDER_MODE_MIN;
+    if ((here & ~mode) === 0) return;
+    await state.beginPlacing(path, null, { stored, seen: { mode } });
+    const stat = await unlessRefused(files.setAttributes(folder, { mode }, { mode: here }));
+    await state.recordFolder(path, stat === undefined ? known : { stored, seen: { mode: stat.mode } });
+    if (stat !== undefined) this.onRestricted(path);
+  }
+
   private isWithoutFiles(folder: string): boolean {
     const { scan, made } = this;
     const names = [...scan.files.keys(), ...scan.skipped.map(({ name }) => name)];
@@ -322,7 +355,7 @@ export class Arrivals {
     const stored = await this.entries.lineOf(`${folder}/`);
     const mode = stored.mode === undefined ? undefined : stored.mode | FOLDER_MODE_MIN;
     if (mode !== undefined) await this.state.beginPlacing(`${folder}/`, null, { stored, seen: { mode } });
-    await this.files.makeDirectory(folder);
+    await this.files.makeDirectory(folder, mode);
     // If the stat were taken later, a change by the user would look like permissions that this file system cannot hold.
     const set =
       mode === undefined ? undefined : await unlessRefused(this.files.setAttributes(folder, { mode }));

@@ -8,14 +8,16 @@ import {
 import { AttributeChanges } from './attributeChanges.js';
 import { isEqual, noAttributes, type Attributes, type KnownAttributes } from './attributeMerge.js';
 import { AttributeView, type SyncedView } from './attributeView.js';
-import type { AttributeOperation, SyncEvent, RemoteFile } from './plan.js';
+import type { AttributeOperation, SyncEvent, SyncOperation, RemoteFile } from './plan.js';
 import type { FileSystem } from './fileSystem.js';
 import { forEachOf } from '../util/concurrency.js';
 import { pushAll } from '../util/arrays.js';
 import { attributesEntryOf, problemOfName, type LeftFile } from './names.js';
 import { failureOf } from './operations.js';
+import { publishPrivateModes } from './privateModes.js';
 import { BUSY, type Scan } from './scan.js';
 import { NeedsFullRound, type Scope } from './scope.js';
+import type { View } from './selection.js';
 import type { SyncState } from './state.js';
 import type { NextRecords } from './baseFormat.js';
 import type { RemoteMap, Store } from './store.js';
@@ -47,6 +49,8 @@ export class AttributeSync {
   /** The folders that could not be created, changed or removed. */
   readonly openFolders = new Set<string>();
   private readonly entries: AttributeEntries;
+  /** The changes of folders that preceded the contents. They are reported with the other attributes. */
+  private readonly early: AttributeOperation[] = [];
 
   /** @param arrived the paths that this sync has downloaded or created */
   constructor(
@@ -60,7 +64,18 @@ export class AttributeSync {
   arrivalsIn(scan: Scan, map: RemoteMap): Arrivals {
     const { files, state } = this.options;
     this.entries.renew(map);
-    return new Arrivals(files, state, scan, this.entries, this.arrived);
+    return new Arrivals(files, state, scan, this.entries, this.arrived, (name) =>
+      this.early.push({ kind: 'setAttributes', name }),
+    );
+  }
+
+  /** Call before a plan is carried out. @returns false if the view is out of date, so that its uploads are not private */
+  protect(operations: readonly SyncOperation[], { scan, map }: View): Promise<boolean> {
+    const uploads = operations.filter(({ kind }) => kind === 'upload').map(({ name }) => name);
+    this.entries.renew(map);
+    return publishPrivateModes(uploads, scan, this.options.state, this.entries, (name) => {
+      if (name.endsWith('/')) this.early.push({ kind: 'sendAttributes', name });
+    });
   }
 
   /**
@@ -75,7 +90,8 @@ export class AttributeSync {
     sent: ReadonlySet<string>,
   ): Promise<SettledAttributes> {
     const { options, entries, arrived, openFolders } = this;
-    const operations: AttributeOperation[] = [];
+    const operations = this.early.splice(0);
+    this.report([...operations]);
     let left: readonly LeftFile[] = [];
     let view = last;
     for (let rounds = 0; rounds < ROUNDS_MAX && !options.isStopping(); rounds += 1) {

@@ -8,7 +8,7 @@ import type { View } from './selection.js';
 import type { SyncState } from './state.js';
 
 /** A view of folder and store, taken after the contents of files were synced. */
-export interface SyncedView extends View {
+export interface SyncedView extends Omit<View, 'heldBack'> {
   /** The three trees, without the skipped files. */
   readonly trees: Trees;
 }

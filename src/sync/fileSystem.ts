@@ -65,15 +65,18 @@ export interface FileSystem {
   /** Undefined when there is nothing at this path. */
   stat(path: string): Promise<FileStat | undefined>;
   open(path: string): Promise<OpenFile>;
-  /** @param keptBytes the file exists, and writing continues after this many of its bytes */
-  create(path: string, keptBytes?: number): Promise<NewFile>;
+  /**
+   * @param keptBytes the file exists, and writing continues after this many of its bytes
+   * @param modeMax a new file has no permissions besides these
+   */
+  create(path: string, keptBytes?: number, modeMax?: number): Promise<NewFile>;
   journal(path: string): Promise<Journal>;
   rename(from: string, to: string): Promise<void>;
   /** Creates a hard link. False when `to` exists. Not every file system supports hard links. */
   link(from: string, to: string): Promise<boolean>;
   remove(path: string): Promise<void>;
-  /** Creates a directory and its parents. Does nothing if the directory exists. */
-  makeDirectory(path: string): Promise<void>;
+  /** Creates a directory and its parents, with no permissions besides `modeMax`. Does nothing if the directory exists. */
+  makeDirectory(path: string, modeMax?: number): Promise<void>;
   /** False when it is not empty. */
   removeDirectory(path: string): Promise<boolean>;
   /** The space on the disk that holds this path; undefined when the disk does not report it. */
@@ -171,8 +174,9 @@ export async function writeFile(
   path: string,
   fill: (file: NewFile) => Promise<void>,
   resumeAt?: number,
+  modeMax?: number,
 ): Promise<void> {
-  const file = await files.create(path, resumeAt);
+  const file = await files.create(path, resumeAt, modeMax);
   try {
     await fill(file);
     await file.finish();

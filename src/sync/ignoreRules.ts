@@ -23,6 +23,9 @@ export interface Doubt {
   readonly isOnlyCase: boolean;
 }
 
+/** For a name that is not ignored: a rule that may have been meant for it. */
+export type RuleGuess = (name: string) => string | undefined;
+
 /** The names that the user does not want synced; a folder's name ends with a slash. */
 export interface IgnoreRules {
   readonly isIgnored: (name: string) => boolean;
@@ -30,10 +33,24 @@ export interface IgnoreRules {
   readonly source?: string | undefined;
   /** For a name that is ignored only because a rule almost matches it. */
   readonly doubtAbout?: ((name: string) => Doubt | undefined) | undefined;
-  /** For a name that is not ignored: a rule that may have been meant for it. */
-  readonly ruleMeantFor?: ((name: string) => string | undefined) | undefined;
+  /**
+   * Guesses what the rules that are not in git's syntax were meant for; undefined if there are no such rules.
+   *
+   * @param existing a rule that matches one of these names means only what it says
+   */
+  readonly guess?: ((existing: readonly string[]) => RuleGuess) | undefined;
   /** The rules that this folder would have with another ignore file; undefined when the bytes are not text. */
   readonly parse?: (bytes: Buffer) => Promise<IgnoreRules | undefined>;
+}
+
+/** A line of a file of rules. */
+interface Rule {
+  readonly file: string;
+  readonly line: string;
+  /** The line, with and without its typos. */
+  readonly written: readonly string[];
+  /** Other patterns that its author may have meant. */
+  readonly guessed: readonly string[];
 }
 
 interface RuleFile {
@@ -87,20 +104,20 @@ async function rulesOf(
   const exact = ignore({ ignorecase }).add(own?.lines ?? []);
   const anyCase = ignore({ ignorecase: true }).add(own?.lines ?? []);
   const lenient = ignore({ ignorecase: true });
-  const guessed = ignore({ ignorecase: true });
-  const origins: { readonly file: string; readonly line: string }[] = [];
+  const origins: Rule[] = [];
   for (const { name, lines, isLegacy } of own === undefined ? others : [...others, own])
     for (const line of lines) {
-      const mark = String(origins.push({ file: name, line }) - 1);
-      for (const pattern of new Set([line, withoutTypos(line)])) lenient.add({ pattern, mark });
-      for (const pattern of await patternsMeantBy(line, folder, isLegacy)) guessed.add({ pattern, mark });
+      const written = [...new Set([line, withoutTypos(line)])];
+      const guessed = (await patternsMeantBy(line, folder, isLegacy)).filter(
+        (each) => !written.includes(each),
+      );
+      const mark = String(origins.push({ file: name, line, written, guessed }) - 1);
+      for (const pattern of written) lenient.add({ pattern, mark });
     }
-  // Names from other clients may not be valid paths, which no rule can match.
-  const test = (rules: ignore.Ignore, name: string): ignore.TestResult | undefined =>
-    ignore.isPathValid(name) ? rules.test(name.normalize()) : undefined;
+  const widest = origins.some(({ guessed }) => guessed.length > 0) ? guessOf(origins, []) : undefined;
   return {
     isIgnored: (name) => test(exact, name)?.ignored === true || test(lenient, name)?.ignored === true,
-    ruleMeantFor: (name) => origins[Number(test(guessed, name)?.rule?.mark)]?.line,
+    guess: widest && ((existing) => (existing.length === 0 ? widest : guessOf(origins, existing))),
     doubtAbout: (name) => {
       const origin = origins[Number(test(lenient, name)?.rule?.mark)];
       if (origin === undefined || test(exact, name)?.ignored === true) return undefined;
@@ -108,6 +125,24 @@ async function rulesOf(
       return { reason: adviceFor(name, origin.file, origin.line), isOnlyCase };
     },
   };
+}
+
+function guessOf(rules: readonly Rule[], existing: readonly string[]): RuleGuess {
+  const meant = ignore({ ignorecase: true });
+  for (const { line, written, guessed } of rules) {
+    const literal = ignore({ ignorecase: true }).add(written);
+    const isLiteral = guessed.length === 0 || existing.some((name) => test(literal, name)?.ignored === true);
+    for (const pattern of isLiteral ? written : [...written, ...guessed]) meant.add({ pattern, mark: line });
+  }
+  return (name) => {
+    const result = test(meant, name);
+    return result?.ignored === true ? result.rule?.mark : undefined;
+  };
+}
+
+/** Names from other clients may not be valid paths, which no rule can match. */
+function test(rules: ignore.Ignore, name: string): ignore.TestResult | undefined {
+  return ignore.isPathValid(name) ? rules.test(name.normalize()) : undefined;
 }
 
 function adviceFor(name: string, file: string, rule: string): string {

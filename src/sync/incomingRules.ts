@@ -18,8 +18,8 @@ export class IncomingRules {
   private isUnreadable = false;
 
   constructor(private readonly options: IgnoreRules & { readonly store: Store; readonly profile: Profile }) {
-    const { isIgnored, doubtAbout, ruleMeantFor } = options;
-    this.current = { isIgnored, doubtAbout, ruleMeantFor };
+    const { isIgnored, doubtAbout, guess } = options;
+    this.current = { isIgnored, doubtAbout, guess };
   }
 
   /** Adds the store's rules if they are new to this folder. @returns whether the scan is out of date */
@@ -67,6 +67,11 @@ function union(ours: IgnoreRules, theirs: IgnoreRules): IgnoreRules {
   return {
     isIgnored: (name) => ours.isIgnored(name) || (name !== IGNORE_FILE && theirs.isIgnored(name)),
     doubtAbout: (name) => (theirs.isIgnored(name) ? theirs : ours).doubtAbout?.(name),
-    ruleMeantFor: (name) => ours.ruleMeantFor?.(name) ?? theirs.ruleMeantFor?.(name),
+    guess:
+      (ours.guess ?? theirs.guess) &&
+      ((existing) => {
+        const [first, second] = [ours.guess?.(existing), theirs.guess?.(existing)];
+        return (name) => first?.(name) ?? (name === IGNORE_FILE ? undefined : second?.(name));
+      }),
   };
 }

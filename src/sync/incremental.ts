@@ -1,4 +1,5 @@
 import { parentOf } from './fileSystem.js';
+import { HeldBack } from './heldBack.js';
 import { IGNORE_FILE, isAttributesEntry, isOutside, problemOfName, type Profile } from './names.js';
 import { foldedName, isSame, type SyncOperation, type Trees } from './plan.js';
 import { applyPurges } from './purgedNames.js';
@@ -100,15 +101,19 @@ export class IncrementalState {
     spellings.addFolders(attributes.keys());
     spellings.addFiles(map.files);
     const directories = [...scope.directories].flatMap((name) => baseline.spellings.get(name) ?? []);
+    const heldBack = new HeldBack(options, state);
     const scan = await scanScope(options.files, directories, {
       ...options,
       ...{ base, spellings, scope, mounts: state.header.mounts ?? [] },
+      // Whether a rule means what it says depends on all names.
+      isHeldBack: (path) => heldBack.ruleMeantFor(path) !== undefined,
       isIgnored: (name) =>
         options.isIgnored(name) || baseline.closed.some((folder) => name.startsWith(`${folder}/`)),
     });
-    const view = { scan, map, scope };
+    const view = { scan, map, scope, heldBack };
     if (
       scan.temporaries.length > 0 ||
+      scan.held.length > 0 ||
       changesFolders(view, baseline.folders, options.profile) ||
       [...linkedIn(scan)].some(([name, inode]) => this.linked.get(name) !== inode) ||
       [...base.keys(), ...attributes.keys()].some((path) => state.ignored.has(path) && !scan.isIgnored(path))

@@ -17,7 +17,7 @@ export function withoutTypos(line: string): string {
 
 /**
  * The patterns that the author of a line of the ignore file may have meant, the line itself included. The line is valid
- * as it stands, so these guesses only cause a warning.
+ * as it stands, so these guesses only hold back files that the store does not have.
  *
  * @param folder the real path of the synced folder
  * @param isLegacy the file is not Unicode, so its code page is a guess
@@ -34,8 +34,8 @@ export async function patternsMeantBy(line: string, folder: string, isLegacy: bo
   const add = (correct: (pattern: string) => string | readonly string[]): void => {
     for (const pattern of [...meant].flatMap(correct)) meant.add(pattern);
   };
-  // `Invoice #*` and `Track #1.mp3` have no comment.
-  add((pattern) => pattern.replace(/ +#(?: .*|[^\d*?[][^*?[]*)$/, ''));
+  // `Track #*` and `Track #1*` have no comment, but `a.key # or *.pem?` has one.
+  add((pattern) => pattern.replace(/ +#(?: +[^ *?[].*|[^*?[]*)$/, ''));
   add((pattern) => pattern.replace(/^["'“‘](.+)["'”’]$/, '$1'));
   add((pattern) => pattern.replaceAll(/\\(?![ #![\]])/g, '/').replace(/^\.\//, '/'));
   for (const pattern of [...meant]) meant.add((await withinFolder(pattern, folder)) ?? pattern);

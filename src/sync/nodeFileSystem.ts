@@ -87,9 +87,9 @@ export class NodeFileSystem implements FileSystem {
     };
   }
 
-  async create(path: string, keptBytes = 0): Promise<NewFile> {
+  async create(path: string, keptBytes = 0, modeMax?: number): Promise<NewFile> {
     if (keptBytes > 0) await fs.truncate(this.at(path), keptBytes);
-    const handle = await fs.open(this.at(path), keptBytes > 0 ? 'r+' : 'w');
+    const handle = await fs.open(this.at(path), keptBytes > 0 ? 'r+' : 'w', modeMax);
     let size = keptBytes;
     let writtenEnd = keptBytes;
     return {
@@ -155,8 +155,8 @@ export class NodeFileSystem implements FileSystem {
     }
   }
 
-  async makeDirectory(path: string): Promise<void> {
-    await fs.mkdir(this.at(path), { recursive: true });
+  async makeDirectory(path: string, modeMax?: number): Promise<void> {
+    await fs.mkdir(this.at(path), { recursive: true, mode: modeMax });
   }
 
   async removeDirectory(path: string): Promise<boolean> {

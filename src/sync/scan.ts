@@ -32,6 +32,10 @@ export interface Scan {
   readonly skipped: readonly LeftFile[];
   /** Ignored because a rule almost matches them. */
   readonly doubts: readonly (LeftFile & Doubt)[];
+  /** The ignored entries, without the content of ignored folders. A folder's path ends with a slash, here and in `held`. */
+  readonly ignored: readonly string[];
+  /** The entries that were not read, because they are held back. */
+  readonly held: readonly string[];
   /** Names of entries that can never be synced: no file from the store can take these names. */
   readonly occupied: ReadonlySet<string>;
   /** Subfolders that are mount points, including former ones that are missing now. */
@@ -55,6 +59,8 @@ interface ScanOptions extends IgnoreRules {
   readonly mounts: readonly string[];
   readonly nowMs: () => number;
   readonly scope?: Scope;
+  /** Whether a path that is not ignored must not be uploaded. */
+  readonly isHeldBack: (path: string) => boolean;
 }
 
 type FileOptions = Pick<ScanOptions, 'base' | 'blockSize' | 'nowMs'>;
@@ -90,21 +96,22 @@ export const BUSY = 'it is being changed at this moment';
 /** The content of every file of the folder; those whose stat is the one in the base are not read again. */
 export async function scanFolder(files: FileSystem, options: ScanOptions): Promise<Scan> {
   const findings = noFindings();
-  const { folders, skipped, doubts, occupied, closed, others, mounts, temporaries } = findings;
+  const { folders, skipped, doubts, ignored, held, occupied, closed, others, mounts, temporaries } = findings;
   const device = options.profile === 'tree' ? (await files.stat(''))?.device : undefined;
   await findFiles(files, '', device, options, findings);
   const found = await readFiles(files, findings, options);
-  const isClosed = (name: string): boolean => closed.some((folder) => name.startsWith(`${folder}/`));
-  const isIgnored = (name: string): boolean => options.isIgnored(name) || isClosed(name);
   const missedIn = foldersWithMissingFiles(options.base, found);
   // A folder that was moved to another disk often leaves a link behind: its files are hidden, not deleted.
   pushAll(
     closed,
     others.filter((name) => missedIn.has(name)),
   );
+  const hidden = new Set(closed);
+  const isIgnored = (name: string): boolean => options.isIgnored(name) || isInside(name, hidden);
   const missed = options.mounts.filter((folder) => !mounts.includes(folder) && missedIn.has(folder));
   const unmounted = missed.filter((folder) => options.profile === 'tree' && !isIgnored(`${folder}/`));
   pushAll(closed, unmounted);
+  for (const folder of unmounted) hidden.add(folder);
   pushAll(
     skipped,
     unmounted.map((name) => ({ name, reason: UNMOUNTED })),
@@ -115,6 +122,8 @@ export async function scanFolder(files: FileSystem, options: ScanOptions): Promi
     folders,
     skipped,
     doubts,
+    ignored,
+    held,
     occupied,
     mounts: allMounts,
     unmounted,
@@ -151,10 +160,16 @@ export async function scanScope(
   return { ...findings, files: await readFiles(files, findings, options), mounts, unmounted: [], isIgnored };
 }
 
+function isInside(name: string, folders: ReadonlySet<string>): boolean {
+  if (folders.size === 0) return false;
+  for (let at = parentOf(name); at !== ''; at = parentOf(at)) if (folders.has(at)) return true;
+  return false;
+}
+
 function noFindings(): Findings {
   return {
     ...{ names: [], folders: new Map(), skipped: [], doubts: [], occupied: new Set() },
-    ...{ closed: [], others: [], mounts: [], temporaries: [] },
+    ...{ ignored: [], held: [], closed: [], others: [], mounts: [], temporaries: [] },
   };
 }
 
@@ -237,6 +252,8 @@ interface Findings {
   readonly folders: Map<string, number>;
   readonly skipped: LeftFile[];
   readonly doubts: (LeftFile & Doubt)[];
+  readonly ignored: string[];
+  readonly held: string[];
   readonly occupied: Set<string>;
   readonly closed: string[];
   /** Neither files nor folders. */
@@ -268,11 +285,15 @@ async function findFiles(
     if (isOutside(name, profile)) continue;
     const path = kind === 'directory' ? `${name}/` : name;
     if (isIgnored(path)) {
+      findings.ignored.push(path);
       const doubt = kind === 'directory' && profile === 'classic' ? undefined : doubtAbout?.(path);
       if (doubt !== undefined) findings.doubts.push({ name, ...doubt });
+    } else if (kind === 'directory' && profile === 'classic') findings.occupied.add(name);
+    else if (options.isHeldBack(path)) {
+      findings.held.push(path);
+      if (kind === 'directory') findings.closed.push(name);
     } else if (kind === 'file') findings.names.push(name);
     else if (kind === 'other') findings.others.push(name);
-    else if (profile === 'classic') findings.occupied.add(name);
     else await findInFolder(files, name, device, options, findings);
   }
 }
@@ -366,6 +387,7 @@ function isUnreadable(name: string): boolean {
   return name.includes('\ufffd');
 }
 
+/** Whether a file is certain to have the content of its entry. */
 export function isStamped({ stamp }: BaseEntry, { size, mtimeMs, inode, ctimeMs }: FileStat): boolean {
   return (
     stamp?.size === size && stamp.mtimeMs === mtimeMs && stamp.inode === inode && stamp.ctimeMs === ctimeMs

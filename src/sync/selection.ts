@@ -1,5 +1,6 @@
 import { shown } from '../config/savedText.js';
 import { parentOf } from './fileSystem.js';
+import type { HeldBack } from './heldBack.js';
 import type { IncomingRules } from './incomingRules.js';
 import { checkNames, isOutside, problemOfName, treesOf, type LeftFile, type Profile } from './names.js';
 import type { Trees } from './plan.js';
@@ -12,6 +13,7 @@ import type { RemoteMap } from './store.js';
 export interface View {
   readonly scan: Scan;
   readonly map: RemoteMap;
+  readonly heldBack: HeldBack;
   /** In an incremental round, the scan and the map have only these names. */
   readonly scope?: Scope | undefined;
 }
@@ -33,7 +35,7 @@ interface SelectionOptions {
 
 /** Decides which names take part in a plan. */
 export function selectFiles(
-  { scan, map, scope }: View,
+  { scan, map, scope, heldBack }: View,
   state: SyncState,
   options: SelectionOptions,
 ): Selection {
@@ -45,7 +47,9 @@ export function selectFiles(
   for (const name of scan.occupied)
     if (isLive(name)) left.push({ name, reason: 'the folder has something else of this name' });
   for (const [name, { reason }] of map.foreign) if (!isIgnored(name)) left.push({ name, reason });
-  const excluded = new Set([...scan.occupied, ...options.failed, ...left.map(({ name }) => name)]);
+  const held = heldBack.pathsIn(scan, map);
+  for (const path of held) options.note(heldBack.warningAbout(path));
+  const excluded = new Set([...scan.occupied, ...held, ...options.failed, ...left.map(({ name }) => name)]);
   const sound = treesOf(
     { local: scan.files, remote: map.files, base },
     (name) => !excluded.has(name) && !scan.isIgnored(name),

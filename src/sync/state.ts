@@ -191,7 +191,7 @@ export class SyncState {
     return this.usual;
   }
 
-  /** The client has made a folder. */
+  /** The client has made or changed a folder. */
   async recordFolder(name: string, attributes: KnownAttributes): Promise<void> {
     this.placings.delete(name);
     this.attributes.set(name, attributes);

@@ -6,6 +6,7 @@ import { checksBeforePlan, checksOnPlan, renamesIn, usableBase, type SafetyCheck
 import { baseOfCopy, isCopy } from './copiedFolder.js';
 import { reasonOf, systemCodeOf, unlessRefused } from './fileSystem.js';
 import { applyPurges, recordPurges } from './purgedNames.js';
+import { HeldBack } from './heldBack.js';
 import { followIgnoreRules } from './ignoredPaths.js';
 import { IncomingRules } from './incomingRules.js';
 import type { IncrementalState } from './incremental.js';
@@ -123,19 +124,22 @@ class Sync {
     let last: SyncedView | undefined;
     for (let rounds = 0; rounds < ROUNDS_MAX; rounds += 1) {
       session.view ??= await this.look(state);
-      const { scan, map, scope, selection } = session.view;
+      const { selection, ...view } = session.view;
+      const { scan, map, scope } = view;
       session.view = undefined;
       this.renewStamps(scan.files);
       recordPurges(state, map);
       state.setHeader({ mounts: scan.mounts.length === 0 ? undefined : scan.mounts });
-      const selected = selection ?? this.select({ scan, map, scope }, state);
+      const selected = selection ?? this.select(view, state);
       ({ left } = selected);
       const operations = plan(selected.trees, { host });
       const renames = renamesIn(operations, selected.wanted);
       if (scope !== undefined) this.kept?.admit(operations, selected.trees, renames);
       const held = checksOnPlan(operations, selected.trees, renames, this.kept?.deletions.inStore);
       if (this.isHeld(held)) return this.result(left, held);
-      this.announce(operations, scan);
+      const isProtected = isDryRun || (await this.attributes?.protect(operations, view)) !== false;
+      if (!isProtected && rounds < ROUNDS_MAX / 2) continue;
+      this.announce(operations, view);
       last = operations.length === 0 || isDryRun ? { scan, map, scope, trees: selected.trees } : undefined;
       if (isDryRun) {
         pushAll(this.done, operations);
@@ -310,6 +314,7 @@ class Sync {
     const spellings = new Spellings();
     spellings.addFiles(base);
     spellings.addFolders(attributes.keys());
+    let heldBack = new HeldBack(this.rules.current, state);
     const scanNow = (): Promise<Scan> =>
       scanFolder(files, {
         ...this.options,
@@ -317,6 +322,7 @@ class Sync {
         base,
         spellings,
         mounts: header.mounts ?? [],
+        isHeldBack: (path) => heldBack.isHeld(path),
       });
     let scan = await scanNow();
     const listed = await store.readMap();
@@ -327,10 +333,13 @@ class Sync {
     spellings.addFiles(map.files);
     const isRespelled = unknown.some((path) => spellings.otherFormOf(path) !== undefined);
     const hasNewRules = await this.rules.follow(map, scan, base);
+    if (hasNewRules) heldBack = new HeldBack(this.rules.current, state);
     if (isRespelled || hasNewRules) scan = await scanNow();
+    // A folder that is released may contain names that release others.
+    while (heldBack.learn(scan, map)) scan = await scanNow();
     followIgnoreRules(state, scan, this.rules.current.isIgnored);
     this.lastScan = scan;
-    return { scan, map };
+    return { scan, map, heldBack };
   }
 
   private isHeld(failedChecks: readonly SafetyCheck[]): boolean {
@@ -364,9 +373,9 @@ class Sync {
     if (this.notes.size < this.notes.add(key).size) this.options.emit({ kind: 'note', text });
   }
 
-  private announce(operations: readonly SyncOperation[], scan: Scan): void {
+  private announce(operations: readonly SyncOperation[], { scan, heldBack }: View): void {
     for (const { kind, name } of operations) {
-      const rule = kind === 'upload' ? this.rules.current.ruleMeantFor?.(name) : undefined;
+      const rule = kind === 'upload' ? heldBack.ruleMeantFor(name) : undefined;
       if (rule === undefined) continue;
       const advice = `to ignore it, add the line ${ruleFor(name)}`;
       this.note(

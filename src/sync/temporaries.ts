@@ -115,6 +115,8 @@ export class Temporaries {
           await fill(file, needs);
         },
         resumeAt,
+        // Whoever opens the empty file can read all that is written later.
+        mode,
       );
     } finally {
       this.promisedBytes -= promised;

@@ -2,6 +2,8 @@ import { expect } from 'chai';
 import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoreRules } from '../../src/sync/ignoreRules.js';
+import { IncrementalState } from '../../src/sync/incremental.js';
+import type { Profile } from '../../src/sync/names.js';
 import type { SyncEvent } from '../../src/sync/plan.js';
 import type { MemoryStore } from './memoryStore.js';
 import { kindsOf, twoFolders, type SyncedFolder } from './syncedFolder.js';
@@ -24,12 +26,15 @@ describe('the ignore file of a folder', () => {
   }
 
   /** A sync that must skip nothing. */
-  async function syncUnder(content: string | Buffer): Promise<{ uploaded: string[]; notes: string[] }> {
+  async function syncUnder(
+    content: string | Buffer,
+    profile: Profile = 'classic',
+  ): Promise<{ uploaded: string[]; notes: string[] }> {
     const notes: string[] = [];
     const emit = (event: SyncEvent): void => {
       if (event.kind === 'note') notes.push(event.text);
     };
-    const { operations, left } = await a.sync({ emit, ...(await rulesOf(content)) });
+    const { operations, left } = await a.sync({ emit, profile, ...(await rulesOf(content)) });
     expect(left).to.deep.equal([]);
     return { uploaded: operations.map(({ name }) => name).sort(), notes };
   }
@@ -103,6 +108,8 @@ describe('the ignore file of a folder', () => {
 
   for (const [rule, name] of [
     ['secret.key # private', 'secret.key'],
+    ['secret.key #1 priority', 'secret.key'],
+    ['secret.key # and *.pem?', 'secret.key'],
     ['"my notes.txt"', 'my notes.txt'],
     ['scan [1].pdf', 'scan [1].pdf'],
     ["'scan [1].pdf'\t# signed", 'scan [1].pdf'],
@@ -115,22 +122,75 @@ describe('the ignore file of a folder', () => {
     // As cmd.exe writes it, in code page 850.
     ['cl\x82.pem ', 'clé.pem'],
   ] as const)
-    it(`warns that the rule ${JSON.stringify(rule)} does not match ${name}, and gives one that does`, async () => {
+    it(`holds back ${name} under the rule ${JSON.stringify(rule)}, and gives a rule that matches it`, async () => {
       await symlink(a.path, join(root, 'link'));
       for (const each of [name, 'other', 'cle.txt']) await a.write(each, each);
       const line = Buffer.from(`${rule.replace('ROOT', root)}\n`, 'latin1');
       const { uploaded, notes } = await syncUnder(line);
-      expect(uploaded).to.have.members([name, 'other', 'cle.txt']);
+      expect(uploaded).to.have.members(['other', 'cle.txt']);
       expect(notes).to.have.length(1);
       const { isIgnored, doubtAbout } = await rulesOf(notes[0]?.split('add the line ')[1] ?? '');
       expect([isIgnored(name), doubtAbout?.(name)]).to.deep.equal([true, undefined]);
     });
 
-  for (const rule of ['* #*', 'Invoice #*', 'Invoice #1'])
+  for (const rule of ['* #*', 'Invoice #*', 'Invoice #1', 'Invoice #[0-9]'])
     it(`takes the rule "${rule}" literally, without a warning`, async () => {
       for (const name of ['Invoice', 'Invoice #1', 'other']) await a.write(name, name);
       expect(await syncUnder(rule)).to.deep.equal({ uploaded: ['Invoice', 'other'], notes: [] });
     });
+
+  it('takes a rule literally if it has a wildcard after the #, or matches a name in the store', async () => {
+    for (const name of ['Track', 'Invoice']) await a.write(name, name);
+    store.write('Invoice #1', 'of others');
+    expect(await syncUnder('Track #*\nInvoice #1')).to.deep.equal({
+      uploaded: ['Invoice', 'Track'],
+      notes: [],
+    });
+  });
+
+  describe('with a rule that has a comment', () => {
+    const RULE = '*.key # private\n';
+
+    it('syncs the files that the store already has, also without a base', async () => {
+      await a.write('old.key', 'old');
+      for (const name of ['old.key', 'theirs.key']) store.write(name, 'old');
+      expect(await syncUnder(RULE)).to.deep.equal({ uploaded: ['old.key', 'theirs.key'], notes: [] });
+      await a.write('old.key', 'edited');
+      const { notes } = await syncUnder(RULE);
+      expect(store.read('old.key')).to.equal('edited');
+      expect(notes.join()).to.include('"old.key" is synced, because');
+    });
+
+    it('does not send a new file as the conflict copy of a file in the store', async () => {
+      await a.write('id.key', 'mine');
+      store.write('id.key', 'theirs');
+      expect((await syncUnder('id.key # private')).uploaded).to.deep.equal([]);
+      expect([await a.contents(), store.lists.size]).to.deep.equal([{ 'id.key': 'mine' }, 1]);
+    });
+
+    it('holds back a whole folder with one warning, until the rule is removed', async () => {
+      await mkdir(join(a.path, 'deps/bin'), { recursive: true });
+      await a.write('deps/file', 'new');
+      await symlink('../file', join(a.path, 'deps/bin/link'));
+      const { uploaded, notes } = await syncUnder('deps/ # large', 'tree');
+      expect([uploaded, notes.length]).to.deep.equal([['.surfignore'], 1]);
+      expect(store.read('.surfattributes')).not.to.include('deps');
+      await rm(join(a.path, 'deps/bin/link'));
+      expect((await syncUnder('', 'tree')).uploaded).to.include('deps/file');
+    });
+
+    it('holds back a new file in a watched folder, also under rules that have just arrived', async () => {
+      await syncUnder(RULE, 'tree');
+      const kept = new IncrementalState();
+      for (const name of ['first.key', 'second.key']) {
+        await b.write(name, name);
+        kept.changedHere(name);
+        for (let round = 0; round < 2; round += 1)
+          await b.sync({ profile: 'tree', ...(await ignoreRules(b.path)) }, kept);
+      }
+      expect([...store.lists.keys()]).to.have.members(['.surfignore', '.surfattributes']);
+    });
+  });
 
   it('is refused when it is a symbolic link to a missing file', async () => {
     await symlink('../gone', join(a.path, '.surfignore'));

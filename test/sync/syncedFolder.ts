@@ -1,6 +1,7 @@
 import { lstat, mkdir, mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { IncrementalState } from '../../src/sync/incremental.js';
 import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
 import { syncFolder } from '../../src/sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../../src/sync/syncOptions.js';
@@ -29,18 +30,21 @@ export class SyncedFolder {
     private readonly host: string,
   ) {}
 
-  sync(changes: Partial<SyncOptions> = {}): Promise<SyncResult> {
-    return syncFolder({
-      files: new NodeFileSystem(this.path),
-      store: this.store,
-      profile: 'classic',
-      blockSize: 4,
-      host: this.host,
-      ...usual,
-      nowMs: () => Date.now(),
-      newId: () => `${this.host}-${(this.ids += 1)}`,
-      ...changes,
-    });
+  sync(changes: Partial<SyncOptions> = {}, kept?: IncrementalState): Promise<SyncResult> {
+    return syncFolder(
+      {
+        files: new NodeFileSystem(this.path),
+        store: this.store,
+        profile: 'classic',
+        blockSize: 4,
+        host: this.host,
+        ...usual,
+        nowMs: () => Date.now(),
+        newId: () => `${this.host}-${(this.ids += 1)}`,
+        ...changes,
+      },
+      kept,
+    );
   }
 
   write(name: string, text: string): Promise<void> {

@@ -289,7 +289,14 @@ export class SimClient {
       source: this.rules.rule,
       trashDays: 30,
       servers: [],
-      registry: undefined,
+      // A full round begins here, also if it takes over from an incremental round that had a plan.
+      registry: {
+        lookUp: () => {
+          hasPlan = false;
+          return Promise.resolve(undefined);
+        },
+        record: () => Promise.resolve(),
+      },
       nowMs: () => this.now(1),
       sleep: (ms) => new Promise((resolve) => void clientProcess.host.after(ms, resolve)),
       newId: () => clientProcess.newId(),

@@ -1,0 +1,76 @@
+import { shown } from '../config/savedText.js';
+import { parentOf } from './fileSystem.js';
+import type { IgnoreRules, RuleGuess } from './ignoreRules.js';
+import { ruleFor } from './nearMisses.js';
+import { isSame } from './plan.js';
+import type { Scan } from './scan.js';
+import type { SyncState } from './state.js';
+import type { RemoteMap } from './store.js';
+
+/**
+ * Decides which new files and folders stay out of the store because a rule such as `secret.key # private` was probably
+ * meant for them: an upload cannot be undone. The rule is valid as it stands, so whatever the store already has is
+ * synced as usual. The path of a folder ends with a slash.
+ */
+export class HeldBack {
+  private guess: RuleGuess | undefined;
+  private hasMatched = false;
+  /** The files of the store, and their folders. */
+  private readonly inStore = new Set<string>();
+
+  constructor(
+    private readonly rules: IgnoreRules,
+    private readonly state: SyncState,
+  ) {
+    this.guess = rules.guess?.([]);
+  }
+
+  ruleMeantFor(path: string): string | undefined {
+    const rule = this.guess?.(path);
+    this.hasMatched ||= rule !== undefined;
+    return rule;
+  }
+
+  isHeld(path: string): boolean {
+    return this.isCandidate(path) && !this.inStore.has(path);
+  }
+
+  /** Takes note of the names that exist on either side. @returns whether the scan has held back too much */
+  learn(scan: Scan, map: RemoteMap): boolean {
+    const { guess, isIgnored } = this.rules;
+    if (guess === undefined || !this.hasMatched) return false;
+    const existing = [...scan.ignored];
+    for (const [name, { content }] of map.files) {
+      if (content === null) continue;
+      if (isIgnored(name)) existing.push(name);
+      this.inStore.add(name);
+      for (let at = parentOf(name); at !== ''; at = parentOf(at)) this.inStore.add(`${at}/`);
+    }
+    this.guess = guess(existing);
+    return scan.held.some((path) => !this.isHeld(path));
+  }
+
+  /** All that is held back. This includes a new file that differs from the store's, whose conflict copy would be sent. */
+  pathsIn(scan: Scan, map: RemoteMap): string[] {
+    if (!this.hasMatched) return [];
+    const unsent = [...scan.files].filter(
+      ([name, { content }]) =>
+        this.isCandidate(name) && !isSame(content, map.files.get(name)?.content ?? null),
+    );
+    return [...scan.held, ...unsent.map(([name]) => name)];
+  }
+
+  warningAbout(path: string): string {
+    return (
+      `warning: ${shown(path)} is not uploaded, because the rule ${shown(this.ruleMeantFor(path) ?? '')} may be meant for it: ` +
+      `to sync it, change that rule; to ignore it, add the line ${ruleFor(path)}`
+    );
+  }
+
+  /** Whether a rule may be meant for a path that this folder does not sync yet. */
+  private isCandidate(path: string): boolean {
+    if (this.ruleMeantFor(path) === undefined) return false;
+    const { base, attributes } = this.state;
+    return path.endsWith('/') ? !attributes.has(path) : (base.get(path)?.content ?? null) === null;
+  }
+}
