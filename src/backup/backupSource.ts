@@ -124,7 +124,13 @@ export class BackupSource {
       }
     };
     try {
-      const answer = await this.ask({ ...request, bodyBytesMax: () => Infinity, onBody }, writing.signal);
+      // A server that works answers within `READ_MS`, so a short timeout need not wait long for a frozen one.
+      const silenceMs = Math.min(SILENCE_MS, Math.max(this.options.timeoutMs, 2 * READ_MS));
+      const answer = await requestWithIdleTimeout(
+        this.client,
+        { ...request, bodyBytesMax: () => Infinity, onBody },
+        { silenceMs, signal: writing.signal },
+      );
       if (!(answer instanceof HttpError)) onBody(answer.body);
       writing.signal.throwIfAborted();
       return answer;
@@ -180,8 +186,8 @@ export class BackupSource {
     }
   }
 
-  private ask(request: HttpRequest, signal?: AbortSignal): Promise<HttpResponse | HttpError> {
-    return requestWithIdleTimeout(this.client, request, { silenceMs: SILENCE_MS, ...(signal && { signal }) });
+  private ask(request: HttpRequest): Promise<HttpResponse | HttpError> {
+    return requestWithIdleTimeout(this.client, request, { silenceMs: SILENCE_MS });
   }
 }
 

@@ -54,6 +54,12 @@ describe('saving a backup', () => {
     expect([await lostIn(first.file), await lostIn(second.file)]).to.deep.equal([[], []]);
   });
 
+  it('gives up on a frozen server in seconds if its timeout is short', async function () {
+    this.timeout(25_000);
+    const frozen = await serving(() => undefined);
+    expect(await rejection(saveBackup(sourceOf([frozen]), folder))).to.include({ kind: 'noLeader' });
+  });
+
   it('notices a block of the backup that is missing or corrupt, and the next save replaces it', async () => {
     const [missing = '', damaged = ''] = await server.write('a', 'one', 'two', 'three');
     const { file } = await server.save(folder);
