@@ -18,6 +18,8 @@ const STALLED_MS = 2_000;
 /** The same for the batches that unfinished long responses list, each of which takes some bytes of memory. */
 const CROWDED_BATCHES = 1_000_000;
 let listedBatches = 0;
+/** The last periodic check that found the streams crowded. It aborts all that have stalled, not just the first. */
+let crowdedAtMs: number | undefined;
 /** The streams that count towards the limit, beginning with the stream that has read nothing for the longest time. */
 const behind = new Map<StreamCall, { readonly sinceMs: number }>();
 
@@ -101,7 +103,9 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   override checkTime(now: number): void {
     super.checkTime(now);
-    if (isCrowded() && this.isBlocked && now - (behind.get(this)?.sinceMs ?? now) > STALLED_MS) this.abort();
+    if (isCrowded()) crowdedAtMs = now;
+    if (crowdedAtMs === now && this.isBlocked && now - (behind.get(this)?.sinceMs ?? now) > STALLED_MS)
+      this.abort();
     else if (this.needsRoom && unread.bytes < CROWDED_BYTES) {
       this.needsRoom = false;
       this.resume();
