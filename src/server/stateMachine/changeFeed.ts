@@ -164,9 +164,11 @@ class PageBuilder {
   /** Continues the feed. Returns the last revision that was covered if the page is full, or undefined at the end. */
   addChanges(since: number): number | undefined {
     const { of } = this.query;
-    return this.addRevisions(since, this.state.changes[of].changesAfter(since), ({ name, revision }) =>
-      this.add({ ...recordOf(this.state, of, name), revision }),
-    );
+    return this.addRevisions(since, this.state.changes[of].changesAfter(since), ({ name, revision }) => {
+      const record = recordOf(this.state, of, name);
+      // One revision may have 100,000 removals, for which a spread would be slow.
+      this.add('removed' in record ? { name, revision, removed: true } : { ...record, revision });
+    });
   }
 
   /** Like {@link addChanges}, from the history. */
