@@ -269,6 +269,8 @@ describe('three durable servers with the heap of the Kubernetes manifests', func
     });
     await call('KV/DeleteRange', ALL);
     const all = await Promise.all(statuses);
-    expect(new Set(all)).to.deep.equal(new Set([200]));
+    // A reader whose turn does not come within its deadline is told to try again.
+    expect(all).to.include(200);
+    expect(all.filter((status) => status !== 200 && status !== 503)).to.deep.equal([]);
   });
 });

@@ -103,7 +103,7 @@ export class ChangeReader {
       const asked = { ...query, cursor, unchangedUntil };
       const built =
         this.parts.build?.(caller, (reserve) => this.pageInSlices(asked, reserve)) ?? this.pageNow(asked);
-      const page = built instanceof Promise ? await built : built;
+      const page = built instanceof Promise ? await deadline.limit(built, tooBusy) : built;
       if (page === 'noTimeline') {
         await this.beginTimeline(limits);
         await this.readWithRevisions(limits);
@@ -184,6 +184,10 @@ export class ChangeReader {
     this.indexing.set(job, promise);
     return promise;
   }
+}
+
+function tooBusy(): ServiceError {
+  return new ServiceError('overloaded', 'the pages of other readers came first; try again later');
 }
 
 function levelTooLow(level: number, reason: string): ServiceError {

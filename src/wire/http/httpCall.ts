@@ -204,11 +204,13 @@ export class HttpCall extends ClientCall {
   }
 
   get answerMemory(): UnfinishedReply | undefined {
-    if (this.reserved === undefined && !this.isGone) {
+    // Memory that is reserved after the reply has closed would never be released.
+    if (this.isGone || this.reply.headersSent) return undefined;
+    if (this.reserved === undefined) {
       const reserved = (this.reserved = new UnfinishedReply());
       this.reply.once('close', () => reserved.release());
     }
-    return this.isGone ? undefined : this.reserved;
+    return this.reserved;
   }
 
   /** Whether the client has disconnected, so that a response would be lost. */
