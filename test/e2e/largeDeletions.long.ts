@@ -178,6 +178,7 @@ describe('three durable servers with the heap of the Kubernetes manifests', func
     '100,000 small keys': { count: 100_000, valueBytes: 10 },
     '100,000 keys that fill the store': { count: 100_000, valueBytes: 1_120 },
     'values of 1 MiB that fill the store': { count: 123, valueBytes: MIB },
+    'long binary keys': { count: 3_000, valueBytes: 1, suffix: Buffer.alloc(4_000, 0xff) },
   }))
     it(`deliver the deletion of ${title} to 100 watchers`, () => deleteUnderWatchers(keys));
 

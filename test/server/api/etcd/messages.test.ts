@@ -10,10 +10,14 @@ import type { Encode } from '../../../../src/server/api/etcd/transport/pieces.js
 import { schema, signatureOf } from '../../../../src/server/api/etcd/transport/schema.js';
 import { framed } from '../../../support/rawGrpc.js';
 
+/** Fields of Status that the package does not have yet. */
+const NEWER_FIELDS = ['storageVersion', 'dbSizeQuota'];
+
 /** Everything but the names of the types. The package has changed the case of the values of enums. */
 function shapeOf(type: Type, outer: readonly Type[] = []): unknown {
   if (outer.includes(type)) return outer.indexOf(type);
-  return type.fieldsArray.map(({ name, id, repeated, partOf, resolvedType: inner, type: scalar }) => [
+  const fields = type.fieldsArray.filter(({ name }) => !NEWER_FIELDS.includes(name));
+  return fields.map(({ name, id, repeated, partOf, resolvedType: inner, type: scalar }) => [
     ...[name, id, repeated, partOf?.name],
     inner instanceof protobuf.Type
       ? shapeOf(inner, [...outer, type])
