@@ -41,12 +41,12 @@ const REPLACEMENTS = {
 
   // The commands and reads of feature level 3, with their clients and checks.
   'src/server/stateMachine/historyCommands.ts': { historyCommands: '[]' },
-  'src/server/stateMachine/txnCommand.ts': { runTxn: '{ type: "kvTxn" }' },
+  'src/server/stateMachine/etcdTxnCommand.ts': { runTxn: '{ type: "kvTxn" }' },
   'src/server/stateMachine/leaseCommands.ts': { leaseCommands: '[]' },
   'src/server/stateMachine/changeFeed.ts': unreachable('historyPage'),
   'src/server/stateMachine/history.ts': { link: '{}', ...unreachable('unlink', 'at', 'hold', 'date') },
   'src/server/stateMachine/leases.ts': unreachable('renew', 'start'),
-  'src/server/stateMachine/transaction.ts': unreachable('obstacleTo'),
+  'src/server/stateMachine/transactionSteps.ts': unreachable('obstacleTo'),
   'src/server/service/leaseRenewals.ts': { LeaseRenewals: '{}' },
   'src/server/revisions/leaseTimer.ts': { LeaseTimer: '{ reconsider() {} }' },
   'lab/sim/reference.ts': unreachable('maintainAtLevel3', 'deleteAll', 'runTxn', 'fileAt'),

@@ -19,7 +19,7 @@ import type {
   NameSpace,
   Step,
 } from '../../src/protocol/records.js';
-import type { Txn } from '../../src/server/stateMachine/txn.js';
+import type { Txn } from '../../src/server/stateMachine/etcdTxn.js';
 import { ReferenceHistory } from './referenceHistory.js';
 import { byBytes, referenceTxn } from './referenceTxn.js';
 import { changeIn } from './voters.js';

@@ -85,11 +85,20 @@ export class ReferenceHistory {
 
   /** Whether a server has the same settings, dates and order of changes. */
   matches(history: ServiceState['files' | 'keys']['history']): boolean {
-    const { bytesMax, forMs, compacted, horizon, hold } = history.retention;
+    const { bytesMax, forMs, compactionRevision, completeAfter, hold } = history.retention;
     const textOf = (changes: readonly NamedChange[], ...rest: readonly unknown[]): string =>
       JSON.stringify([changes.map(({ name, revision }) => [name, revision]), rest]);
     return (
-      textOf(history.frozen(), history.bytes, history.dates, bytesMax, forMs, compacted, horizon, hold) ===
+      textOf(
+        history.frozen(),
+        history.bytes,
+        history.dates,
+        bytesMax,
+        forMs,
+        compactionRevision,
+        completeAfter,
+        hold,
+      ) ===
       textOf(
         this.changes,
         this.bytes,

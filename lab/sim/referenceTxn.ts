@@ -3,7 +3,7 @@ import { bytesOfName } from '../../src/protocol/binaryNames.js';
 import type { RequestResult } from '../../src/protocol/command.js';
 import type { KeyRecord, KeyStep } from '../../src/protocol/records.js';
 import type { KeyRange } from '../../src/server/stateMachine/keyRange.js';
-import type { Txn, TxnAction, KeyComparison } from '../../src/server/stateMachine/txn.js';
+import type { Txn, TxnAction, KeyComparison } from '../../src/server/stateMachine/etcdTxn.js';
 import type { ReferenceHistory } from './referenceHistory.js';
 
 interface ReferenceKeys {

@@ -2,7 +2,7 @@ import type { SweepResult } from '../server/blocks/blockStore.js';
 import { keyOf } from '../protocol/blocks.js';
 import { credentialsOf } from '../client/credentials.js';
 import type { ServerAddress } from '../config/clusterFile.js';
-import type { ReplacedVersions, HistoryOutcome } from '../server/service/collectionService.js';
+import type { ReplacedVersions, HistoryOutcome } from '../server/service/garbageCollectionService.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import { isAnswered, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';

@@ -4,7 +4,7 @@ import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
 import { HISTORY_LEVEL } from '../protocol/history.js';
 import { GRACE_MS } from '../server/blocks/collectedStore.js';
 import { MetadataClient, SurfStoreClient } from '../client/index.js';
-import type { ReplacedVersions } from '../server/service/collectionService.js';
+import type { ReplacedVersions } from '../server/service/garbageCollectionService.js';
 import { counted } from '../util/format.js';
 import { addressOf } from '../wire/net/connections.js';
 import { messageOf } from '../util/errors.js';

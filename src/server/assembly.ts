@@ -114,7 +114,7 @@ export async function assembleApis(
       (leader) => peers.dashboardCalls.whyUnreachable(leader),
     ),
     routes: [
-      new KeyValueHttp(services.keys, services.revisions, bodyBytesMax),
+      new KeyValueHttp(services.keys, services.records, bodyBytesMax),
       new RevisionHttp(operations, bodyBytesMax),
       new ContentHttp(services, bodyBytesMax),
       messages,

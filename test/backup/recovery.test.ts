@@ -158,7 +158,7 @@ describe('recovering a directory', () => {
     expect([level.current, leases.has('7'), historyBytes]).to.deep.equal([3, true, 0]);
     expect(keys.recordOf('k')).to.include({ ...binary, revision: 100 });
     for (const { history } of [files, keys])
-      expect(history.retention).to.include({ bytesMax: 50_000, compacted: 100, horizon: 100 });
+      expect(history.retention).to.include({ bytesMax: 50_000, compactionRevision: 100, completeAfter: 100 });
   });
 
   it('begins a new epoch, because the blocks of an upload may have been on the lost disks', () => {

@@ -221,7 +221,7 @@ describe('restoring a backup', () => {
       expect(await restore({ firstRevision: 1_000 })).to.include({ level: 3 });
       expect(await readOwner(path)).to.include({ format: 6 });
       const { state } = await contentOf(first, path);
-      const empty = { compacted: 1_000, horizon: 1_000, isUndated: true };
+      const empty = { compactionRevision: 1_000, completeAfter: 1_000, needsTimestamp: true };
       expect(state.files.history.retention).to.include({ ...empty, bytesMax: 50_000, forMs: 60_000 });
       expect(state.keys.history.retention).to.include({ ...empty, bytesMax: 9_000 });
       expect(state.historyBytes).to.equal(0);

@@ -108,7 +108,7 @@ export const accessMutations: readonly Mutation[] = [
   mutation(
     'ac15',
     'a transaction writes the names that its token may only read',
-    'src/server/service/revisionService.ts',
+    'src/server/service/recordService.ts',
     "? 'read' : 'write'",
     "? 'read' : 'read'",
   ),

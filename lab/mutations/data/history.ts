@@ -20,7 +20,12 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     'changesFrom(since + 1)',
     'changesFrom(since)',
   ],
-  ['the feed of every change skips compacted changes silently', feed, 'since < retention.horizon', 'false'],
+  [
+    'the feed of every change skips compacted changes silently',
+    feed,
+    'since < retention.completeAfter',
+    'false',
+  ],
   ['a lease leaves a key behind', keys, 'this.deleteAll(keys);', 'this.deleteAll(keys.slice(0, 2));'],
   [
     'a lease is timed at half its time to live',
@@ -60,12 +65,12 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     'Math.max(watcher.next, revision)',
     'revision',
   ],
-  ['a watcher of a range skips what a snapshot lacks', hub, 'history.retainedAfter > seen', 'false'],
+  ['a watcher of a range skips what a snapshot lacks', hub, 'history.inMemoryAfter > seen', 'false'],
   ['progress overtakes the events of a watcher', hub, 'watcher.group.idle.has(watcher) && ', ''],
   [
     'a long read continues after its revision was released',
     'src/server/revisions/keyView.ts',
-    ' && history.retainedAfter <= revision',
+    ' && history.inMemoryAfter <= revision',
     '',
   ],
 ];

@@ -10,7 +10,7 @@ const expiry = 'src/server/revisions/expiry.ts';
 const bugs: readonly (readonly [title: string, file: string, find: string, replace: string])[] = [
   [
     'a transaction performs an action before it checks the last condition',
-    'src/server/stateMachine/transaction.ts',
+    'src/server/stateMachine/transactionSteps.ts',
     'if (failed >= 0) return `conflict:${failed}`;',
     'if (failed >= 0) {\n    for (const step of steps.slice(0, failed)) perform(store, step);\n    return `conflict:${failed}`;\n  }',
   ],

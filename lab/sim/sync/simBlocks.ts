@@ -19,7 +19,7 @@ import {
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 import { referencedBlocks } from '../../../src/server/blocks/referencedBlocks.js';
 import { BlockService } from '../../../src/server/service/blockService.js';
-import { CollectionService } from '../../../src/server/service/collectionService.js';
+import { GarbageCollectionService } from '../../../src/server/service/garbageCollectionService.js';
 import type { Prng } from '../prng.js';
 import type { SimCluster } from '../simCluster.js';
 import type { SimHost, VirtualTime } from '../simHost.js';
@@ -184,7 +184,7 @@ export class SimBlocks {
     if (!own.isShared) look();
     return [
       new CollectionHttp(
-        new CollectionService(
+        new GarbageCollectionService(
           {
             node,
             log: simLogOf(router),

@@ -8,7 +8,13 @@ import { HISTORY_BYTES_MAX, RENEWED_LEASES_MAX } from '../../protocol/history.js
 import { InputError } from '../../protocol/inputError.js';
 import { TTL_MS_MIN, TTL_MS_MAX } from '../../protocol/records.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
-import { checkTimeout, requestIdFrom, checkRange, checkBound, checkPageLimit } from '../service/commands.js';
+import {
+  checkTimeout,
+  requestIdFrom,
+  checkRange,
+  checkBound,
+  checkPageLimit,
+} from '../service/argumentChecks.js';
 import type { RequestContext } from '../service/context.js';
 import type { HistoryService } from '../service/historyService.js';
 import type { LeaseService } from '../service/leaseService.js';
@@ -24,7 +30,7 @@ import {
   checkSpace,
   checkLeaseId,
 } from '../service/revisionInput.js';
-import type { RevisionService } from '../service/revisionService.js';
+import type { RecordService } from '../service/recordService.js';
 import type { Services } from '../service/services.js';
 import type { Needs } from './access.js';
 
@@ -70,13 +76,13 @@ export function runOperation(
 }
 
 export function jsonOperations(
-  { revisions, history, leases }: Pick<Services, 'revisions' | 'history' | 'leases'>,
+  { records, history, leases }: Pick<Services, 'records' | 'history' | 'leases'>,
   names: ServerOptions['names'],
 ): JsonOperation[] {
-  return [...revisionOperations(revisions, names), ...historyOperations(history), ...leaseOperations(leases)];
+  return [...revisionOperations(records, names), ...historyOperations(history), ...leaseOperations(leases)];
 }
 
-function revisionOperations(service: RevisionService, names: ServerOptions['names']): JsonOperation[] {
+function revisionOperations(service: RecordService, names: ServerOptions['names']): JsonOperation[] {
   return [
     {
       name: 'getrecords',

@@ -36,9 +36,9 @@ export function alertConditionsOf(
 }
 
 function isRetentionUnmet({ files: { history } }: Replica['state']): boolean {
-  const { isFull, forMs, compacted } = history.retention;
+  const { compactedByBudget, forMs, compactionRevision } = history.retention;
   const nowMs = Date.now();
-  return isFull && Math.max(0, nowMs - (history.timeOf(compacted) ?? nowMs)) < forMs;
+  return compactedByBudget && Math.max(0, nowMs - (history.timeOf(compactionRevision) ?? nowMs)) < forMs;
 }
 
 export function hasOpenHooks(setup: ServerSetup): boolean {

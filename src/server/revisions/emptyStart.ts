@@ -9,8 +9,10 @@ const ALL_KEYS: KeyRange = { key: '', end: '\0' };
 
 /** Whether the revision is before the beginning of the history, and nothing was compacted since. */
 export function precedesHistory({ keys: { history } }: ServiceState, revision: number): boolean {
-  const { compacted, horizon } = history.retention;
-  return history.isKept && revision > 0 && revision < compacted && compacted === horizon;
+  const { compactionRevision, completeAfter } = history.retention;
+  return (
+    history.isKept && revision > 0 && revision < compactionRevision && compactionRevision === completeAfter
+  );
 }
 
 /**
@@ -21,9 +23,13 @@ export function precedesHistory({ keys: { history } }: ServiceState, revision: n
  */
 export function* equivalentRevision(state: ServiceState, revision: number, range = ALL_KEYS): Sliced<number> {
   if (!precedesHistory(state, revision)) return revision;
-  const { compacted } = state.keys.history.retention;
+  const { compactionRevision } = state.keys.history.retention;
   // No client has seen a key at revision 1.
-  if (revision > 1 && state.changes.keys.mayHaveRemovedBy(compacted)) return revision;
-  const { count } = yield* new KeyView(state, compacted).read({ ...range, revision: 0, wants: 'count' });
-  return count === 0 ? compacted : revision;
+  if (revision > 1 && state.changes.keys.mayHaveRemovedBy(compactionRevision)) return revision;
+  const { count } = yield* new KeyView(state, compactionRevision).read({
+    ...range,
+    revision: 0,
+    wants: 'count',
+  });
+  return count === 0 ? compactionRevision : revision;
 }

@@ -7,7 +7,7 @@ import { type KeyRange, boundsOf, isWithin } from '../stateMachine/keyRange.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { type NameRange, mergedNames, workOf } from '../stateMachine/sortedKeys.js';
 import { type StoredValue, bytesOfStored } from '../stateMachine/storedValue.js';
-import { plainValueOf } from '../stateMachine/txnCommand.js';
+import { plainValueOf } from '../stateMachine/etcdTxnCommand.js';
 
 /** One version of a key. */
 export interface KeyVersion {
@@ -58,7 +58,7 @@ export function answerBytesOf({ name, stored }: KeyVersion, withValue = true): n
 
 /** The history of keys. @throws ServiceError unless this server has all changes after this revision */
 export function retainedHistory({ keys: { history } }: ServiceState, revision: number): History<StoredValue> {
-  if (history.isKept && history.retainedAfter <= revision) return history;
+  if (history.isKept && history.inMemoryAfter <= revision) return history;
   throw new ServiceError(
     'timedOut',
     'the revision of this call was discarded before its answer was complete',

@@ -113,7 +113,7 @@ export class WatchHub {
     const { seen } = this;
     if (this.all.size === 0 || history.lastRevision === seen) return;
     this.seen = history.lastRevision;
-    if (history.retainedAfter > seen || !this.wakeAffected(seen + 1))
+    if (history.inMemoryAfter > seen || !this.wakeAffected(seen + 1))
       for (const watcher of this.all) this.wake(watcher, seen + 1);
   }
 
@@ -160,9 +160,9 @@ export class WatchHub {
     const { history } = this.state.keys;
     const { group, sink, next } = watcher;
     const { bounds, idle } = group;
-    if (next <= history.retainedAfter || !history.isKept) {
+    if (next <= history.inMemoryAfter || !history.isKept) {
       this.remove(watcher);
-      sink.compacted(history.retention.compacted);
+      sink.compacted(history.retention.compactionRevision);
       return;
     }
     const { last } = this;

@@ -17,7 +17,7 @@ import { isTombstone } from '../stateMachine/fileMetadata.js';
 import type { BlockService } from './blockService.js';
 import { type RequestContext, untimed } from './context.js';
 import { requireName } from './permissions.js';
-import type { RevisionService } from './revisionService.js';
+import type { RecordService } from './recordService.js';
 
 /** A hash takes less than this many bytes of a request to a peer. */
 const HASH_BYTES = 100;
@@ -45,14 +45,14 @@ export class ContentService {
   private transfers = 0;
 
   constructor(
-    private readonly revisions: RevisionService,
+    private readonly records: RecordService,
     private readonly blocks: BlockService,
     private readonly options: Pick<ServerOptions, 'bodyBytesMax' | 'names'>,
   ) {}
 
   /** Undefined for a file that is absent or deleted. */
   async find(name: string, at: Moment | undefined, context: RequestContext): Promise<FileRecord | undefined> {
-    const [record] = (await this.revisions.getRecords({ files: [name], keys: [] }, at, context)).files;
+    const [record] = (await this.records.getRecords({ files: [name], keys: [] }, at, context)).files;
     return record === undefined || 'removed' in record || isTombstone(record.hashlist) ? undefined : record;
   }
 
@@ -140,11 +140,11 @@ export class ContentService {
     );
     const steps = [{ file: name, hashlist, ...(ifRevision !== undefined && { ifRevision }) }];
     try {
-      return await this.revisions.transact(steps, epoch, context);
+      return await this.records.transact(steps, epoch, context);
     } catch (error) {
       if (!(error instanceof ServiceError) || error.kind !== 'epochMoved' || context.request !== undefined)
         throw error;
-      return this.revisions.transact(steps, await this.epochWith(hashlist, context), context);
+      return this.records.transact(steps, await this.epochWith(hashlist, context), context);
     }
   }
 
@@ -171,7 +171,7 @@ export class ContentService {
 
   /** The epoch after a garbage collection has begun, if that has left all these blocks. */
   private async epochWith(hashes: readonly string[], context: RequestContext): Promise<number> {
-    await this.revisions.getRecords({ files: [], keys: [] }, undefined, context);
+    await this.records.getRecords({ files: [], keys: [] }, undefined, context);
     const { epoch, stored } = await untimed(
       this.blocks.stored([...new Set(hashes)], 'cluster', context),
       context,

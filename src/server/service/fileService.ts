@@ -10,7 +10,7 @@ import type { ChangeWaiters } from '../revisions/changeWaiters.js';
 import type { KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf } from '../stateMachine/commandText.js';
 import type { FileList } from '../stateMachine/fileMetadata.js';
-import { requireKnown } from './commands.js';
+import { requireKnown } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { forgetDeleted } from './forgetting.js';
 import { requireLevel, requireAnyPrefix, permits, requireName } from './permissions.js';

@@ -18,7 +18,7 @@ import {
 import type { RequestContext } from './context.js';
 import { requireName, requireAnyPrefix, requireLevel } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
-import type { RevisionService } from './revisionService.js';
+import type { RecordService } from './recordService.js';
 
 /** How long a hold lasts. A revert that takes longer renews its hold. */
 const HOLD_MS = 5 * 60 * 1000;
@@ -27,7 +27,7 @@ const HOLD_MS = 5 * 60 * 1000;
 export class HistoryService {
   constructor(
     private readonly replica: Pick<Replica, 'state'>,
-    private readonly revisions: Pick<RevisionService, 'requireHistoryLevel'>,
+    private readonly records: Pick<RecordService, 'requireHistoryLevel'>,
     private readonly log: ReplicatedLog,
   ) {}
 
@@ -45,7 +45,7 @@ export class HistoryService {
 
   async keep(settings: HistorySettings, context: RequestContext): Promise<HistoryStatus> {
     requireLevel(context, 'operate');
-    await this.revisions.requireHistoryLevel(context);
+    await this.records.requireHistoryLevel(context);
     await this.log.propose({ type: 'keepHistory', ...settings }, context);
     return this.statusAfterWrite(context);
   }

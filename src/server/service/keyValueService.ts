@@ -11,7 +11,7 @@ import {
 } from '../../protocol/records.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
-import { leaseNotFound } from './commands.js';
+import { leaseNotFound } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { requireName, readablePrefixes, requireAnyPrefix, needsForSync } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
@@ -52,7 +52,7 @@ export class KeyValueService {
     return result === 'applied';
   }
 
-  /** For `RevisionService`, which checks the permissions and the feature level first. @throws ServiceError, InputError */
+  /** For `RecordService`, which checks the permissions and the feature level first. @throws ServiceError, InputError */
   async transact(
     steps: readonly Step[],
     epoch: number | undefined,

@@ -5,8 +5,8 @@ import type { Command } from '../stateMachine/commandTable.js';
 import { boundsOf } from '../stateMachine/keyRange.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
 import { AFTER_ALL_BYTES } from '../stateMachine/sortedKeys.js';
-import { partsOfTxn } from '../stateMachine/txn.js';
-import { BYTES_PER_KEY } from '../stateMachine/txnCommand.js';
+import { partsOfTxn } from '../stateMachine/etcdTxn.js';
+import { BYTES_PER_KEY } from '../stateMachine/etcdTxnCommand.js';
 import type { WaitContext } from './context.js';
 
 /** An entry that touches fewer keys never waits. */

@@ -4,13 +4,13 @@ import { ServiceError } from '../../protocol/errors.js';
 import { type GrantedLease, HISTORY_LEVEL, type LeaseInfo, type LeasePage } from '../../protocol/history.js';
 import type { Replica } from '../replica/replica.js';
 import type { LeaseTimer } from '../revisions/leaseTimer.js';
-import { leaseNotFound, removedCountIn } from './commands.js';
+import { leaseNotFound, removedCountIn } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { LeaseRenewals } from './leaseRenewals.js';
 import { requireAnyPrefix, requireLease, permits, permitsAll } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import { loggedRequest } from './requestScope.js';
-import type { RevisionService } from './revisionService.js';
+import type { RecordService } from './recordService.js';
 
 /** A page ends after the keys of its leases have reached this number, because each is checked for a limited token. */
 const CHECKED_KEYS_MAX = 100_000;
@@ -21,7 +21,7 @@ export class LeaseService {
 
   constructor(
     private readonly replica: Pick<Replica, 'state'>,
-    private readonly revisions: Pick<RevisionService, 'requireHistoryLevel'>,
+    private readonly records: Pick<RecordService, 'requireHistoryLevel'>,
     private readonly log: ReplicatedLog,
     private readonly timer: Pick<LeaseTimer, 'leftMsOf'>,
   ) {
@@ -38,7 +38,7 @@ export class LeaseService {
   /** Grants a lease with a chosen id. False if that id is in use. */
   async grantAs(id: string, ttlMs: number, context: RequestContext): Promise<boolean> {
     requireAnyPrefix(context, 'write', 'keys');
-    await this.revisions.requireHistoryLevel(context);
+    await this.records.requireHistoryLevel(context);
     return (await this.log.propose({ type: 'grantLease', id, ttlMs }, context)) === 'applied';
   }
 

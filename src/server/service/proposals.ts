@@ -8,7 +8,7 @@ import { definitionOf, type Command } from '../stateMachine/commandTable.js';
 import { commandOf, decodeLongCommand } from '../stateMachine/commandText.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { bytesOnTheWire } from '../../wire/xml/text.js';
-import { checkClientId, checkKey, checkValue } from './commands.js';
+import { checkClientId, checkKey, checkValue } from './argumentChecks.js';
 import { checkSteps } from './revisionInput.js';
 
 /** Room for the envelope of a message that carries a single entry. */

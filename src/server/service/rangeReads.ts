@@ -3,8 +3,8 @@ import type { Sliced } from '../../wire/slices/sliced.js';
 import { equivalentRevision, precedesHistory } from '../revisions/emptyStart.js';
 import { KeyView, type RangeQuery, type Reserve } from '../revisions/keyView.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
-import { partsOfTxn, type Txn, type TxnObstacle } from '../stateMachine/txn.js';
-import { obstacleToRead, TxnPlan } from '../stateMachine/txnCommand.js';
+import { partsOfTxn, type Txn, type TxnObstacle } from '../stateMachine/etcdTxn.js';
+import { obstacleToRead, TxnPlan } from '../stateMachine/etcdTxnCommand.js';
 import { type ActionAnswer, type RangeAction, type TxnAnswer, TxnAnswers } from './txnAnswers.js';
 
 export function* readRange(

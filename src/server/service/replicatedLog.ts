@@ -12,7 +12,7 @@ import type { NodeId } from '../../raft/types.js';
 import { whenReady } from '../../wire/slices/inSlices.js';
 import type { Command, KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../stateMachine/commandText.js';
-import { requireKnown } from './commands.js';
+import { requireKnown } from './commandResults.js';
 import type { RequestContext, WaitContext } from './context.js';
 import type { Proposals } from './proposals.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';

@@ -10,7 +10,7 @@ import {
 } from '../../protocol/command.js';
 import { randomSessionDigits } from '../replica/replica.js';
 import type { Command } from '../stateMachine/commandTable.js';
-import { requireOpened } from './commands.js';
+import { requireOpened } from './commandResults.js';
 import type { RequestContext } from './context.js';
 
 /** The caller's request id as it is written to the log. */

@@ -8,7 +8,7 @@ import type { Sliced } from '../../wire/slices/sliced.js';
 import type { ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { VersionQuery } from '../stateMachine/pastReads.js';
 import { isRevision } from '../stateMachine/revisions.js';
-import { FILE_MEMBERS, KEY_MEMBERS } from '../stateMachine/transaction.js';
+import { FILE_MEMBERS, KEY_MEMBERS } from '../stateMachine/transactionSteps.js';
 import {
   checkBound,
   checkKey,
@@ -17,7 +17,7 @@ import {
   checkValue,
   checkAnyKey,
   isBinaryKey,
-} from './commands.js';
+} from './argumentChecks.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 
 export type Members = Readonly<Record<string, unknown>>;

@@ -8,7 +8,7 @@ import { BackupService } from './backupService.js';
 import { BlockService } from './blockService.js';
 import { BrowseService } from './browseService.js';
 import { ClusterService } from './clusterService.js';
-import { CollectionService } from './collectionService.js';
+import { GarbageCollectionService } from './garbageCollectionService.js';
 import { ContentService } from './contentService.js';
 import type { WaitContext } from './context.js';
 import { FileService } from './fileService.js';
@@ -17,24 +17,24 @@ import { KeyValueService } from './keyValueService.js';
 import { LeaseService } from './leaseService.js';
 import { MemberService, type MemberParts } from './memberService.js';
 import { Proposals } from './proposals.js';
-import { RangeService } from './rangeService.js';
+import { KeyRangeService } from './keyRangeService.js';
 import { ReplicatedLog } from './replicatedLog.js';
-import { type RevisionService, type ReserveMemory, buildRevisionService } from './revisionService.js';
+import { type RecordService, type ReserveMemory, buildRecordService } from './recordService.js';
 import { WatchService } from './watchService.js';
 
 /** Every operation of the product. A transport parses a request, calls one of these, and writes the answer. */
 export interface Services {
   readonly files: FileService;
   readonly keys: KeyValueService;
-  readonly revisions: RevisionService;
+  readonly records: RecordService;
   readonly history: HistoryService;
   readonly leases: LeaseService;
-  readonly ranges: RangeService;
+  readonly ranges: KeyRangeService;
   readonly watches: WatchService;
   readonly contents: ContentService;
   readonly browser: BrowseService;
   readonly blocks: BlockService;
-  readonly collection: CollectionService;
+  readonly collection: GarbageCollectionService;
   readonly backups: BackupService;
   readonly cluster: ClusterService;
   readonly members: MemberService;
@@ -66,7 +66,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     salt,
   });
   const keys = new KeyValueService(log, state.keys, node);
-  const { revisions, waiters, expiry } = buildRevisionService(replica, log, keys, reserve);
+  const { records, waiters, expiry } = buildRecordService(replica, log, keys, reserve);
   const leaseTimer = new LeaseTimer(state, node, log.proposeOwn, systemClock);
   replica.onChange(() => leaseTimer.reconsider());
   const watches = new WatchService(replica, log);
@@ -83,15 +83,15 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
   return {
     files: new FileService(replica, log, waiters),
     keys,
-    revisions,
-    history: new HistoryService(replica, revisions, log),
-    leases: new LeaseService(replica, revisions, log, leaseTimer),
-    ranges: new RangeService(replica, { log, revisions }),
+    records,
+    history: new HistoryService(replica, records, log),
+    leases: new LeaseService(replica, records, log, leaseTimer),
+    ranges: new KeyRangeService(replica, { log, records }),
     watches,
     browser: new BrowseService({ state, blocks, expiry, leaseTimer }),
     blocks: blockService,
-    contents: new ContentService(revisions, blockService, options),
-    collection: new CollectionService(collecting, own, backfill, parts.onCollected),
+    contents: new ContentService(records, blockService, options),
+    collection: new GarbageCollectionService(collecting, own, backfill, parts.onCollected),
     backups: new BackupService(replica, log, { program: status.version, bucket: blocks.isShared }),
     cluster: new ClusterService(replica, log, parts.pingPeer, options.electionMinMs),
     members: new MemberService(replica, parts, options),

@@ -3,7 +3,7 @@
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { type RangeQuery, type RangeResult, type Reserve, KeyView } from '../revisions/keyView.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
-import type { TxnPut, TxnDelete, Txn, TxnOutcome } from '../stateMachine/txn.js';
+import type { TxnPut, TxnDelete, Txn, TxnOutcome } from '../stateMachine/etcdTxn.js';
 
 /** A write with `wantsPrevious` is answered with the keys that it has replaced. */
 export type RangeAction =

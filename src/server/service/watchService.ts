@@ -80,9 +80,9 @@ export class WatchService {
    */
   watch(range: KeyRange, from: number, sink: WatchSink, context: RequestContext): RangeWatcher | number {
     requireRange(context, 'read', range);
-    const { compacted, horizon } = this.replica.state.keys.history.retention;
-    if (from < compacted && from <= horizon) return compacted;
-    return this.watchers.add(range, Math.max(from, horizon + 1), sink);
+    const { compactionRevision, completeAfter } = this.replica.state.keys.history.retention;
+    if (from < compactionRevision && from <= completeAfter) return compactionRevision;
+    return this.watchers.add(range, Math.max(from, completeAfter + 1), sink);
   }
 
   /**

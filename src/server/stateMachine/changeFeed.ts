@@ -94,7 +94,7 @@ function historyPage(
       : Math.max(cursor.since, query.unchangedUntil ?? 0);
   const isListing = cursor === undefined || cursor.after !== undefined;
   const { isKept, retention } = state[of].history;
-  if (isListing || !isKept || since < retention.horizon) requireReadable(state, of, since);
+  if (isListing || !isKept || since < retention.completeAfter) requireReadable(state, of, since);
   const page = new PageBuilder(state, query);
   const after = isListing ? page.addPastNames(since, cursor?.after) : undefined;
   // The listing ends on a page of its own, so that the reader can tell it from the changes.

@@ -16,8 +16,15 @@ import type { KeyValue } from './keyValue.js';
 import { leaseCommands } from './leaseCommands.js';
 import { isRevision } from './revisions.js';
 import { bytesOfItems, bytesOfRecord, bytesOfValue } from './sizes.js';
-import { applySteps, areSteps, changesFile, growthOfSteps, isWrite, writtenStep } from './transaction.js';
-import { runTxn } from './txnCommand.js';
+import {
+  applySteps,
+  areSteps,
+  changesFile,
+  growthOfSteps,
+  isWrite,
+  writtenStep,
+} from './transactionSteps.js';
+import { runTxn } from './etcdTxnCommand.js';
 
 interface UpdateFile extends Deduplicated {
   readonly type: 'updateFile';

@@ -41,14 +41,14 @@ export interface Retention {
   /** How long garbage collection keeps a replaced version. */
   readonly forMs: number;
   /** The compaction revision. All changes from this revision on are kept. */
-  readonly compacted: number;
-  /** All changes after this revision are kept. It is lower than `compacted` if nothing has changed in between. */
-  readonly horizon: number;
+  readonly compactionRevision: number;
+  /** All changes after this revision are kept. It is lower than `compactionRevision` if nothing has changed in between. */
+  readonly completeAfter: number;
   /** Whether the budget, and not a command, has last raised the compaction revision. */
-  readonly isFull: boolean;
-  readonly isUndated: boolean;
+  readonly compactedByBudget: boolean;
+  readonly needsTimestamp: boolean;
   /** Present once the operator has set the budget. */
-  readonly isChosen?: true;
+  readonly budgetSetByOperator?: true;
   /** Until the log is dated `untilMs`, the history may grow to twice its budget in order to keep `revision` readable. */
   readonly hold: { readonly revision: number; readonly untilMs: number } | null;
 }
@@ -56,10 +56,10 @@ export interface Retention {
 const NO_RETENTION: Retention = {
   bytesMax: 0,
   forMs: 0,
-  compacted: 0,
-  horizon: 0,
-  isFull: false,
-  isUndated: false,
+  compactionRevision: 0,
+  completeAfter: 0,
+  compactedByBudget: false,
+  needsTimestamp: false,
   hold: null,
 };
 
@@ -78,11 +78,11 @@ export interface Versioned<Stored> {
 export class History<Stored extends Revised> {
   /**
    * This much of the newest changes is retained even if it is compacted, so that the reads in progress can finish. This
-   * is not replicated state, so no command may use the members that are named `retained`.
+   * is not replicated state, so no command may use the members that are named `retained` or `inMemory`.
    */
   retainedBytesMin = 0;
   /** This server has all changes after this revision. */
-  retainedAfter: number;
+  inMemoryAfter: number;
   private retainedBytes = 0;
   private readonly removed = new SortedKeys();
   private readonly state: { -readonly [Name in keyof Retention]: Retention[Name] };
@@ -101,7 +101,7 @@ export class History<Stored extends Revised> {
     private marks: DateMark[] = [],
   ) {
     this.state = { ...retention };
-    this.retainedAfter = retention.horizon;
+    this.inMemoryAfter = retention.completeAfter;
   }
 
   get retention(): Retention {
@@ -122,7 +122,7 @@ export class History<Stored extends Revised> {
 
   /** The revision of the last change, or the compaction revision if that is higher. */
   get lastRevision(): number {
-    return Math.max(this.state.compacted, this.queue[this.queue.length - 1]?.revision ?? 0);
+    return Math.max(this.state.compactionRevision, this.queue[this.queue.length - 1]?.revision ?? 0);
   }
 
   /** Includes the names that have changes but no longer exist, which a listing of the past needs. */
@@ -133,7 +133,7 @@ export class History<Stored extends Revised> {
 
   /** The dates from the compaction revision on, oldest first. */
   get dates(): readonly DateMark[] {
-    return this.marks.slice(this.firstMarkFrom(this.state.compacted));
+    return this.marks.slice(this.firstMarkFrom(this.state.compactionRevision));
   }
 
   /** Records a change. @param exists false for a removal */
@@ -195,13 +195,13 @@ export class History<Stored extends Revised> {
   settle(revision: number): void {
     const { state, queue } = this;
     const newest = queue.at(-1)?.revision;
-    if (newest === revision) state.isUndated = true;
+    if (newest === revision) state.needsTimestamp = true;
     while (this.total > state.bytesMax) {
       const oldest = queue[this.head]?.revision;
       if (oldest === undefined || oldest === newest) break;
       if (state.hold !== null && oldest >= state.hold.revision && this.total <= 2 * state.bytesMax) break;
       this.dropBefore(oldest + 1);
-      state.isFull = true;
+      state.compactedByBudget = true;
     }
     if (queue.length - this.linked > UNLINKED_MAX) this.link(CHANGES_PER_SLICE);
     if (this.freed < this.head) this.release();
@@ -211,33 +211,33 @@ export class History<Stored extends Revised> {
   keep(revision: number, bytesMax = this.state.bytesMax, forMs = this.state.forMs): void {
     const { state } = this;
     const restarts = state.bytesMax === 0 || bytesMax === 0;
-    if (bytesMax > state.bytesMax) state.isFull = false;
+    if (bytesMax > state.bytesMax) state.compactedByBudget = false;
     Object.assign(state, { bytesMax, forMs });
     if (!restarts) return;
     this.compact(revision);
-    state.horizon = revision;
-    this.retainedAfter = revision;
+    state.completeAfter = revision;
+    this.inMemoryAfter = revision;
   }
 
   /** Records that the operator has set the budget. */
   markChosen(): void {
-    this.state.isChosen = true;
+    this.state.budgetSetByOperator = true;
   }
 
   /** Raises the compaction revision. The changes of that revision stay, and so does a hold, which may cover later ones. */
   compact(revision: number): void {
     const { state } = this;
-    if (revision <= state.compacted) return;
+    if (revision <= state.compactionRevision) return;
     this.dropBefore(revision);
-    state.isFull = false;
+    state.compactedByBudget = false;
     // Without a date at or after the compaction revision, no time could be read.
-    state.isUndated = this.isKept && (state.isUndated || this.timeOf(revision) === undefined);
+    state.needsTimestamp = this.isKept && (state.needsTimestamp || this.timeOf(revision) === undefined);
   }
 
   /** Concurrent holds merge into one that covers them all. False if the revision cannot be read any more. */
   hold(revision: number, untilMs: number): boolean {
     const { state } = this;
-    if (!this.isKept || revision < state.compacted) return false;
+    if (!this.isKept || revision < state.compactionRevision) return false;
     const other = state.hold ?? { revision, untilMs };
     state.hold = { revision: Math.min(revision, other.revision), untilMs: Math.max(untilMs, other.untilMs) };
     return true;
@@ -245,15 +245,15 @@ export class History<Stored extends Revised> {
 
   /** Whether {@link date} with this time would change anything. */
   needsDate(nowMs: number): boolean {
-    return this.state.isUndated || (this.state.hold?.untilMs ?? Infinity) <= nowMs;
+    return this.state.needsTimestamp || (this.state.hold?.untilMs ?? Infinity) <= nowMs;
   }
 
   date(revision: number, atMs: number): void {
     const { state, marks } = this;
     if (state.hold !== null && state.hold.untilMs <= atMs) state.hold = null;
-    if (!state.isUndated) return;
-    state.isUndated = false;
-    const outdated = this.firstMarkFrom(state.compacted);
+    if (!state.needsTimestamp) return;
+    state.needsTimestamp = false;
+    const outdated = this.firstMarkFrom(state.compactionRevision);
     // The dates stay sorted when a clock is set back, and a clock that was far ahead does no lasting harm.
     while ((marks.at(-1)?.[1] ?? -Infinity) > atMs) marks.pop();
     if (2 * outdated > marks.length) marks.splice(0, outdated);
@@ -262,14 +262,16 @@ export class History<Stored extends Revised> {
 
   /** The time by which this revision was written, if it is known. */
   timeOf(revision: number): number | undefined {
-    return revision < this.state.compacted ? undefined : this.marks[this.firstMarkFrom(revision)]?.[1];
+    return revision < this.state.compactionRevision
+      ? undefined
+      : this.marks[this.firstMarkFrom(revision)]?.[1];
   }
 
   /** The newest readable revision that is known to have been written by this time. */
   revisionAt(timeMs: number): number | undefined {
     const { marks } = this;
     const revision = marks[firstOf(marks.length, (at) => (marks[at]?.[1] ?? 0) > timeMs) - 1]?.[0];
-    return revision !== undefined && revision >= this.state.compacted ? revision : undefined;
+    return revision !== undefined && revision >= this.state.compactionRevision ? revision : undefined;
   }
 
   /** The record of a name at a revision. Below the compaction revision, this is the oldest record that is known. */
@@ -282,7 +284,7 @@ export class History<Stored extends Revised> {
     return record;
   }
 
-  /** Like {@link at}, for any revision from {@link retainedAfter} on. */
+  /** Like {@link at}, for any revision from {@link inMemoryAfter} on. */
   retainedAt(name: string, revision: number): Stored | undefined {
     let record = this.table.current(name);
     if ((record?.revision ?? this.lastRevision) <= revision) return record;
@@ -297,7 +299,7 @@ export class History<Stored extends Revised> {
   }
 
   /**
-   * The next changes from a revision above {@link retainedAfter} on. They may end within a revision.
+   * The next changes from a revision above {@link inMemoryAfter} on. They may end within a revision.
    * @param skipped the number of changes to omit at the beginning
    * @param most in the units of {@link workOf}
    * @returns also the revision of the first change that has not fitted, if there is one
@@ -319,7 +321,7 @@ export class History<Stored extends Revised> {
 
   /** Below the compaction revision, a name can be read only at the very revision of a version that is still kept. */
   knows(name: string, revision: number, revisions: Pick<Revisions, 'of'>): boolean {
-    if (this.isKept && revision >= this.state.compacted) return true;
+    if (this.isKept && revision >= this.state.compactionRevision) return true;
     const record = this.at(name, revision);
     return record !== undefined && revisions.of(record) === revision;
   }
@@ -333,11 +335,11 @@ export class History<Stored extends Revised> {
 
   /** Newest first. */
   *changesOf(name: string): Generator<Change<Stored>, void, undefined> {
-    const { compacted } = this.state;
+    const { compactionRevision } = this.state;
     this.link();
     for (
       let each = this.newest.get(name);
-      each !== undefined && each.revision >= compacted;
+      each !== undefined && each.revision >= compactionRevision;
       each = each.earlier
     )
       yield each;
@@ -369,7 +371,7 @@ export class History<Stored extends Revised> {
       if (change === undefined || (this.isKept && this.retainedBytes <= this.retainedBytesMin)) break;
       if (change.isLinked) this.unlink(change);
       this.retainedBytes -= change.bytes;
-      this.retainedAfter = Math.max(this.retainedAfter, change.revision);
+      this.inMemoryAfter = Math.max(this.inMemoryAfter, change.revision);
       queue[this.freed] = undefined;
     }
     this.linked = Math.max(this.linked, this.freed);
@@ -398,9 +400,9 @@ export class History<Stored extends Revised> {
       each = queue[(this.head += 1)]
     ) {
       this.total -= each.bytes;
-      this.state.horizon = each.revision;
+      this.state.completeAfter = each.revision;
     }
-    this.state.compacted = revision;
+    this.state.compactionRevision = revision;
   }
 
   private positionOf(revision: number, start = this.head): number {

@@ -50,7 +50,7 @@ const offerHistory: Definition<OfferHistory> = {
   isValid: ({ bytes }) => isRevision(bytes),
   label: () => 'history',
   apply: ({ keys: { history }, revisions }, { bytes }) => {
-    if (history.retention.isChosen === true) return 'refused';
+    if (history.retention.budgetSetByOperator === true) return 'refused';
     history.keep(revisions.current, bytes);
     return 'applied';
   },

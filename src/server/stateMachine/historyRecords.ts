@@ -7,6 +7,15 @@ import { SnapshotError } from './stateMachine.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 
+/** A {@link Retention} as snapshots and backups spell it. */
+interface StoredRetention extends Pick<Retention, 'bytesMax' | 'forMs' | 'hold'> {
+  readonly compacted: number;
+  readonly horizon: number;
+  readonly isFull: boolean;
+  readonly isUndated: boolean;
+  readonly isChosen?: true;
+}
+
 /** A change has `name`, `changed` and the members of the record that it replaced. */
 export type HistoryRecord = Fields & { readonly history: NameSpace };
 
@@ -27,7 +36,7 @@ export function historyRecords<Stored extends Revised>(
 ): Iterator<HistoryRecord> {
   const isEmpty = emptyAt !== undefined;
   const retention = {
-    ...history.retention,
+    ...storedFormOf(history.retention),
     ...(isEmpty && { compacted: emptyAt, horizon: emptyAt, hold: null }),
   };
   const [dates, changes] = isEmpty ? [[], []] : [history.dates, history.frozen()];
@@ -60,7 +69,7 @@ export class HistoryLoader<Stored extends Revised> {
     const { retention, date, name, changed } = record;
     const { table, revision } = this;
     if (revision === undefined && isRetention(retention)) {
-      this.history = new History(table, retention, this.dates);
+      this.history = new History(table, retentionOf(retention), this.dates);
       this.revision = retention.compacted;
     } else if (revision !== undefined && isDate(date)) this.dates.push(date);
     else if (typeof name === 'string' && isRevision(changed) && changed >= (revision ?? Infinity)) {
@@ -80,9 +89,35 @@ function isDate(value: unknown): value is DateMark {
   return Array.isArray(value) && value.length === 2 && value.every(isRevision);
 }
 
-function isRetention(value: unknown): value is Retention {
+function storedFormOf(retention: Retention): StoredRetention {
+  return {
+    bytesMax: retention.bytesMax,
+    forMs: retention.forMs,
+    compacted: retention.compactionRevision,
+    horizon: retention.completeAfter,
+    isFull: retention.compactedByBudget,
+    isUndated: retention.needsTimestamp,
+    hold: retention.hold,
+    ...(retention.budgetSetByOperator === true && { isChosen: true }),
+  };
+}
+
+function retentionOf(stored: StoredRetention): Retention {
+  return {
+    bytesMax: stored.bytesMax,
+    forMs: stored.forMs,
+    compactionRevision: stored.compacted,
+    completeAfter: stored.horizon,
+    compactedByBudget: stored.isFull,
+    needsTimestamp: stored.isUndated,
+    hold: stored.hold,
+    ...(stored.isChosen === true && { budgetSetByOperator: true }),
+  };
+}
+
+function isRetention(value: unknown): value is StoredRetention {
   const { bytesMax, forMs, compacted, horizon, isFull, isUndated, hold } = (value ??
-    {}) as Partial<Retention>;
+    {}) as Partial<StoredRetention>;
   const numbers = [
     bytesMax,
     forMs,

@@ -35,7 +35,7 @@ export function historyStatusOf(state: ServiceState): HistoryStatus {
 
 function usageOf(state: ServiceState, of: NameSpace): HistoryUsage {
   const { history } = state[of];
-  const oldest = history.isKept ? history.retention.compacted : state.revisions.current;
+  const oldest = history.isKept ? history.retention.compactionRevision : state.revisions.current;
   const timeMs = history.timeOf(oldest);
   return {
     bytes_max: history.retention.bytesMax,
@@ -68,7 +68,7 @@ export function revisionOfMoment(state: ServiceState, spaces: readonly NameSpace
 /** @throws ServiceError unless every name can be read at this revision */
 export function requireReadable(state: ServiceState, of: NameSpace, revision: number): void {
   const { isKept, retention } = state[of].history;
-  if (!isKept || revision < retention.compacted) throw notKept(state, of, `revision ${revision}`);
+  if (!isKept || revision < retention.compactionRevision) throw notKept(state, of, `revision ${revision}`);
 }
 
 /** A stored version, with its size. Building the record copies a list, so a page first checks the size. */
@@ -141,7 +141,7 @@ export const PAGE_BYTES = 1024 * 1024;
 export function versionPage(state: ServiceState, { of, name, before, limit }: VersionQuery): VersionPage {
   const { history } = tableOf(state, of);
   requireReadable(state, of, state.revisions.current);
-  const oldest = history.retention.compacted;
+  const oldest = history.retention.compactionRevision;
   const versions: VersionPage['versions'][number][] = [];
   let bytes = 0;
   for (const [revision, stored] of storedVersions(history, name, state.revisions)) {

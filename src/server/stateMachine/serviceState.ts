@@ -21,7 +21,7 @@ import { Revisions, type RevisionsRecord } from './revisions.js';
 import { StateChecksums, type ResultsRecord } from './stateChecksums.js';
 import { Sessions, type SessionRecord } from './sessions.js';
 import { measure } from './sizes.js';
-import { needsHistoryLevel } from './transaction.js';
+import { needsHistoryLevel } from './transactionSteps.js';
 
 /** Overrides constants of the state machine, for tests. All servers of a cluster must have the same limits. */
 export interface StateLimits {

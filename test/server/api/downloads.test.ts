@@ -4,7 +4,7 @@ import { BLOCK_BYTES_MAX, keyOf } from '../../../src/protocol/blocks.js';
 import { ContentHttp } from '../../../src/server/api/http/contentHttp.js';
 import type { BlockService } from '../../../src/server/service/blockService.js';
 import { ContentService } from '../../../src/server/service/contentService.js';
-import type { RevisionService } from '../../../src/server/service/revisionService.js';
+import type { RecordService } from '../../../src/server/service/recordService.js';
 import type { Services } from '../../../src/server/service/services.js';
 import { OPEN_BYTES_MAX, openReplies } from '../../../src/wire/http/limits.js';
 import { closeListeners, listen, listenerOf } from '../listener/listeners.js';
@@ -18,14 +18,14 @@ describe('downloads and the limit on unread replies', function () {
   async function serve(content: readonly Buffer[]): Promise<string> {
     const hashlist = content.map(keyOf);
     const records = { files: [{ hashlist, revision: 1 }], keys: [{ value: large.toString(), revision: 1 }] };
-    const revisions = { getRecords: () => Promise.resolve(records) } as unknown as RevisionService;
+    const revisions = { getRecords: () => Promise.resolve(records) } as unknown as RecordService;
     // Like a disk, the store returns a new object for every read.
     const blocks = { get: (hash: string) => Promise.resolve(content[hashlist.indexOf(hash)]?.subarray()) };
     const contents = new ContentService(revisions, blocks as unknown as BlockService, {
       bodyBytesMax: 0,
       names: 'bmp',
     });
-    const routes = [new ContentHttp({ revisions, contents } as Services, 0)];
+    const routes = [new ContentHttp({ records: revisions, contents } as Services, 0)];
     return `http://127.0.0.1:${await listen(listenerOf({ routes }))}`;
   }
 

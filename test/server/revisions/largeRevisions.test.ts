@@ -124,7 +124,7 @@ describe('a revision that deletes many keys', () => {
     const watchers = new Watchers(state);
     const pages = watchers.watch(ALL);
     apply(state, put('k before', 1), removeAll, put('k after', 1));
-    expect(state.keys.history.retention.compacted).to.equal(state.revisions.current);
+    expect(state.keys.history.retention.compactionRevision).to.equal(state.revisions.current);
     watchers.settle();
     for (const nowMs of [59_000, 118_000]) {
       watchers.nowMs = nowMs;

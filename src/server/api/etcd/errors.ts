@@ -2,7 +2,7 @@ import { type ErrorKind, ServiceError } from '../../../protocol/errors.js';
 import { REMOVED_KEYS_MAX } from '../../../protocol/history.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { GRPC, GrpcError } from '../../../wire/grpc/status.js';
-import { ObstacleError } from '../../service/rangeService.js';
+import { ObstacleError } from '../../service/keyRangeService.js';
 
 /** Clients recognize etcd's errors by their exact text. */
 const ERRORS = {

@@ -1,7 +1,7 @@
 import { alwaysInSlices } from '../../../wire/slices/inSlices.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
 import { answerBytesOf, type KeyVersion } from '../../revisions/keyView.js';
-import { ObstacleError } from '../../service/rangeService.js';
+import { ObstacleError } from '../../service/keyRangeService.js';
 import type { RangeAction, ActionAnswer, TxnAnswer } from '../../service/txnAnswers.js';
 import {
   type RangeRequest,

@@ -1,8 +1,8 @@
-// Validates the requests of the KV service, and translates them for `RangeService`. Each function throws a GrpcError
+// Validates the requests of the KV service, and translates them for `KeyRangeService`. Each function throws a GrpcError
 // or an InputError.
 import { InputError } from '../../../protocol/inputError.js';
 import type { RangeQuery } from '../../revisions/keyView.js';
-import { KEY_BYTES_MAX } from '../../service/commands.js';
+import { KEY_BYTES_MAX } from '../../service/argumentChecks.js';
 import { valueOfBytes } from '../../service/revisionInput.js';
 import type { RangeAction } from '../../service/txnAnswers.js';
 import type { KeyRange } from '../../stateMachine/keyRange.js';
@@ -13,7 +13,7 @@ import {
   type KeyComparison,
   TARGETS,
   RELATIONS,
-} from '../../stateMachine/txn.js';
+} from '../../stateMachine/etcdTxn.js';
 import { etcdError } from './errors.js';
 import { nameIn, bufferOf, type BytesField, type Int64 } from './method.js';
 

@@ -2,13 +2,13 @@
 // libraries that lock on the client's side use the same keys, so the two kinds of contender exclude each other.
 import { GrpcError, GRPC } from '../../../wire/grpc/status.js';
 import type { RangeQuery, KeyVersion } from '../../revisions/keyView.js';
-import { checkAnyKey } from '../../service/commands.js';
+import { checkAnyKey } from '../../service/argumentChecks.js';
 import { type RequestContext, detached } from '../../service/context.js';
-import { ObstacleError } from '../../service/rangeService.js';
+import { ObstacleError } from '../../service/keyRangeService.js';
 import { valueOfBytes } from '../../service/revisionInput.js';
 import type { RangeAction, TxnAnswer, ActionAnswer } from '../../service/txnAnswers.js';
 import type { KeyRange } from '../../stateMachine/keyRange.js';
-import type { Txn } from '../../stateMachine/txn.js';
+import type { Txn } from '../../stateMachine/etcdTxn.js';
 import {
   nameIn,
   bufferOf,

@@ -5,7 +5,7 @@ import { ServiceError } from '../../../protocol/errors.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { sliceQueue } from '../../../wire/slices/sliceQueue.js';
 import type { BackupService, BackupPieces } from '../../service/backupService.js';
-import { checkRange, checkTimeout } from '../../service/commands.js';
+import { checkRange, checkTimeout } from '../../service/argumentChecks.js';
 import type { Route } from '../apis.js';
 import { answerError, queryOf } from './jsonCall.js';
 

@@ -2,7 +2,7 @@ import type { Principal } from '../../../config/tokensFile.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { GRACE_MS, UnknownCollectionError } from '../../blocks/collectedStore.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
-import { type CollectionService, OutOfStepError } from '../../service/collectionService.js';
+import { type GarbageCollectionService, OutOfStepError } from '../../service/garbageCollectionService.js';
 import type { RequestContext } from '../../service/context.js';
 import { readJson, sendJson, answerError, jsonObjectIn, queryOf, sendLongJson } from './jsonCall.js';
 import type { Route } from '../apis.js';
@@ -20,7 +20,7 @@ export class CollectionHttp implements Route {
     'POST /blocks/collection': 'operate',
   } as const;
 
-  constructor(private readonly service: CollectionService) {}
+  constructor(private readonly service: GarbageCollectionService) {}
 
   matches(path: string): boolean {
     return path === USAGE || path === HISTORY || path === COLLECTION;

@@ -18,7 +18,7 @@ import { UnfinishedReply } from '../../../wire/http/limits.js';
 import { tooMuchUnread } from '../../../wire/http/message.js';
 import { bodyStream, sendStream } from '../../../wire/http/streams.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
-import { checkKey, checkRange } from '../../service/commands.js';
+import { checkKey, checkRange } from '../../service/argumentChecks.js';
 import { type RequestContext, untimed } from '../../service/context.js';
 import {
   valueOfBytes,
@@ -70,7 +70,7 @@ export class ContentHttp implements Route {
   private readonly shared = new SharedJson();
 
   constructor(
-    private readonly services: Pick<Services, 'keys' | 'revisions' | 'contents'>,
+    private readonly services: Pick<Services, 'keys' | 'records' | 'contents'>,
     private readonly bodyBytesMax: number,
   ) {}
 
@@ -100,7 +100,7 @@ export class ContentHttp implements Route {
   }
 
   private async value(call: HttpCall, principal: Principal): Promise<void> {
-    const { keys, revisions } = this.services;
+    const { keys, records } = this.services;
     const isPut = call.request.method === 'PUT';
     const { name, at, ifRevision, context } = targetOf(
       call,
@@ -111,7 +111,7 @@ export class ContentHttp implements Route {
     const key = checkKey(name);
     const condition = ifRevision === undefined ? {} : { ifRevision };
     if (call.isRead) {
-      const [record] = (await revisions.getRecords({ files: [], keys: [key] }, at, context)).keys;
+      const [record] = (await records.getRecords({ files: [], keys: [key] }, at, context)).keys;
       if (record === undefined || 'removed' in record) call.text(404, 'There is no such key.');
       else await this.sendValue(call, record);
     } else if (isPut) {
@@ -124,14 +124,10 @@ export class ContentHttp implements Route {
         throw new InputError('the body is not compressed as its Content-Encoding says');
       answerWrite(
         call,
-        await revisions.transact(
-          [{ key, ...condition, ...valueOfBytes(body), ...expiry }],
-          undefined,
-          context,
-        ),
+        await records.transact([{ key, ...condition, ...valueOfBytes(body), ...expiry }], undefined, context),
       );
     } else if (ifRevision !== undefined)
-      answerWrite(call, await revisions.transact([{ key, ifRevision, delete: true }], undefined, context));
+      answerWrite(call, await records.transact([{ key, ifRevision, delete: true }], undefined, context));
     else if (await keys.delete(key, context)) call.nothing();
     else call.text(404, 'There is no such key.');
   }
@@ -152,7 +148,7 @@ export class ContentHttp implements Route {
   }
 
   private async file(call: HttpCall, principal: Principal): Promise<void> {
-    const { contents, revisions } = this.services;
+    const { contents, records } = this.services;
     const { name, at, ifRevision, context } = targetOf(call, principal, FILES, []);
     const file = checkFileName('the name of the file', name);
     const { method, headers } = call.request;
@@ -169,7 +165,7 @@ export class ContentHttp implements Route {
     else if (record === undefined || method === 'DELETE')
       answerWrite(
         call,
-        await revisions.transact(
+        await records.transact(
           [{ file, ...(ifRevision !== undefined && { ifRevision }), delete: true }],
           undefined,
           context,

@@ -14,7 +14,7 @@ import { isShort } from '../../../wire/slices/values.js';
 import { jsonPieces } from '../../../wire/slices/writeJson.js';
 import { BlockTooLargeError } from '../../blocks/blockStore.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
-import { notJson, requestIdFromHeader, checkTimeout } from '../../service/commands.js';
+import { notJson, requestIdFromHeader, checkTimeout } from '../../service/argumentChecks.js';
 import { PermissionError } from '../../service/permissions.js';
 import { refuse } from '../access.js';
 

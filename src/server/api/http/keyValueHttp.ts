@@ -17,9 +17,9 @@ import {
   timeoutIn,
   decoded,
 } from './jsonCall.js';
-import { checkKey, checkKeyQuery } from '../../service/commands.js';
+import { checkKey, checkKeyQuery } from '../../service/argumentChecks.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
-import type { RevisionService } from '../../service/revisionService.js';
+import type { RecordService } from '../../service/recordService.js';
 import { isListOfStrings, SharedJson } from './sharedJson.js';
 import type { Route } from '../apis.js';
 
@@ -51,7 +51,7 @@ export class KeyValueHttp implements Route {
 
   constructor(
     private readonly service: KeyValueService,
-    private readonly revisions: Pick<RevisionService, 'revisionOfKey' | 'transact'>,
+    private readonly records: Pick<RecordService, 'revisionOfKey' | 'transact'>,
     private readonly bodyBytesMax: number,
   ) {}
 
@@ -95,7 +95,7 @@ export class KeyValueHttp implements Route {
     const value = this.service.getLocal(key, context);
     if (value === undefined) call.text(404, NO_SUCH_KEY);
     else {
-      const revision = this.revisions.revisionOfKey(key, context);
+      const revision = this.records.revisionOfKey(key, context);
       const headers = revision === undefined ? undefined : entityTag(revision);
       const rendered = this.shared.of(value);
       const { json, isListOfStrings } = rendered instanceof Promise ? await rendered : rendered;
@@ -153,7 +153,7 @@ export class KeyValueHttp implements Route {
 
   /** A conditional write is a transaction of one step. */
   private async writeIf(call: HttpCall, step: KeyStep, context: RequestContext): Promise<void> {
-    const outcome = await this.revisions.transact([step], undefined, context);
+    const outcome = await this.records.transact([step], undefined, context);
     const isCreation = step.ifRevision === 0;
     if (!outcome.applied)
       call.text(412, `The key ${isCreation ? 'exists' : 'does not have this revision'}; nothing was done.`);

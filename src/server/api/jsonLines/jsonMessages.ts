@@ -22,7 +22,7 @@ import {
   checkValue,
   notJson,
   requestIdFrom,
-} from '../../service/commands.js';
+} from '../../service/argumentChecks.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
 import { SharedJson } from '../http/sharedJson.js';
 import type { Route } from '../apis.js';

@@ -6,7 +6,7 @@ import { inSlices } from '../../../wire/slices/inSlices.js';
 import { parseJson } from '../../../wire/slices/parseJson.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
 import type { ParsedValue, XmlRpcValue } from '../../../wire/xmlrpc/index.js';
-import { notJson, KEY_BYTES_MAX } from '../../service/commands.js';
+import { notJson, KEY_BYTES_MAX } from '../../service/argumentChecks.js';
 import { type JsonOperation, runOperation } from '../jsonOperations.js';
 import { hashListFromXml } from './fileXml.js';
 import { method, type Method } from './method.js';

@@ -7,7 +7,7 @@ import { XmlRpcDouble, type ParsedValue } from '../../../wire/xmlrpc/index.js';
 import type { Members } from '../../peers/members.js';
 import { invalidParams, typeOf, type Parameter, type TypeName } from './method.js';
 import { hashListFromXml } from './fileXml.js';
-import { requestIdFrom } from '../../service/commands.js';
+import { requestIdFrom } from '../../service/argumentChecks.js';
 import { checkFileName } from '../../../protocol/fileInput.js';
 
 export function flag(name: string): Parameter<boolean> {

@@ -3,7 +3,7 @@ import { errorOf } from '../../../../util/errors.js';
 import { PREFIX_BYTES } from '../../../../wire/grpc/frames.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
 import type { Sliced } from '../../../../wire/slices/sliced.js';
-import { TXN_PARTS_MAX } from '../../../stateMachine/txn.js';
+import { TXN_PARTS_MAX } from '../../../stateMachine/etcdTxn.js';
 import { etcdError } from '../errors.js';
 import { LongList } from '../method.js';
 import {

@@ -61,7 +61,7 @@ interface StoreUsage extends BlockUsage {
  * The steps of block garbage collection, which `surfstore blocks gc` coordinates. The server itself determines which
  * blocks are unreferenced, after a linearizable read, so no client can make it delete a block that a file needs.
  */
-export class CollectionService {
+export class GarbageCollectionService {
   /** @param onCollected receives the number of blocks that a sweep has removed, and their size */
   constructor(
     private readonly replica: CollectingReplica,

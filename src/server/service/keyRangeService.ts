@@ -8,15 +8,15 @@ import {
   partsOfTxn,
   txnOutcomeIn,
   type KeyComparison,
-} from '../stateMachine/txn.js';
-import { obstacleToRead } from '../stateMachine/txnCommand.js';
+} from '../stateMachine/etcdTxn.js';
+import { obstacleToRead } from '../stateMachine/etcdTxnCommand.js';
 import { buildAnswer } from './answerMemory.js';
 import { LargeEntries } from './largeEntries.js';
 import { readRange, readTxn } from './rangeReads.js';
 import { type RequestContext, detached } from './context.js';
 import { requireAnyPrefix, requireRange, permits, requireName, requireLease } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
-import type { RevisionService } from './revisionService.js';
+import type { RecordService } from './recordService.js';
 import type { Replica } from '../replica/replica.js';
 import { type ActionAnswer, type RangeAction, type TxnAnswer, readsState, TxnAnswers } from './txnAnswers.js';
 
@@ -25,7 +25,7 @@ const HISTORY_BYTES = 64 * 1024 * 1024;
 
 interface RangeParts {
   readonly log: ReplicatedLog;
-  readonly revisions: Pick<RevisionService, 'requireHistoryLevel'>;
+  readonly records: Pick<RecordService, 'requireHistoryLevel'>;
 }
 
 interface ReadOptions {
@@ -46,7 +46,7 @@ export class ObstacleError extends Error {
  * Reads and transactions on ranges of keys, on any server. Callers validate the arguments, and {@link enable} the
  * service first. Each method fails with a ServiceError, an InputError or an ObstacleError.
  */
-export class RangeService {
+export class KeyRangeService {
   /** The highest revision of a write that this server has answered. A follower may not have applied it yet. */
   private answered = 0;
   private readonly largeEntries: LargeEntries;
@@ -65,8 +65,8 @@ export class RangeService {
   }
 
   get isEnabled(): boolean {
-    const { bytesMax, isChosen } = this.replica.state.keys.history.retention;
-    return isChosen === true ? bytesMax > 0 : bytesMax >= HISTORY_BYTES;
+    const { bytesMax, budgetSetByOperator } = this.replica.state.keys.history.retention;
+    return budgetSetByOperator === true ? bytesMax > 0 : bytesMax >= HISTORY_BYTES;
   }
 
   /** Raises the feature level and turns on the history of keys. The operator has consented by offering this service. */
@@ -79,11 +79,11 @@ export class RangeService {
   }
 
   private async offerHistory(context: RequestContext): Promise<void> {
-    const { log, revisions } = this.services;
+    const { log, records } = this.services;
     const { state } = this.replica;
     await log.linearizableRead(context);
-    if (!this.isEnabled && state.keys.history.retention.isChosen !== true) {
-      await revisions.requireHistoryLevel(context);
+    if (!this.isEnabled && state.keys.history.retention.budgetSetByOperator !== true) {
+      await records.requireHistoryLevel(context);
       await log.propose({ type: 'offerHistory', bytes: HISTORY_BYTES }, context);
       await log.linearizableRead(context);
     }
@@ -150,7 +150,9 @@ export class RangeService {
     const { state } = this.replica;
     await this.services.log.linearizableRead(context);
     const obstacle =
-      revision <= state.keys.history.retention.compacted ? 'compacted' : obstacleToRead(state.keys, revision);
+      revision <= state.keys.history.retention.compactionRevision
+        ? 'compacted'
+        : obstacleToRead(state.keys, revision);
     if (obstacle !== undefined) throw new ObstacleError(obstacle);
     await this.services.log.proposeIdempotent({ type: 'compact', of: 'keys', revision }, context);
     await this.catchUp(context);

@@ -17,9 +17,9 @@ import { ExpiryTimer } from '../revisions/expiry.js';
 import { recordOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import { revisionOfMoment, versionAt } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
-import { needsHistoryLevel } from '../stateMachine/transaction.js';
+import { needsHistoryLevel } from '../stateMachine/transactionSteps.js';
 import { buildAnswer } from './answerMemory.js';
-import { removedCountIn } from './commands.js';
+import { removedCountIn } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { type KeyValueService, leasesIn } from './keyValueService.js';
 import { requireAnyPrefix, requireName, permits, requireLease } from './permissions.js';
@@ -38,7 +38,7 @@ const OVERDUE_POLL_MS = 50;
 export type ReserveMemory = (caller: Caller, bytes: number) => void;
 
 /** Records, the change feed and transactions, on any server. Each method fails with a ServiceError or an InputError. */
-export class RevisionService {
+export class RecordService {
   constructor(
     private readonly state: ServiceState,
     private readonly reader: ChangeReader,
@@ -176,12 +176,12 @@ export class RevisionService {
 }
 
 /** Builds the service with its waiting calls and the expiry timer, and makes these two follow the replica. */
-export function buildRevisionService(
+export function buildRecordService(
   replica: Pick<Replica, 'node' | 'state' | 'onChange' | 'status'>,
   log: ReplicatedLog,
   keys: Pick<KeyValueService, 'transact'>,
   reserve: ReserveMemory,
-): { readonly revisions: RevisionService; readonly waiters: ChangeWaiters; readonly expiry: ExpiryTimer } {
+): { readonly records: RecordService; readonly waiters: ChangeWaiters; readonly expiry: ExpiryTimer } {
   const { node, state } = replica;
   const clock = systemClock;
   const requireRunning = (): void => node.requireRunning();
@@ -207,7 +207,7 @@ export function buildRevisionService(
     waiters.reconsider();
     expiry.reconsider();
   });
-  return { revisions: new RevisionService(state, reader, log, keys, reserve, expiry), waiters, expiry };
+  return { records: new RecordService(state, reader, log, keys, reserve, expiry), waiters, expiry };
 }
 
 const CONDITION_MEMBERS = ['file', 'key', 'binary_name', 'ifRevision'];

@@ -18,7 +18,7 @@ import {
   writesKeyTwice,
   txnResult,
   partsOfTxn,
-} from './txn.js';
+} from './etcdTxn.js';
 
 type Store = Pick<CommandTarget, 'keys' | 'leases' | 'revisions'>;
 
@@ -102,7 +102,7 @@ export class TxnPlan {
 /** @param revision 0 for the present */
 export function obstacleToRead({ history }: KeyValue, revision: number): TxnObstacle | undefined {
   if (revision > history.lastRevision) return 'future';
-  return revision !== 0 && revision < history.retention.compacted ? 'compacted' : undefined;
+  return revision !== 0 && revision < history.retention.compactionRevision ? 'compacted' : undefined;
 }
 
 /** The bytes of a value. */

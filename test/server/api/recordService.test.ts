@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
 import { Deadline } from '../../../src/node/deadline.js';
-import { RevisionService } from '../../../src/server/service/revisionService.js';
+import { RecordService } from '../../../src/server/service/recordService.js';
 import type { ChangeReader } from '../../../src/server/revisions/changeReader.js';
 import { revisedState } from '../stateMachine/revisedStates.js';
 import { nobody, turn } from './service.js';
@@ -10,7 +10,7 @@ describe('transactions while removals are overdue', () => {
   it('wait if they write several expiring keys, and are refused at their timeout', async () => {
     const expiry = { overdueMs: 1_000 };
     const written: number[] = [];
-    const service = new RevisionService(
+    const service = new RecordService(
       revisedState(),
       { isEnabled: true, readWithRevisions: () => Promise.resolve() } as unknown as ChangeReader,
       { propose: () => Promise.reject(new Error('not used')) },
