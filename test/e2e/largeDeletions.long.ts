@@ -245,6 +245,13 @@ describe('three durable servers with the heap of the Kubernetes manifests', func
     }
   });
 
+  it('list the 100,000 keys of a lease to 50 clients', async () => {
+    await call('Lease/LeaseGrant', { ID: 7, TTL: 3_600 });
+    await fill({ count: 100_000, valueBytes: 1, lease: 7 });
+    const outcomes = times(50, () => client.call('Lease/LeaseTimeToLive', { ID: 7, keys: true }));
+    for (const { code, message } of await Promise.all(outcomes)) expect(code, message).to.equal(GRPC.ok);
+  });
+
   it('answer many transactions that each compare 100,000 keys', async () => {
     await fill({ count: 100_000, valueBytes: 1 });
     const compare = [{ ...ALL, target: 0, version: 1 }];

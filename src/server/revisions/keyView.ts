@@ -44,7 +44,7 @@ const KEYS_AT_ONCE = 32;
 /** Sorting cannot yield to other work. */
 const SORTED_KEYS_MAX = 100_000;
 /** The memory of the objects that carry a key to a client. */
-const KEY_OBJECT_BYTES = 256;
+export const KEY_OBJECT_BYTES = 256;
 
 export function keyVersionOf({ revisions }: ServiceState, name: string, stored: StoredValue): KeyVersion {
   const revision = revisions.of(stored);

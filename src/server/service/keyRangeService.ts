@@ -11,7 +11,6 @@ import {
 } from '../stateMachine/etcdTxn.js';
 import { obstacleToRead } from '../stateMachine/etcdTxnCommand.js';
 import { buildAnswer } from './answerMemory.js';
-import { LargeEntries } from './largeEntries.js';
 import { readRange, readTxn } from './rangeReads.js';
 import { type RequestContext, detached } from './context.js';
 import { requireAnyPrefix, requireRange, permits, requireName, requireLease } from './permissions.js';
@@ -49,15 +48,12 @@ export class ObstacleError extends Error {
 export class KeyRangeService {
   /** The highest revision of a write that this server has answered. A follower may not have applied it yet. */
   private answered = 0;
-  private readonly largeEntries: LargeEntries;
   private enabling: Promise<void> | undefined;
 
   constructor(
     private readonly replica: Pick<Replica, 'state' | 'node'>,
     private readonly services: RangeParts,
-  ) {
-    this.largeEntries = new LargeEntries(replica.state.keys);
-  }
+  ) {}
 
   /** The last revision that has changed a key, as far as this server knows. */
   get revision(): number {
@@ -123,8 +119,7 @@ export class KeyRangeService {
       return unlessObstacle(await buildAnswer(context.caller, (reserve) => readTxn(state, txn, reserve)));
     }
     const { compare, success, failure } = txn;
-    const command = { type: 'kvTxn', compare, success, failure } as const;
-    const result = await this.largeEntries.inTurn(command, context, () => log.propose(command, context));
+    const result = await log.propose({ type: 'kvTxn', compare, success, failure }, context);
     const outcome = unlessObstacle(txnOutcomeIn(result));
     this.answered = Math.max(this.answered, outcome.revision);
     try {

@@ -2,8 +2,11 @@ import { hash, randomBytes } from 'node:crypto';
 import type { RequestId } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { type GrantedLease, HISTORY_LEVEL, type LeaseInfo, type LeasePage } from '../../protocol/history.js';
+import type { Sliced } from '../../wire/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
+import { KEY_OBJECT_BYTES, type Reserve } from '../revisions/keyView.js';
 import type { LeaseTimer } from '../revisions/leaseTimer.js';
+import { buildAnswer } from './answerMemory.js';
 import { leaseNotFound, removedCountIn } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { LeaseRenewals } from './leaseRenewals.js';
@@ -80,9 +83,17 @@ export class LeaseService {
   async get(id: string, context: RequestContext): Promise<LeaseInfo> {
     requireAnyPrefix(context, 'read', 'keys');
     await this.log.linearizableRead(context);
+    return buildAnswer(context.caller, (reserve) => this.withKeys(id, context, reserve));
+  }
+
+  /** Sorting the keys takes one step, which must not follow those of other calls without a pause. */
+  private *withKeys(id: string, context: RequestContext, reserve: Reserve): Sliced<LeaseInfo> {
+    yield;
     const keys = this.replica.state.keys.leasedTo(id);
     requireLease(context, 'read', keys);
-    return { ...this.infoOf(id), keys: [...keys].sort() };
+    const info = this.infoOf(id);
+    const fits = reserve([...keys].reduce((sum, { length }) => sum + KEY_OBJECT_BYTES + length, 0));
+    return { ...info, keys: fits ? [...keys].sort() : [] };
   }
 
   /** The times of a lease. Checks no keys, since it names none. */

@@ -14,6 +14,7 @@ import type { Command, KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../stateMachine/commandText.js';
 import { requireKnown } from './commandResults.js';
 import type { RequestContext, WaitContext } from './context.js';
+import type { LargeEntries } from './largeEntries.js';
 import type { Proposals } from './proposals.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';
 
@@ -21,6 +22,7 @@ interface LogParts {
   readonly node: Pick<RaftNode<CommandResult>, 'propose' | 'read'>;
   readonly router: Pick<LeaderRouter<CommandResult>, 'propose' | 'read' | 'requireLeading'>;
   readonly proposals: Proposals;
+  readonly largeEntries?: LargeEntries;
   /** Digits unique to this process, used as the prefix of the ids of its own sessions. */
   readonly ownDigits: string;
   /** The index of the last entry that this server has applied. */
@@ -51,8 +53,18 @@ export class ReplicatedLog {
   }
 
   /** Makes a change take effect once, on any server and across elections. @throws TooLargeError */
-  async propose(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
-    const { deadline = new Deadline(TIMEOUT_MS), caller, whenElsewhere } = context;
+  propose(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
+    const { deadline = new Deadline(TIMEOUT_MS), caller } = context;
+    const propose = (): Promise<CommandResult> => this.proposeOnce(change, context, deadline);
+    return this.parts.largeEntries?.inTurn(change, { caller, deadline }, propose) ?? propose();
+  }
+
+  private async proposeOnce(
+    change: KeyValueChange,
+    context: RequestContext,
+    deadline: Deadline,
+  ): Promise<CommandResult> {
+    const { caller, whenElsewhere } = context;
     const request = loggedRequest(context);
     let abandon = (): void => undefined;
     caller.onHangUp(() => abandon());

@@ -14,6 +14,7 @@ import type { WaitContext } from './context.js';
 import { FileService } from './fileService.js';
 import { HistoryService } from './historyService.js';
 import { KeyValueService } from './keyValueService.js';
+import { LargeEntries } from './largeEntries.js';
 import { LeaseService } from './leaseService.js';
 import { MemberService, type MemberParts } from './memberService.js';
 import { Proposals } from './proposals.js';
@@ -60,6 +61,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     node,
     router,
     proposals: new Proposals(state, options.bodyBytesMax, options.names),
+    largeEntries: new LargeEntries(state.keys),
     ownDigits: randomSessionDigits() + randomSessionDigits(),
     lastApplied: () => state.lastApplied,
     opensByEntry: () => levels.canDowngrade,
