@@ -18,6 +18,7 @@ etcd         | build   | tsx lab/etcd/main.ts                               | th
 kubernetes   | build   | tsx lab/kubernetes/main.ts                         | the manifests: validated by kube-apiserver, and run in network namespaces
 soak         | build   | tsx lab/bench/soak.ts                              | memory over a million updates, restarts, a replaced disk
 large-writes | build   | tsx lab/bench/largeWrites.ts                       | how the largest writes disturb a cluster
+large-ranges | build   | mocha test/e2e/largeDeletions.ts                   | the largest deletions and reads, under 100 watchers and in a small heap
 large-store  | build   | tsx lab/bench/largeStore.ts                        | restart, listing and the cost of one change with many files
 sync-plans   | sources | tsx lab/sim/sync/plansMain.ts                      | the plans of the sync client for random directory trees
 sync-sim     | sources | tsx lab/sim/sync/main.ts                           | folders, clients, cluster and blocks on the simulator

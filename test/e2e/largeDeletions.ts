@@ -1,3 +1,4 @@
+// Run by `npm run check -- large-ranges`, and not beside other tests: their load would cause the elections that it forbids.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
