@@ -1,3 +1,6 @@
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { timed } from '../../lab/cluster/waiting.js';
@@ -181,4 +184,23 @@ describe('without a majority, a call that takes a deadline', function () {
       await Promise.all(checks);
       expect(wrong).to.deep.equal([]);
     });
+});
+
+describe('the deadline of an upload', function () {
+  this.timeout(LONG_TIMEOUT_MS);
+  after(stopEverything);
+
+  it('does not count the time in which the body arrives', async () => {
+    const { cluster } = await Cluster.startWithLeader(1, { startMs: LONG_TIMEOUT_MS });
+    const upload = async (path: string): Promise<number | undefined> => {
+      const url = `http://127.0.0.1:${cluster.port(0)}${path}?timeout_ms=${LATE_MS}`;
+      const sent = request(url, { method: 'PUT', agent: false });
+      const answered = once(sent, 'response') as Promise<[IncomingMessage]>;
+      sent.write('the beginning, ');
+      await sleep(LATE_MS + 500);
+      sent.end('and the end');
+      return (await answered)[0].resume().statusCode;
+    };
+    expect(await Promise.all(['/values/k', '/files/f'].map(upload))).to.deep.equal([204, 204]);
+  });
 });

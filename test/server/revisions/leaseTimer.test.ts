@@ -21,7 +21,7 @@ class Server {
   readonly timer: LeaseTimer = new LeaseTimer(
     this.state,
     this,
-    (command) => Promise.resolve(this.apply(command)),
+    (command) => Promise.resolve(this.applyText(encodeCommand(command))),
     this.clock,
   );
 
