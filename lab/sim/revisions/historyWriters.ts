@@ -1,4 +1,5 @@
 // The clients that send the commands of feature level 3.
+import { NEVER_HANGS_UP } from '../../../src/server/service/context.js';
 import type { KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
 import { REVISION_PREFIX } from '../requests.js';
 import { SafetyViolation } from '../safety.js';
@@ -78,7 +79,8 @@ function renew(client: RevisionClient, id: string): Promise<boolean | undefined>
   const { history } = world;
   return client.attempt(0, async ({ process }) => {
     const arrival = history.latest;
-    const isRenewed = (await process.renewals.renew(id)) !== undefined;
+    const [renewedMs] = await process.renewals.renew([id], { caller: NEVER_HANGS_UP });
+    const isRenewed = renewedMs !== undefined;
     const isTrue = isRenewed
       ? history.after(arrival).some(({ leases, revision }) => leases.get(id)?.renewedAt === revision)
       : !history.latest.leases.has(id);

@@ -1,8 +1,9 @@
 import { type Clock, systemClock } from '../../node/clock.js';
 import { Deadline } from '../../node/deadline.js';
+import type { Caller } from '../../node/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { Leases } from '../stateMachine/leases.js';
-import { NEVER_HANGS_UP } from './context.js';
+import { NEVER_HANGS_UP, type WaitContext } from './context.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 
 /** With the longest ids, an entry of this many still fits the smallest allowed request body. */
@@ -11,7 +12,7 @@ const IDS_PER_ENTRY = 1_000;
 const ENTRY_MS = 3_000;
 
 interface Renewal {
-  readonly id: string;
+  readonly ids: readonly string[];
   readonly deadline: Deadline | undefined;
 }
 
@@ -27,29 +28,34 @@ export class LeaseRenewals {
   ) {}
 
   /**
-   * Resolves once the renewal is committed: to the time to live, or to undefined if there is no such lease.
-   * @param deadline without a deadline, the renewal fails with its first entry
+   * Resolves once the renewals are committed: for each id to the time to live, or to undefined if there is no such lease.
+   * Without a deadline, the call fails with its first entry.
    * @throws ServiceError
    */
-  async renew(id: string, deadline?: Deadline): Promise<number | undefined> {
+  async renew(ids: readonly string[], { caller, deadline }: WaitContext): Promise<(number | undefined)[]> {
     await (deadline === undefined
-      ? this.join({ id, deadline })
-      : deadline.limit(this.repeat(id, deadline), () => unconfirmed(deadline)));
-    return this.leases.expiring.get(id)?.ttlMs;
+      ? this.join({ ids, deadline })
+      : deadline.limit(this.repeat(ids, deadline, caller), () => unconfirmed(deadline)));
+    return ids.map((id) => this.leases.expiring.get(id)?.ttlMs);
   }
 
-  private async repeat(id: string, deadline: Deadline): Promise<void> {
-    for (let mayBeDone = false; deadline.leftMs > 0;)
+  private async repeat(ids: readonly string[], deadline: Deadline, caller: Caller): Promise<void> {
+    const attempts = { isAwaited: true, mayBeDone: false };
+    caller.onHangUp(() => (attempts.isAwaited = false));
+    do
       try {
-        await this.join({ id, deadline });
-        // After the deadline, the entry may have been sent without this renewal.
+        await this.join({ ids, deadline });
+        // After the deadline, the entry may have been sent without these renewals.
         if (deadline.leftMs > 0) return;
       } catch (error) {
         if (!(error instanceof ServiceError)) throw error;
-        if (error.kind === 'timedOut') mayBeDone = true;
+        if (error.kind === 'timedOut') attempts.mayBeDone = true;
         else if (error.kind !== 'noLeader')
-          throw mayBeDone ? new ServiceError('timedOut', `it may have been done: ${error.message}`) : error;
+          throw attempts.mayBeDone
+            ? new ServiceError('timedOut', `it may have been done: ${error.message}`)
+            : error;
       }
+    while (attempts.isAwaited && deadline.leftMs > 0);
     throw unconfirmed(deadline);
   }
 
@@ -68,7 +74,7 @@ export class LeaseRenewals {
     const { log, leases } = this;
     this.next = undefined;
     const awaited = [...gathered].filter(({ deadline }) => deadline?.leftMs !== 0);
-    const all = [...new Set(awaited.map(({ id }) => id))];
+    const all = [...new Set(awaited.flatMap(({ ids }) => ids))];
     const entries = Array.from({ length: Math.ceil(all.length / IDS_PER_ENTRY) }, (_, at) =>
       all.slice(at * IDS_PER_ENTRY, (at + 1) * IDS_PER_ENTRY),
     );

@@ -59,9 +59,10 @@ export class LeaseService {
     requireAnyPrefix(context, 'write', 'keys');
     const { leases } = this.replica.state;
     if (!ids.every((id) => leases.has(id))) await this.log.linearizableRead(context);
-    return Promise.all(
-      ids.map(async (id) => (leases.has(id) ? this.renewals.renew(id, context.deadline) : undefined)),
-    );
+    const known = ids.filter((id) => leases.has(id));
+    const ttlsMs = known.length === 0 ? [] : await this.renewals.renew(known, context);
+    const renewed = new Map(known.map((id, at) => [id, ttlsMs[at]]));
+    return ids.map((id) => renewed.get(id));
   }
 
   /** Removes the lease and its keys, and returns the number of those keys. */

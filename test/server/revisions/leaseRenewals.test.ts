@@ -4,7 +4,7 @@ import { Deadline } from '../../../src/node/deadline.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import { LeaseRenewals } from '../../../src/server/service/leaseRenewals.js';
 import { ManualClock } from '../../support/manualParts.js';
-import { turn } from '../api/service.js';
+import { nobody, turn } from '../api/service.js';
 import { stateWithHistory } from '../stateMachine/revisedStates.js';
 import { allOf, apply, applyTexts, install } from '../stateMachine/serviceStates.js';
 
@@ -34,7 +34,7 @@ class Follower {
   }
 
   renew(...ids: readonly string[]): Promise<unknown> {
-    return Promise.all(ids.map((id) => this.renewals.renew(id))).catch(String);
+    return this.renewals.renew(ids, { caller: nobody }).catch(String);
   }
 
   async commit(error?: Error): Promise<void> {
@@ -77,15 +77,30 @@ describe('the renewals of leases', () => {
 
   it('end at their own deadlines, and are not sent afterwards', async () => {
     const server = new Follower();
-    const patient = server.renewals.renew('1', new Deadline(8_000, server.clock));
+    const patient = server.renewals.renew(['1'], {
+      caller: nobody,
+      deadline: new Deadline(8_000, server.clock),
+    });
     await turn();
-    const hurried = server.renewals.renew('2', new Deadline(200, server.clock)).catch(String);
+    const hurried = server.renewals
+      .renew(['2'], { caller: nobody, deadline: new Deadline(200, server.clock) })
+      .catch(String);
     server.clock.pass(200);
     expect(await hurried).to.include('within 200 ms');
     await server.commit(new ServiceError('timedOut', 'by the test'));
     await server.commit();
-    expect(await patient).to.equal(1_000);
+    expect(await patient).to.deep.equal([1_000]);
     expect(server.proposed).to.deep.equal([['1'], ['1']]);
+  });
+
+  it('are not repeated for a caller that has hung up', async () => {
+    const server = new Follower();
+    const caller = { onHangUp: (listener: () => void) => listener() };
+    const renewal = server.renewals.renew(['1'], { caller, deadline: new Deadline(600_000, server.clock) });
+    void server.commit(new ServiceError('timedOut', 'by the test'));
+    expect(await renewal.catch(String)).to.include('timedOut');
+    expect(server.proposed).to.deep.equal([['1']]);
+    expect(server.clock.size).to.equal(0);
   });
 
   it('are split into entries of a bounded size', async () => {
