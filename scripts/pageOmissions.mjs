@@ -27,16 +27,26 @@ const REPLACEMENTS = {
     deletePrefix: '{ type: "kvDeletePrefix" }',
   },
 
+  // Simulated servers build their pages at once, and have no limit on the memory of replies.
+  'src/server/revisions/changeReader.ts': unreachable('pageInSlices', 'tooBusy'),
+  'src/node/deadline.ts': unreachable('limit'),
+
   // Simulated operators do not run `surfstore init`.
   'src/raft/core.ts': unreachable('allowBootstrap'),
 
-  // Simulated clients list only ASCII names.
+  // Simulated clients list only ASCII names, and only through the change feed.
   'src/protocol/binaryNames.ts': {
     bytesOfName: '{ return name; }',
     nameOfBytes: '{ return bytes; }',
     isBinaryName: '{ return false; }',
   },
-  'src/server/stateMachine/sortedKeys.ts': unreachable('range', 'count'),
+  'src/server/stateMachine/sortedKeys.ts': {
+    ...unreachable('range', 'count', 'inOrder', 'page'),
+    add: '{ this.texts.add(key); }',
+    delete: '{ this.texts.delete(key); }',
+    bytesOf: '{ return name; }',
+    nameOf: '{ return bytes; }',
+  },
   'src/server/stateMachine/sortedSet.ts': unreachable('before', 'count'),
 
   // The commands and reads of feature level 3, with their clients and checks.
@@ -52,6 +62,7 @@ const REPLACEMENTS = {
   'lab/sim/reference.ts': unreachable('maintainAtLevel3', 'deleteAll', 'runTxn', 'fileAt'),
   'lab/sim/referenceHistory.ts': unreachable('at', 'hold', 'date'),
   'lab/sim/revisions/expiryCheck.ts': unreachable('checkExpiredLeases'),
+  'lab/sim/revisions/revisionClient.ts': unreachable('reachHistoryLevel'),
   'lab/sim/revisions/revisionWorkload.ts': unreachable('startHistory', 'checkLeasedKeys'),
 };
 
