@@ -11,9 +11,10 @@ PATH=$PWD/node_modules/.bin:$PATH
 checks='
 scenarios    | build   | node dist/lab/sim/scenariosMain.js                 | scripted scenarios on the simulator, under many seeds
 mutations    | sources | tsx lab/mutations/main.ts                          | reintroduces known bugs: the tests must detect each one
-kills        | build   | tsx lab/system/killsMain.ts                        | kills real servers under load, and checks the client history
+robustness   | build   | tsx lab/robustness/main.ts                         | workloads on real servers under faults: scenarios, and any combination
+kills        | build   | tsx lab/system/main.ts kills                       | kills real servers under load, and checks the client history
 field        | build   | tsx lab/system/main.ts                             | system tests: real servers with cut or slow links, slow or lost disks
-locks        | build   | tsx lab/system/locksMain.ts                        | `surfstore lock` from four shells under faults: no two commands overlap
+locks        | build   | tsx lab/system/main.ts locks                       | `surfstore lock` from four shells under faults: no two commands overlap
 etcd         | build   | tsx lab/etcd/main.ts                               | the etcd API: compared with etcd, and used by real programs
 kubernetes   | build   | tsx lab/kubernetes/main.ts                         | the manifests: validated by kube-apiserver, and run in network namespaces
 soak         | build   | tsx lab/bench/soak.ts                              | memory over a million updates, restarts, a replaced disk

@@ -24,7 +24,6 @@ export class ClientHistory {
   private readonly recorder = new HistoryRecorder(() => performance.now());
   /** The highest version of each file that any client has seen. */
   private readonly knownVersions = new Map<string, number>();
-  private readonly answeredAt: number[] = [];
   private writes = 0;
 
   /**
@@ -76,12 +75,6 @@ export class ClientHistory {
     return checkFiles(this.recorder.operations());
   }
 
-  /** The longest time within this interval in which no client received a version. */
-  longestSilenceMs(from: number, to: number): number {
-    const moments = [from, ...this.answeredAt.filter((at) => at > from && at < to), to];
-    return Math.max(...moments.slice(1).map((at, place) => at - (moments[place] ?? at)));
-  }
-
   private async answerOf<T>(call: RecordedCall, ask: () => Promise<T>): Promise<T | undefined> {
     try {
       return await ask();
@@ -100,7 +93,6 @@ export class ClientHistory {
 
   private note(file: string, version: number): void {
     this.knownVersions.set(file, Math.max(version, this.knownVersions.get(file) ?? 0));
-    this.answeredAt.push(performance.now());
   }
 }
 

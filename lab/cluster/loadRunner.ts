@@ -25,6 +25,8 @@ export type Operation = (count: number) => Promise<void>;
 export class LoadRunner {
   private readonly clients: { close(): void }[] = [];
   private readonly work: Promise<void>[] = [];
+  /** The latest operation of each client. */
+  private readonly inFlight = new Map<Operation, Promise<void>>();
   private isEnding = false;
   private failure: Error | undefined;
 
@@ -82,6 +84,11 @@ export class LoadRunner {
     await until(what, checked, deadlineMs);
   }
 
+  /** Waits for the operations that are in flight now, while the clients go on. */
+  async drain(): Promise<void> {
+    await within(Promise.all(this.inFlight.values()), this.settings.deadlineMs, 'the end of the operations');
+  }
+
   /** Stops each client after its operation in flight. @throws the error of a client that failed */
   async end(): Promise<void> {
     this.isEnding = true;
@@ -97,7 +104,8 @@ export class LoadRunner {
     const { pauseMsMax } = this.settings;
     try {
       for (let count = 1; !this.isEnding && this.failure === undefined; count += 1) {
-        await operation(count);
+        this.inFlight.set(operation, operation(count));
+        await this.inFlight.get(operation);
         if (pauseMsMax !== undefined) await sleep(prng.between(0, pauseMsMax));
       }
     } catch (error) {

@@ -1,6 +1,7 @@
 /*
  * A library to be preloaded: every sync of a file takes SYNC_DELAY_MS longer, and so does every write to a file that was
- * opened with O_SYNC or O_DSYNC. With SYNC_DELAY_EVERY=n only one in n does.
+ * opened with O_SYNC or O_DSYNC. With SYNC_DELAY_EVERY=n only one in n does. With SYNC_DELAY_FILE, the delay in
+ * milliseconds is the current size of that file instead, so that it can change while the process runs.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -8,6 +9,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
@@ -28,6 +30,9 @@ static void delay(void) {
     every = number("SYNC_DELAY_EVERY", 1);
     milliseconds = number("SYNC_DELAY_MS", 0);
   }
+  const char *file = getenv("SYNC_DELAY_FILE");
+  struct stat status;
+  if (file != NULL && stat(file, &status) == 0) milliseconds = status.st_size;
   if (__atomic_add_fetch(&syncs, 1, __ATOMIC_RELAXED) % every != 0) return;
   struct timespec left = {milliseconds / 1000, milliseconds % 1000 * 1000000};
   while (milliseconds > 0 && nanosleep(&left, &left) != 0) continue;

@@ -1,14 +1,14 @@
 import { Argument, Command } from 'commander';
 import { atEnd, runAndCleanUp } from '../bench/processes.js';
 import { stopEverything } from '../cluster/cluster.js';
+import { runPlan } from '../robustness/run.js';
+import { scenarios } from '../robustness/scenarios.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
-import { checkCancellations } from './cancellations.js';
 import { checkClients } from './clients.js';
 import { checkCompare } from './compare.js';
 import { checkEtcdctl } from './etcdctl.js';
 import { checkInstalled } from './installed.js';
 import { checkKubernetes } from './kubernetes.js';
-import { checkMonkey } from './monkey.js';
 import { checkPatroni } from './patroni.js';
 import { checkPerf } from './perf.js';
 import { checkSpeed } from './speed.js';
@@ -32,11 +32,20 @@ const checks = {
   traefik: { needs: ['traefik', 'etcd-client'], run: checkTraefik },
   installed: { needs: ['etcd-client'], run: checkInstalled },
   cancellations: { needs: ['golang-go', 'golang-etcd-server-dev'], run: checkCancellations },
-  monkey: { needs: ['etcd-client', 'golang-go', 'golang-etcd-server-dev'], run: checkMonkey },
+  monkey: { needs: ['golang-go', 'golang-etcd-server-dev'], run: checkMonkey },
   speed: { needs: ['etcd-server', 'golang-go', 'golang-etcd-server-dev'], run: checkSpeed },
 } satisfies Record<string, { needs: readonly Package[]; run: (options: Options) => Promise<void> }>;
 
 type Name = keyof typeof checks;
+
+async function checkCancellations({ seed, calls = 100_000 }: Options): Promise<void> {
+  console.log(await runPlan({ ...scenarios.cancellations.run, seed, transactions: calls }));
+}
+
+async function checkMonkey({ seed, seconds = 600 }: Options): Promise<void> {
+  console.log(await runPlan({ ...scenarios['etcd-snapshot'].run, seed }, console.log));
+  console.log(await runPlan({ ...scenarios.etcd.run, seed, seconds }, console.log));
+}
 
 async function runCheck(name: Name, options: Options): Promise<void> {
   atEnd(stopEverything);

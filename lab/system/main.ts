@@ -7,7 +7,6 @@ import { Prng } from '../sim/prng.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { messageOf } from '../../src/util/errors.js';
 import { type BackupOptions, BackupRun } from './backup.js';
-import { BlocksRun } from './blocksRun.js';
 import { bounds, runBound } from './bounds.js';
 import { runHandshakeBursts } from './handshakeBurst.js';
 import { measureFailover } from './failover.js';
@@ -15,17 +14,13 @@ import { Printer } from './figures.js';
 import { rollingRestarts } from './rollingRestarts.js';
 import { runLanguages } from './languages.js';
 import { falseElections, NoiseRun, noiseTable } from './noise.js';
-import { LostDisks, type LostDisksRun } from './lostDisks.js';
-import { runMoves, type Move } from './moves.js';
 import { Rescue, type RescueOptions } from './rescue.js';
-import { Resize, type ResizeStep } from './resize.js';
 import { wipedMajority } from './wipedMajority.js';
-import { Rotation, type RotationStep } from './rotation.js';
 import { shapes } from './shape.js';
 import { runShapes } from './shapeRun.js';
 import { runSlowDisk } from './slowDisk.js';
 import { slowLinkCases, runSlowLinks } from './slowLinks.js';
-import { rollingReleases, Upgrade } from './upgrade.js';
+import { addScenarioCommands } from './scenarioCommands.js';
 import { stopEverything } from '../cluster/cluster.js';
 import { whyNoSlowSyncs } from '../cluster/slowSyncs.js';
 
@@ -136,89 +131,6 @@ command('slow-links', 'values of several megabytes over slow links')
     finish(problems, { results: figures });
   });
 
-command('lost-disks', 'disks are wiped or rolled back while other servers are unavailable')
-  .option('--runs <n>', 'number of clusters, run one after another with consecutive seeds', wholeNumber, 50)
-  .action(async ({ seed, runs, main }: Flags & { runs: number }) => {
-    const results: LostDisksRun[] = [];
-    for (let run = seed; run < seed + runs; run += 1) {
-      const result = await LostDisks.run(run, main);
-      results.push(result);
-      process.stdout.write(
-        `seed ${run}  ${result.actions}\n    ${result.acknowledged} acknowledged  ${result.violation ?? 'nothing lost'}\n`,
-      );
-      await stopEverything();
-    }
-    const failed = results.filter(({ violation }) => violation !== null);
-    finish(
-      failed.map(({ seed: one, violation }) => `seed ${one}: ${String(violation)}`),
-      {
-        acknowledged: results.reduce((sum, { acknowledged }) => sum + acknowledged, 0),
-        failed: failed.length,
-      },
-    );
-  });
-
-command('moves', 'each server is replaced once, under load, by one on another port')
-  .option('--servers <n>', 'number of servers', wholeNumber, 5)
-  .option('--clients <n>', 'clients that write and read meanwhile', wholeNumber, 64)
-  .action(async ({ seed, servers, clients, main }: Flags & { servers: number; clients: number }) => {
-    const table = new Printer([-6, 4, -7, -18, -14]);
-    table.row('server', 'led', 'took ms', 'longest silence ms', 'blocks fetched');
-    const moves: Move[] = [];
-    const options = { servers, clients, moves: servers, prng: new Prng(seed), main };
-    await runMoves(options, (move) => {
-      moves.push(move);
-      table.row(move.server, move.hasLed ? 'yes' : 'no', move.tookMs, move.longestSilenceMs, move.blocks);
-    }).then(
-      (calls) => finish(calls.failed + calls.unknown > 0 ? ['calls have failed'] : [], { moves, calls }),
-      (error: unknown) => finish([String(error)], { moves }),
-    );
-  });
-
-command(
-  'resize',
-  'under load, with TLS and tokens: 1, 3, 5 and 3 servers, then each original server is replaced',
-)
-  .option('--clients <n>', 'clients that write and read meanwhile', wholeNumber, 64)
-  .option('--kills', 'also kill and restart servers during the changes; calls may fail then')
-  .option('--proxies', 'give each server a cluster file of its own, which reaches the others through proxies')
-  .action(
-    async ({
-      seed,
-      clients,
-      kills = false,
-      proxies = false,
-      main,
-    }: Flags & { clients: number; kills?: boolean; proxies?: boolean }) => {
-      const table = new Printer([40, -7, -8, -6, -18, -5]);
-      table.row('step', 'took ms', 'answered', 'failed', 'longest silence ms', 'kills');
-      const steps: ResizeStep[] = [];
-      await Resize.run({ clients, kills, proxies, prng: new Prng(seed), main }, (step) => {
-        steps.push(step);
-        table.row(step.step, step.tookMs, step.answered, step.failed, step.longestSilenceMs, step.kills);
-      }).then(
-        (figures) => finish([], { steps, ...figures }),
-        (error: unknown) => finish([String(error)], { steps }),
-      );
-    },
-  );
-
-command('rotation', 'under load, a plain cluster switches to TLS, then gets a new CA, certificate and tokens')
-  .option('--servers <n>', 'number of servers', wholeNumber, 3)
-  .option('--clients <n>', 'clients that write and read meanwhile', wholeNumber, 64)
-  .action(async ({ seed, servers, clients, main }: Flags & { servers: number; clients: number }) => {
-    const table = new Printer([36, -7, -8, -6, -18]);
-    table.row('step', 'took ms', 'answered', 'failed', 'longest silence ms');
-    const steps: RotationStep[] = [];
-    await Rotation.run({ servers, clients, isOneAtATime: true, prng: new Prng(seed), main }, (step) => {
-      steps.push(step);
-      table.row(step.step, step.tookMs, step.answered, step.failed, step.longestSilenceMs);
-    }).then(
-      (calls) => finish(calls.failed + calls.unknown > 0 ? ['calls have failed'] : [], { steps, calls }),
-      (error: unknown) => finish([String(error)], { steps }),
-    );
-  });
-
 command('languages', 'clients in six languages, each with a token and a private CA').action(
   async ({ main }: Flags) => {
     const table = new Printer([6, 0]);
@@ -326,14 +238,6 @@ command('noise', 'connection and follower faults around a healthy leader, which 
     },
   );
 
-command('blocks', 'uploads during partitions, slow disks, collections and changes of the members')
-  .option('--seconds <n>', 'how long files are uploaded', wholeNumber, 600)
-  .action(async ({ seed, ...options }: Flags & { seconds: number }) => {
-    const say = (line: string): void => void process.stdout.write(`  ${line}\n`);
-    const { figures, problems } = await BlocksRun.run({ ...options, say, prng: new Prng(seed) });
-    finish(problems.slice(0, 20), figures);
-  });
-
 command('rescue', 'one revert restores a damaged tree on two machines, while the leader is killed')
   .option('--files <n>', 'number of files in the tree', wholeNumber, 10_000)
   .option('--tree <dir>', 'copy the first files of this directory instead of generating files')
@@ -373,38 +277,7 @@ command('backup', 'three servers are saved under load, and restored as five')
     finish(problems, figures);
   });
 
-command(
-  'upgrade',
-  'rolling upgrade from an older version, downgrade, and upgrade until the feature level rises',
-)
-  .option('--from <main...>', 'the older programs (default: the releases that allow it)')
-  .option('--servers <n>', 'number of servers', wholeNumber, 5)
-  .option('--clients <n>', 'clients that work meanwhile', wholeNumber, 64)
-  .option('--in-memory', 'without data directories')
-  .action(
-    async ({
-      seed,
-      main,
-      from = rollingReleases(),
-      servers,
-      clients,
-      inMemory,
-    }: Flags & { from?: string[]; servers: number; clients: number; inMemory?: boolean }) => {
-      const say = (line: string): void => void process.stdout.write(`  ${line}\n`);
-      const problems: string[] = [];
-      const figures: unknown[] = [];
-      for (const older of from) {
-        process.stdout.write(`from ${older}\n`);
-        const options = { older, newer: main, servers, clients, durable: inMemory !== true, say };
-        await Upgrade.run({ ...options, prng: new Prng(seed) }).then(
-          (result) => figures.push({ older, ...result }),
-          (error: unknown) => problems.push(`${older}: ${messageOf(error)}`),
-        );
-        await stopEverything();
-      }
-      finish(problems, { figures });
-    },
-  );
+addScenarioCommands(command);
 
 program.hook('preAction', (_program, chosen) => {
   process.stdout.write(`seed ${chosen.opts<Flags>().seed}\n`);

@@ -1,8 +1,9 @@
 import { expect } from 'chai';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { Prng } from '../../lab/sim/prng.js';
-import { rollingReleases, Upgrade } from '../../lab/system/upgrade.js';
+import { rollingReleases } from '../../lab/robustness/faults/upgrade.js';
+import { runPlan } from '../../lab/robustness/run.js';
+import { scenarios } from '../../lab/robustness/scenarios.js';
 import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 import { surfstore } from '../../lab/cluster/program.js';
@@ -13,9 +14,13 @@ describe('a cluster of an earlier release', function () {
 
   for (const older of rollingReleases())
     it(`goes from ${basename(dirname(older))} to this version and back, until the level rises`, async () => {
-      const options = { older, newer: undefined, servers: 3, clients: 4, durable: true };
-      const { appends } = await Upgrade.run({ ...options, prng: new Prng(1), say: () => undefined });
-      expect(appends).to.be.above(0);
+      const { faults, workloads } = await runPlan({
+        ...scenarios['feature-level'].run,
+        from: older,
+        clients: 2,
+      });
+      expect(faults).to.deep.equal({ 'feature-level': 1 });
+      expect(workloads['appends']?.['acknowledged']).to.be.above(0);
     });
 
   it('has its leader named by a new follower, which cannot forward an update to that leader', async () => {

@@ -14,7 +14,6 @@ import {
 import { HostFaults } from '../../lab/cluster/hostFaults.js';
 import { mountSmallDisk, whyNoMounts } from '../../lab/cluster/mounts.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { Partition } from '../../lab/system/partition.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { homesOf } from '../../src/server/blocks/placement.js';
 import { putBlock, runOn, statusAt } from '../support/blockRequests.js';
@@ -155,7 +154,8 @@ describe('commands while the first server is cut off', function () {
       async () => (await runOn(cluster, 'transfer', '0')).status === 0,
       LONG_TIMEOUT_MS,
     );
-    await new Partition(cluster).cutOff([0]);
+    for (const id of cluster.running)
+      await cluster.call(id, 'makeUnreachableFrom', [id === 0 ? cluster.ids.slice(1) : [0]]);
     await until(
       'only the other servers have a leader',
       async () =>

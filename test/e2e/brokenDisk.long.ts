@@ -5,7 +5,7 @@ import { Prng } from '../../lab/sim/prng.js';
 import type { ParsedValue } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { copyDataDir } from '../../lab/cluster/dataCopies.js';
-import { DurableLoad } from '../../lab/cluster/durableLoad.js';
+import { DurableLoad } from '../support/durableLoad.js';
 import { makeReadOnly, mountSmallDisk, resizeDisk, unmount, whyNoMounts } from '../../lab/cluster/mounts.js';
 import { within, until } from '../../lab/cluster/waiting.js';
 

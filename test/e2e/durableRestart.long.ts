@@ -10,8 +10,7 @@ import {
   temporaryFolder,
   writeClusterFile,
 } from '../../lab/cluster/cluster.js';
-import { DurableLoad } from '../../lab/cluster/durableLoad.js';
-import { serverEvents } from '../../lab/cluster/killRounds.js';
+import { DurableLoad } from '../support/durableLoad.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
@@ -69,7 +68,9 @@ describe('a server with --data-dir', function () {
     cluster.wipe(wiped);
     await cluster.restart(wiped);
     await load.progress(50);
-    await until('a snapshot is installed', () => serverEvents(cluster.process(wiped)).snapshotsInstalled > 0);
+    await until('a snapshot is installed', () =>
+      cluster.process(wiped).stderr.includes('snapshot of the leader installed'),
+    );
     await load.verify();
     expect(await cluster.leaders()).to.deep.equal([leader]);
     expect((await cluster.status(leader))['term']).to.equal(term);

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { untilReady } from '../../lab/system/moves.js';
+import { untilReady } from '../support/readiness.js';
 import { Cluster, LONG_TIMEOUT_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';

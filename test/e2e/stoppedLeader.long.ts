@@ -1,6 +1,6 @@
 import { Prng } from '../../lab/sim/prng.js';
 import { Cluster, ELECTION_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { DurableLoad } from '../../lab/cluster/durableLoad.js';
+import { DurableLoad } from '../support/durableLoad.js';
 import { until, within } from '../../lab/cluster/waiting.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 

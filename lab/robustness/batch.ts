@@ -1,0 +1,49 @@
+import { Program } from '../cluster/program.js';
+import { SKIPPED } from '../etcd/installation.js';
+import { commandOf } from './plan.js';
+
+/**
+ * Runs each list of arguments of `npm run check` in a process of its own, so that a failure cannot affect the next run.
+ * Prints the last line of each run, and all output of a run that fails.
+ *
+ * @returns the exit code
+ */
+export async function runBatch(runs: IterableIterator<readonly string[]>, jobs: number): Promise<number> {
+  const counts = { passed: 0, skipped: 0, FAILED: 0 };
+  const failures: string[] = [];
+  const running = new Set<Program>();
+  const interrupted = new AbortController();
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+    process.on(signal, () => {
+      interrupted.abort();
+      // Each run removes its own servers and mounts.
+      for (const program of running) program.signal('SIGTERM');
+    });
+  const work = async (job: number): Promise<void> => {
+    for (const args of runs) {
+      const startedAt = performance.now();
+      // The variable gives each job its own range of ports.
+      const program = new Program(['bash', 'scripts/check.sh', ...args], {
+        env: { MOCHA_WORKER_ID: String(job) },
+      });
+      running.add(program);
+      const status = await program.closed;
+      running.delete(program);
+      if (interrupted.signal.aborted) return;
+      const result = status === 0 ? 'passed' : status === SKIPPED ? 'skipped' : 'FAILED';
+      counts[result] += 1;
+      if (result === 'FAILED') failures.push(`to repeat: ${commandOf(args)}\n`);
+      const output =
+        result === 'FAILED' ? program.stdout + program.stderr : program.stdout.trim().split('\n').at(-1);
+      const seconds = Math.round((performance.now() - startedAt) / 1_000);
+      console.log(`${result} in ${seconds} s: ${commandOf(args)}\n${output?.replace(/^/gm, '    ') ?? ''}`);
+    }
+  };
+  await Promise.all(Array.from({ length: jobs }, (_none, job) => work(job)));
+  console.log(
+    `${failures.join('')}runs that passed: ${counts.passed}, failed: ${counts.FAILED}, were skipped: ${counts.skipped}`,
+  );
+  if (interrupted.signal.aborted) return 130;
+  if (counts.FAILED > 0) return 1;
+  return counts.passed === 0 ? SKIPPED : 0;
+}

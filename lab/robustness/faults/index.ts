@@ -1,0 +1,45 @@
+import { add } from './add.js';
+import { clockJump } from './clockJump.js';
+import { collection } from './collection.js';
+import { crash } from './crash.js';
+import { enableTls } from './enableTls.js';
+import type { Fault } from './fault.js';
+import { featureLevel } from './featureLevel.js';
+import { fullDisk } from './fullDisk.js';
+import { kill } from './kill.js';
+import { lostDisk } from './lostDisk.js';
+import { move } from './move.js';
+import { partition } from './partition.js';
+import { pause } from './pause.js';
+import { remove } from './remove.js';
+import { rotation } from './rotation.js';
+import { slowDisk } from './slowDisk.js';
+import { slowLink } from './slowLink.js';
+import { snapshot } from './snapshot.js';
+import { staleMajority } from './staleMajority.js';
+import { transfer } from './transfer.js';
+import { upgrade } from './upgrade.js';
+
+/** A fault that is listed here joins the command line, the matrix and the random combinations. */
+export const faults: Readonly<Record<string, Fault>> = {
+  kill,
+  pause,
+  crash,
+  partition,
+  snapshot,
+  'slow-link': slowLink,
+  'slow-disk': slowDisk,
+  'full-disk': fullDisk,
+  'clock-jump': clockJump,
+  'lost-disk': lostDisk,
+  'stale-majority': staleMajority,
+  collection,
+  transfer,
+  add,
+  remove,
+  move,
+  'enable-tls': enableTls,
+  rotation,
+  upgrade,
+  'feature-level': featureLevel,
+};

@@ -1,0 +1,30 @@
+import { truncateSync } from 'node:fs';
+import { temporaryFile } from '../../cluster/cluster.js';
+import { slowSyncs, whyNoSlowSyncs } from '../../cluster/slowSyncs.js';
+import { endure, needsDisks, victimOf, type Fault } from './fault.js';
+
+/** Every sync of one server, or of all, takes up to a second, and listing a directory of blocks takes three. */
+export const slowDisk: Fault = {
+  isTransient: true,
+  prepare(bed) {
+    const reason = needsDisks(bed) ?? whyNoSlowSyncs();
+    if (reason !== undefined) return reason;
+    const env = slowSyncs(0);
+    for (const id of bed.ids)
+      bed.environments.set(id, { ...env, SYNC_DELAY_FILE: temporaryFile('delay', '') });
+    return undefined;
+  },
+  async inject(context) {
+    const { bed, prng } = context;
+    const slow = prng.chance(0.5) ? bed.members : [await victimOf(context)];
+    const delay = (syncMs: number, blockListingMs: number): void => {
+      for (const id of slow) truncateSync(bed.environments.get(id)?.['SYNC_DELAY_FILE'] ?? '', syncMs);
+      bed.host.set({ blockListingMs });
+    };
+    const syncMs = prng.between(50, 1_000);
+    context.say(`${syncMs} ms on servers ${slow.join(', ')}`);
+    delay(syncMs, 3_000);
+    await endure(context, 0);
+    delay(0, 0);
+  },
+};

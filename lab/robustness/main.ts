@@ -1,0 +1,113 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { Argument, Command, InvalidArgumentError, Option } from 'commander';
+import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
+import { runBatch } from './batch.js';
+import { matrix, randomPlan, transientFaults } from './combinations.js';
+import { faults } from './faults/index.js';
+import { defaultPlan, expectations, flagsOf, type Plan } from './plan.js';
+import { runAndExit } from './report.js';
+import { scenarios, type Scenario } from './scenarios.js';
+import { workloads } from './workloads/index.js';
+
+interface Flags extends Partial<Plan> {
+  readonly seed: number;
+  readonly all?: boolean;
+  readonly turns: number;
+  readonly matrix?: boolean;
+  readonly random?: number;
+  readonly jobs: number;
+}
+
+const rows: [string, Scenario][] = Object.entries(scenarios);
+
+const command = new Command('robustness')
+  .description('runs workloads on real servers under faults, and checks what the clients saw')
+  .addArgument(new Argument('[scenario...]').choices(Object.keys(scenarios)))
+  .optionsGroup('One run, or changes to a scenario:')
+  .addOption(listOf('--workloads', 'run side by side', Object.keys(workloads)))
+  .addOption(listOf('--faults', 'injected in this order', Object.keys(faults)))
+  .addOption(listOf('--during', 'one of these is injected during each fault', transientFaults))
+  .addOption(listOf('--expect', 'further checks, which only some faults allow', expectations))
+  .option('--rounds <n>', `inject the list of faults this often (default: ${defaultPlan.rounds})`, positive)
+  .option('--seconds <n>', 'and for at least this long', wholeNumber)
+  .option('--servers <n>', `servers at the start (default: ${defaultPlan.servers})`, positive)
+  .option(
+    '--clients <n>',
+    `clients of files, of appends and of locks (default: ${defaultPlan.clients})`,
+    positive,
+  )
+  .option('--transactions <n>', 'etcd creates at least this many keys beside canceled streams', wholeNumber)
+  .option(
+    '--snapshot-entries <n>',
+    `passed to the servers (default: ${defaultPlan.snapshotEntries})`,
+    positive,
+  )
+  .option('--secure', 'with TLS and tokens')
+  .option('--in-memory', 'without data directories')
+  .option('--proxies', 'each server has its own cluster file, and reaches the others through proxies')
+  .option(
+    '--from <file>',
+    'the program with which an upgrade begins (default: the last release)',
+    programFile,
+  )
+  .option('--main <file>', 'the main.js of another build, to be tested in place of this one', programFile)
+  .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, Date.now() % 2 ** 30)
+  .optionsGroup('Many runs:')
+  .option('--all', 'every scenario')
+  .option('--turns <n>', 'with --all, only one in n long scenarios, which the seed selects', positive, 1)
+  .option('--matrix', 'every fault under every workload')
+  .option('--random <minutes>', 'start random combinations for this long', positive)
+  .option('--jobs <n>', 'runs at the same time', positive, 1)
+  .addHelpText(
+    'after',
+    `\nScenarios:\n${rows.map(([name, { about }]) => `  ${name.padEnd(16)}${about}`).join('\n')}`,
+  )
+  .exitOverride(exitOnBadUsage)
+  .parse();
+
+const { all = false, turns, matrix: isMatrix = false, random = 0, jobs, ...changes } = command.opts<Flags>();
+const long = rows.filter(([, { isLong }]) => isLong);
+const resting = long.filter((_row, at) => (at + changes.seed) % turns !== 0);
+const chosen = rows.filter((row) => command.args.includes(row[0]) || (all && !resting.includes(row)));
+const runs = [...chosen.map(([, { run }]) => run), ...(isMatrix ? matrix() : [])];
+const [first = {}] = runs;
+
+if (runs.length + random === 0 && changes.workloads === undefined && changes.faults === undefined)
+  command.help({ error: true });
+console.log(`seed ${changes.seed}`);
+if (runs.length > 1 || random > 0 || typeof first === 'string')
+  process.exitCode = await runBatch(commands(), jobs);
+else {
+  const plan = { ...first, ...changes };
+  if (plan.during !== undefined && plan.faults === undefined) command.error('error: --during needs --faults');
+  await runAndExit(plan);
+}
+
+function* commands(): Generator<string[]> {
+  for (const run of runs)
+    yield typeof run === 'string'
+      ? [...run.split(' '), ...flagsOf(changes)]
+      : ['robustness', ...flagsOf({ ...run, ...changes })];
+  const endsAt = performance.now() + random * 60_000;
+  for (let { seed } = changes; performance.now() < endsAt; seed += 1)
+    yield ['robustness', ...flagsOf({ ...randomPlan(seed), ...changes, seed })];
+}
+
+function listOf(flag: string, description: string, names: readonly string[]): Option {
+  return new Option(`${flag} <list>`, `${description}: ${names.join(', ')}`).argParser((text) => {
+    const list = text.split(',');
+    if (list.every((name) => names.includes(name))) return list;
+    throw new InvalidArgumentError(`Choose from ${names.join(', ')}, separated by commas.`);
+  });
+}
+
+function positive(text: string): number {
+  if (wholeNumber(text) === 0) throw new InvalidArgumentError('Write a number above 0.');
+  return Number(text);
+}
+
+function programFile(path: string): string {
+  if (!existsSync(path)) throw new InvalidArgumentError('There is no such file.');
+  return resolve(path);
+}

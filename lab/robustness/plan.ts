@@ -1,0 +1,55 @@
+/** Guarantees that hold only under some faults, so that a scenario must ask for them. */
+export const expectations = ['quiet-sync', 'unbroken-watches'] as const;
+
+/** Everything that determines one run, apart from its timing. Each member is a flag of the command, which explains it. */
+export interface Plan {
+  readonly workloads: readonly string[];
+  readonly faults: readonly string[];
+  readonly during: readonly string[];
+  readonly expect: readonly (typeof expectations)[number][];
+  readonly rounds: number;
+  readonly seconds: number;
+  readonly servers: number;
+  readonly clients: number;
+  readonly transactions: number;
+  readonly snapshotEntries: number;
+  readonly secure: boolean;
+  readonly inMemory: boolean;
+  readonly proxies: boolean;
+  readonly from?: string | undefined;
+  readonly main?: string | undefined;
+  readonly seed: number;
+}
+
+export const defaultPlan: Plan = {
+  workloads: ['files'],
+  faults: [],
+  during: [],
+  expect: [],
+  rounds: 1,
+  seconds: 0,
+  servers: 3,
+  clients: 4,
+  transactions: 0,
+  snapshotEntries: 300,
+  secure: false,
+  inMemory: false,
+  proxies: false,
+  seed: 1,
+};
+
+/** The flags of `npm run check -- robustness` that run this plan. */
+export function flagsOf(plan: Partial<Plan>): string[] {
+  return Object.entries(plan).flatMap(([name, value]) => {
+    const isDefault = String(value) === String(defaultPlan[name as keyof Plan]);
+    if (value === undefined || (isDefault && name !== 'seed' && name !== 'workloads')) return [];
+    const flag = `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+    return value === true ? [flag] : [flag, String(value)];
+  });
+}
+
+/** The shell command for these arguments of `npm run check`. */
+export function commandOf(args: readonly string[]): string {
+  const words = args.map((word) => (/^[\w,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`));
+  return `npm run check -- ${words.join(' ')}`;
+}

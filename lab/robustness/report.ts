@@ -1,0 +1,28 @@
+import { messageOf } from '../../src/util/errors.js';
+import { atEnd, runAndCleanUp } from '../bench/processes.js';
+import { stopEverything } from '../cluster/cluster.js';
+import { SKIPPED } from '../etcd/installation.js';
+import type { Plan } from './plan.js';
+import { NotApplicable, runPlan } from './run.js';
+
+/**
+ * Runs plans for a command, until one fails. Prints the faults as they happen, and the figures of each run as a line of
+ * JSON. Then ends the process, since the clients of a failed run may still be waiting for their servers.
+ */
+export async function runAndExit(...plans: readonly Partial<Plan>[]): Promise<never> {
+  atEnd(stopEverything);
+  await runAndCleanUp(async () => {
+    for (const plan of plans)
+      console.log(JSON.stringify({ ...(await runPlan(plan, console.log)), problems: [] }));
+  }).catch((error: unknown) => {
+    const [isSkipped, message] = [error instanceof NotApplicable, messageOf(error)];
+    console.log(
+      isSkipped
+        ? `skipped: ${message}`
+        : `FAILED ${message}\n${JSON.stringify({ problems: [message.split('\n')[0]] })}`,
+    );
+    process.exitCode = isSkipped ? SKIPPED : 1;
+  });
+  await new Promise((resolve) => process.stdout.write('', resolve));
+  process.exit();
+}

@@ -1,0 +1,166 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { messageOf } from '../../src/util/errors.js';
+import { stopEverything } from '../cluster/cluster.js';
+import { Prng } from '../sim/prng.js';
+import { checkServers } from './checks/servers.js';
+import type { Fault, FaultContext } from './faults/fault.js';
+import { faults } from './faults/index.js';
+import { Operator } from './operator.js';
+import { commandOf, defaultPlan, flagsOf, type Plan } from './plan.js';
+import { Testbed } from './testbed.js';
+import { workloads } from './workloads/index.js';
+import { Loads, type Counts, type Load } from './workloads/workload.js';
+
+const CHECK_EVERY_MS = 100;
+
+export interface RunFigures {
+  readonly seconds: number;
+  readonly memoryMib: number;
+  /** How often each fault was injected. */
+  readonly faults: Counts;
+  readonly workloads: Readonly<Record<string, Counts>>;
+}
+
+/** Thrown when a workload or a fault of the plan does not apply to its cluster, or to this machine. */
+export class NotApplicable extends Error {}
+
+/**
+ * Runs the workloads of a plan under its faults, checks the results, and stops everything.
+ *
+ * @throws NotApplicable, or an Error that has the violation, the servers' logs and the command that repeats the run
+ */
+export async function runPlan(
+  changes: Partial<Plan>,
+  say: (line: string) => void = () => undefined,
+): Promise<RunFigures> {
+  const plan = { ...defaultPlan, ...changes };
+  const bed = await Testbed.prepare(plan);
+  try {
+    return await new Run(bed, say).supervised();
+  } catch (cause) {
+    if (cause instanceof NotApplicable) throw cause;
+    const logs = join(mkdtempSync(join(tmpdir(), 'surfstore-robustness-')), 'servers.log');
+    writeFileSync(logs, bed.cluster.stderr);
+    const command = commandOf(['robustness', ...flagsOf(plan)]);
+    throw new Error(`${messageOf(cause).trim()}\nthe servers' logs: ${logs}\nto repeat: ${command}`, {
+      cause,
+    });
+  } finally {
+    await stopEverything();
+  }
+}
+
+class Run {
+  private readonly operator: Operator;
+  private readonly prng: Prng;
+  private readonly started = new Map<string, Load>();
+  private readonly loads = new Loads(this.started);
+  private readonly injected: Record<string, number> = {};
+  /** Why each fault was last left out. */
+  private readonly reasons = new Map<string, string>();
+  private readonly startedAt = performance.now();
+  private memoryMib = 0;
+
+  constructor(
+    private readonly bed: Testbed,
+    private readonly say: (line: string) => void,
+  ) {
+    this.operator = new Operator(bed);
+    this.prng = new Prng(bed.plan.seed);
+  }
+
+  /** Ends at the first failure of a server or a client, whatever the run is waiting for. */
+  async supervised(): Promise<RunFigures> {
+    const playing = this.play();
+    for (;;) {
+      const counts = await Promise.race([playing, sleep(CHECK_EVERY_MS)]).finally(() => {
+        this.memoryMib = Math.max(this.memoryMib, checkServers(this.bed.cluster.programs, this.bed.mayExit));
+      });
+      await this.loads.each(({ runner }) => runner.check());
+      if (counts !== undefined)
+        return {
+          seconds: Math.round(this.seconds),
+          memoryMib: this.memoryMib,
+          faults: this.injected,
+          workloads: counts,
+        };
+    }
+  }
+
+  private get seconds(): number {
+    return (performance.now() - this.startedAt) / 1_000;
+  }
+
+  private async play(): Promise<RunFigures['workloads']> {
+    const { plan } = this.bed;
+    await this.start();
+    const endsAt = this.seconds + plan.seconds;
+    for (let step = 0; step < plan.rounds * plan.faults.length || this.seconds < endsAt; step += 1) {
+      const name = plan.faults[step % plan.faults.length];
+      if (name !== undefined) await this.step(name, this.prng.fork(-1 - step));
+      await this.loads.progress();
+    }
+    await this.operator.untilHealthy();
+    const counts: Record<string, Counts> = {};
+    await this.loads.each(async (load, name) => (counts[name] = await load.verify()));
+    await this.operator.run('blocks verify', '--repair');
+    for (const [name, reason] of this.reasons) if (!(name in this.injected)) refuse(name, reason);
+    return counts;
+  }
+
+  private async start(): Promise<void> {
+    const { bed } = this;
+    const { plan } = bed;
+    const chosen = Object.entries(workloads).filter(([name]) => plan.workloads.includes(name));
+    for (const name of new Set([...plan.faults, ...plan.during]))
+      refuse(name, faultNamed(name).prepare?.(bed));
+    for (const [name, workload] of chosen) refuse(name, workload.prepare?.(bed));
+    if (plan.secure) await bed.access.secure();
+    await bed.start(...bed.members);
+    await this.operator.untilHealthy();
+    for (const [at, [name, workload]] of chosen.entries())
+      this.started.set(name, await workload.start(bed, this.prng.fork(at)));
+    await this.loads.progress();
+  }
+
+  /** One fault. A transient fault hits the cluster as it is; any other begins and ends on a healthy cluster. */
+  private async step(name: string, prng: Prng): Promise<void> {
+    const { operator, bed } = this;
+    const { isTransient = false } = faultNamed(name);
+    if (!isTransient) await operator.untilHealthy();
+    const disturb = async (): Promise<void> => {
+      await sleep(prng.between(0, 1_500));
+      await this.inject(prng.pick(bed.plan.during), prng);
+      operator.disturbance = undefined;
+    };
+    if (bed.plan.during.length > 0) operator.disturbance = disturb();
+    await Promise.all([operator.disturbance, this.inject(name, prng.fork(0))]);
+    if (!isTransient) await operator.untilHealthy();
+  }
+
+  private async inject(name: string, prng: Prng): Promise<void> {
+    const { bed, operator, loads } = this;
+    const say = (line: string): void =>
+      this.say(`${this.seconds.toFixed(1).padStart(7)} s  ${name}: ${line.trim()}`);
+    const context: FaultContext = { bed, operator, loads, prng, say, turn: this.injected[name] ?? 0 };
+    const reason = faultNamed(name).whyNot?.(context);
+    if (reason !== undefined) {
+      this.reasons.set(name, reason);
+      return;
+    }
+    this.injected[name] = context.turn + 1;
+    await faultNamed(name).inject(context);
+  }
+}
+
+function faultNamed(name: string): Fault {
+  return faults[name] ?? assert.fail(`there is no fault "${name}"`);
+}
+
+function refuse(name: string, reason: string | undefined): void {
+  if (reason !== undefined) throw new NotApplicable(`${name} does not apply: ${reason}`);
+}

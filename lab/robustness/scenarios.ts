@@ -1,0 +1,150 @@
+import type { Plan } from './plan.js';
+
+export interface Scenario {
+  readonly about: string;
+  /** A plan, or the arguments of `npm run check` for a system test that measures times or has a script of its own. */
+  readonly run: Partial<Plan> | string;
+  /** Long rows take turns in the nightly checks. */
+  readonly isLong?: boolean;
+}
+
+export const scenarios = {
+  kills: {
+    about: 'one, some or all servers are killed',
+    run: { workloads: ['files', 'appends'], faults: ['kill'], rounds: 8 },
+  },
+  hardware: {
+    about: 'links and disks are slow, a disk fills up, and clocks jump',
+    run: {
+      workloads: ['files', 'blocks', 'revisions'],
+      faults: ['slow-link', 'slow-disk', 'full-disk', 'clock-jump'],
+      rounds: 2,
+    },
+  },
+  'in-memory': {
+    about: 'servers without data directories fail one at a time',
+    run: {
+      workloads: ['files', 'appends', 'revisions'],
+      faults: ['crash', 'pause', 'partition', 'kill', 'transfer'],
+      inMemory: true,
+    },
+  },
+  'lost-disks': {
+    about: 'disks are wiped or rolled back while the servers with the latest writes are away',
+    run: { workloads: ['files', 'appends'], faults: ['stale-majority'], rounds: 2 },
+  },
+  moves: {
+    about: 'each server moves to another address',
+    run: { workloads: ['files', 'blocks'], faults: ['move'], rounds: 3 },
+  },
+  rotation: {
+    about: 'a plain cluster switches to TLS, then gets a new CA, certificate and tokens',
+    run: { workloads: ['files'], faults: ['enable-tls', 'rotation'] },
+  },
+  upgrade: {
+    about: 'a rolling upgrade from the last release, a downgrade, and an upgrade again',
+    run: { workloads: ['files', 'revisions', 'etcd', 'sync'], faults: ['upgrade'], rounds: 3 },
+  },
+  'feature-level': {
+    about: 'the same with lost disks, until the feature level rises and fences out the release of --from',
+    run: { workloads: ['files', 'appends'], faults: ['feature-level'] },
+  },
+  etcd: {
+    about: "etcd's Go client under failures of servers and links",
+    run: { workloads: ['etcd'], faults: ['kill', 'pause', 'partition', 'crash', 'snapshot'], rounds: 2 },
+  },
+  'etcd-snapshot': {
+    about: 'a watcher keeps its stream while its server installs a snapshot',
+    run: { workloads: ['etcd'], faults: ['snapshot'], expect: ['unbroken-watches'] },
+  },
+  cancellations: {
+    about: 'no transaction runs twice while its connection cancels streams',
+    run: { workloads: ['etcd'], transactions: 10_000, inMemory: true },
+  },
+  locks: {
+    about: '`surfstore lock` from four shells, while holders and servers fail',
+    run: { workloads: ['locks'], faults: ['partition', 'kill'], seconds: 300 },
+    isLong: true,
+  },
+  blocks: {
+    about: 'uploads during collections and changes of the members, each with a second fault',
+    run: {
+      workloads: ['blocks'],
+      faults: ['collection', 'remove', 'collection', 'add'],
+      during: ['partition', 'kill', 'slow-disk'],
+      servers: 5,
+      seconds: 600,
+    },
+    isLong: true,
+  },
+  resize: {
+    about: 'with TLS and tokens: 1, 3, 5 and 3 servers, until no original server is left',
+    run: {
+      workloads: ['files', 'revisions', 'sync'],
+      faults: ['add', 'add', 'add', 'remove', 'remove', 'add', 'remove', 'move', 'lost-disk'],
+      servers: 1,
+      secure: true,
+      expect: ['quiet-sync'],
+    },
+    isLong: true,
+  },
+  'wiped-majority': {
+    about: 'after two of three disks are lost, no client sees both histories',
+    run: 'field wiped-majority',
+  },
+  crowd: { about: 'bursts of TLS handshakes do not depose the leader', run: 'field crowd --rounds 2' },
+  languages: {
+    about: 'XML-RPC clients in six languages, with a token and a private CA',
+    run: 'field languages',
+  },
+  'sync-folders': {
+    about: 'two folders with conflicting edits, whose clients are killed',
+    run: 'sync-folders --kills 15 --chaos',
+    isLong: true,
+  },
+  shapes: {
+    about: 'under partial connectivity, a majority commits within 5 s',
+    run: 'field shapes --runs 2',
+    isLong: true,
+  },
+  'slow-disk': {
+    about: 'with slow syncs, a leader is replaced within 5 s',
+    run: 'field slow-disk --losses 5 --sync-ms 300,700',
+    isLong: true,
+  },
+  'slow-links': {
+    about: 'large values cross slow links without an election',
+    run: 'field slow-links',
+    isLong: true,
+  },
+  failover: {
+    about: 'the time of a failover, and the traffic of idle servers',
+    run: 'field failover --losses 3 --servers 3,5 --idle 3',
+    isLong: true,
+  },
+  handover: {
+    about: 'graceful restarts leave no write with an unknown outcome',
+    run: 'field handover --restarts 5 --clients 1',
+    isLong: true,
+  },
+  noise: {
+    about: 'faults around a healthy leader cause no election',
+    run: 'field noise --minutes 1',
+    isLong: true,
+  },
+  backup: {
+    about: 'three servers are saved under load, and restored as five',
+    run: 'field backup --clients 8 --megabytes 20',
+    isLong: true,
+  },
+  rescue: {
+    about: 'one revert restores a damaged tree while the leader is killed',
+    run: 'field rescue --files 1000 --gc',
+    isLong: true,
+  },
+  bounds: {
+    about: 'the largest uses of prefixes, leases and streams',
+    run: 'field bounds --cases prefix leases stream',
+    isLong: true,
+  },
+} as const satisfies Record<string, Scenario>;

@@ -1,0 +1,18 @@
+import { appends } from './appends.js';
+import { blocks } from './blocks.js';
+import { etcd } from './etcd.js';
+import { files } from './files.js';
+import { locks } from './locks.js';
+import { revisions } from './revisions.js';
+import { sync } from './sync.js';
+import type { Workload } from './workload.js';
+
+export const workloads: Readonly<Record<string, Workload>> = {
+  files,
+  blocks,
+  appends,
+  revisions,
+  locks,
+  etcd,
+  sync,
+};

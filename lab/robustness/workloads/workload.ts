@@ -1,0 +1,53 @@
+import { LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
+import type { LoadRunner } from '../../cluster/loadRunner.js';
+import type { Prng } from '../../sim/prng.js';
+import type { Testbed } from '../testbed.js';
+
+/** The limit for one operation of a client, which may consist of several calls that each wait through an outage. */
+export const OPERATION_MS = 3 * LONG_TIMEOUT_MS;
+
+export type Counts = Readonly<Record<string, number>>;
+
+export interface Workload {
+  /** Runs before the servers start. Returns the reason if the workload cannot run on this machine. */
+  prepare?(bed: Testbed): string | undefined;
+  start(bed: Testbed, prng: Prng): Load | Promise<Load>;
+}
+
+/** The running clients of a workload. Their names have a prefix that no other workload uses. */
+export interface Load {
+  readonly runner: LoadRunner;
+  /** Stops the clients on a healthy cluster, and checks what they saw. @throws Error for a violation */
+  verify(): Promise<Counts>;
+  /** Requires that this server's own copy has, or soon gets, every write that has been acknowledged so far. */
+  checkReplica?(id: number): Promise<void>;
+  /** A reachable server is about to be removed. */
+  beforeRemoval?(id: number): Promise<void>;
+}
+
+/** All loads of a run, as the faults see them. */
+export class Loads {
+  constructor(readonly byName: ReadonlyMap<string, Load>) {}
+
+  /** Waits until every workload has had further writes acknowledged. */
+  progress(writes = 1): Promise<void> {
+    return this.each(({ runner }) => runner.progress(writes, OPERATION_MS));
+  }
+
+  /** Waits until no operation that is now in flight remains, and so none with earlier credentials or members. */
+  drain(): Promise<void> {
+    return this.each(({ runner }) => runner.drain());
+  }
+
+  /** Runs the action on all loads at once. An error names its workload. */
+  async each(action: (load: Load, name: string) => unknown): Promise<void> {
+    const named = async ([name, load]: readonly [string, Load]): Promise<void> => {
+      try {
+        await action(load, name);
+      } catch (cause) {
+        throw new Error(`workload ${name}: ${String(cause)}`, { cause });
+      }
+    };
+    await Promise.all([...this.byName].map(named));
+  }
+}
