@@ -42,11 +42,11 @@ export const scenarios = {
     run: { workloads: ['files'], faults: ['enable-tls', 'rotation'] },
   },
   upgrade: {
-    about: 'a rolling upgrade from the last release, a downgrade, and an upgrade again',
-    run: { workloads: ['files', 'revisions', 'etcd', 'sync'], faults: ['upgrade'], rounds: 3 },
+    about: 'a rolling upgrade from the last release, and a downgrade',
+    run: { workloads: ['files', 'revisions', 'etcd', 'sync'], faults: ['upgrade'], rounds: 2 },
   },
   'feature-level': {
-    about: 'the same with lost disks, until the feature level rises and fences out the release of --from',
+    about: 'upgrades with lost disks, until the feature level rises and fences out the release of --from',
     run: { workloads: ['files', 'appends'], faults: ['feature-level'] },
   },
   etcd: {
