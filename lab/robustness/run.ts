@@ -99,7 +99,9 @@ class Run {
     const { plan } = this.bed;
     await this.start();
     const endsAt = this.seconds + plan.seconds;
-    for (let step = 0; step < plan.rounds * plan.faults.length || this.seconds < endsAt; step += 1) {
+    const needsMoreTime = (): boolean =>
+      this.seconds < endsAt || [...this.started.values()].some((load) => load.needsMoreTime);
+    for (let step = 0; step < plan.rounds * plan.faults.length || needsMoreTime(); step += 1) {
       const name = plan.faults[step % plan.faults.length];
       if (name !== undefined) await this.step(name, this.prng.fork(-1 - step));
       await this.loads.progress();

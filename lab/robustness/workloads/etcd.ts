@@ -19,7 +19,7 @@ import { OPERATION_MS, type Counts, type Load, type Workload } from './workload.
 /** Each of these watchers stays at one server. One more watcher reads slowly, and reconnects. */
 const FIXED_WATCHERS = [0, 1, 2];
 const BURST_TRANSACTIONS = 5_000;
-/** The most that one call may delete. So many changes exceed the budget of the history, which is then compacted. */
+/** The most that one call may delete. So many changes can exceed the budget of the history, which is then compacted. */
 const DELETED_KEYS_MAX = 100_000;
 
 /**
@@ -62,7 +62,6 @@ class GoClients implements Load {
 
   async verify(): Promise<Counts> {
     const { runner, steady, bed } = this;
-    await runner.until('the bursts of the plan have run', () => !this.lacksBursts, 10 * OPERATION_MS);
     await runner.progress(20, OPERATION_MS);
     await runner.end();
     steady.signal('SIGINT');
@@ -103,12 +102,12 @@ class GoClients implements Load {
   }
 
   /** Even a short run has one burst of each kind. */
-  private get lacksBursts(): boolean {
+  get needsMoreTime(): boolean {
     return this.hasBursts && (this.bursts < 2 || (this.counts['created'] ?? 0) < this.bed.plan.transactions);
   }
 
   private async burstIfDue(prng: Prng): Promise<void> {
-    if (!this.hasBursts || (!this.lacksBursts && performance.now() < this.nextBurstAt)) return;
+    if (!this.hasBursts || (!this.needsMoreTime && performance.now() < this.nextBurstAt)) return;
     const { bursts, counts } = this;
     const keys = bursts === 1 || prng.chance(0.1) ? DELETED_KEYS_MAX : prng.pick([1_000, 10_000]);
     const [kind, size] = bursts % 2 === 0 ? ['cancellations', BURST_TRANSACTIONS] : ['deletion', keys];

@@ -17,6 +17,8 @@ export interface Workload {
 /** The running clients of a workload. Their names have a prefix that no other workload uses. */
 export interface Load {
   readonly runner: LoadRunner;
+  /** While this is true, the faults continue, because a rare operation of the workload has not met them yet. */
+  readonly needsMoreTime?: boolean;
   /** Stops the clients on a healthy cluster, and checks what they saw. @throws Error for a violation */
   verify(): Promise<Counts>;
   /** Requires that this server's own copy has, or soon gets, every write that has been acknowledged so far. */
