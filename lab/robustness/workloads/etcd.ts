@@ -109,8 +109,8 @@ class GoClients implements Load {
   private async burstIfDue(prng: Prng): Promise<void> {
     if (!this.hasBursts || (!this.needsMoreTime && performance.now() < this.nextBurstAt)) return;
     const { bursts, counts } = this;
-    const keys = bursts === 1 || prng.chance(0.1) ? DELETED_KEYS_MAX : prng.pick([1_000, 10_000]);
-    const [kind, size] = bursts % 2 === 0 ? ['cancellations', BURST_TRANSACTIONS] : ['deletion', keys];
+    const keys = bursts < 2 || prng.chance(0.1) ? DELETED_KEYS_MAX : prng.pick([1_000, 10_000]);
+    const [kind, size] = (bursts + this.bed.plan.seed) % 2 === 1 ? ['cancellations', BURST_TRANSACTIONS] : ['deletion', keys];
     const output = await outputOf(this.spawn(kind, prng.between(0, 9), `b${bursts}/`, size), OPERATION_MS);
     for (const [name, count] of Object.entries(JSON.parse(output) as Counts))
       counts[name] = (counts[name] ?? 0) + count;

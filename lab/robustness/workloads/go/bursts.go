@@ -1,4 +1,4 @@
-// Short, heavy uses of one connection. Each checks its own results, and exits with 1 after a violation.
+// Short, heavy uses of one server. Each checks its own results, and exits with 1 after a violation.
 package main
 
 import (
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/etcdserver/etcdserverpb"
 )
 
 const (
@@ -44,7 +45,8 @@ func inParallel(count int64, action func(int64)) {
 }
 
 // cancellations creates fresh keys, while the same connection cancels streams as fast as it can.
-func cancellations(client *clientv3.Client, prefix string, total int64) {
+func cancellations(slot []int, prefix string, total int64) {
+	client := connect(slot)
 	lease := persist(func(ctx context.Context) (*clientv3.LeaseGrantResponse, error) { return client.Grant(ctx, 3600) })
 	var next, canceled, failed atomic.Int64
 	var created sync.Map
@@ -59,8 +61,17 @@ func cancellations(client *clientv3.Client, prefix string, total int64) {
 			}
 		}
 	})
-	inParallel(goroutines, func(int64) {
+	inParallel(4*goroutines, func(int64) {
 		for number := next.Add(1); number <= total; number = next.Add(1) {
+			// These cancellations do not wait for a response, so they reach a high rate on a slow machine too.
+			for i := 0; i < 4; i++ {
+				brief, cancel := context.WithCancel(ctx)
+				if _, err := etcdserverpb.NewWatchClient(client.ActiveConnection()).Watch(brief); err == nil {
+					time.Sleep(time.Millisecond)
+					canceled.Add(1)
+				}
+				cancel()
+			}
 			key := fmt.Sprint(prefix, number)
 			absent := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
 			response, err := client.Txn(ctx).If(absent).Then(clientv3.OpPut(key, "")).Commit()
@@ -88,7 +99,8 @@ func cancellations(client *clientv3.Client, prefix string, total int64) {
 }
 
 // deletion deletes many keys in one revision, under watchers of different ranges that ask for the previous values.
-func deletion(client *clientv3.Client, prefix string, total int64) {
+func deletion(slot []int, prefix string, total int64) {
+	client := connect(slot)
 	keyAt := func(at int64) string { return fmt.Sprintf("%s%06d", prefix, at) }
 	inParallel(goroutines, func(number int64) {
 		for first := number * keysPerTransaction; first < total; first += goroutines * keysPerTransaction {
@@ -102,7 +114,7 @@ func deletion(client *clientv3.Client, prefix string, total int64) {
 	filled := do(client, clientv3.OpGet(prefix)).Get().Header.Revision
 	var channels []clientv3.WatchChan
 	for first := int64(0); first < watchers; first++ {
-		channels = append(channels, client.Watch(context.Background(), keyAt(first), clientv3.WithRange(keyAt(total)),
+		channels = append(channels, connect(slot).Watch(context.Background(), keyAt(first), clientv3.WithRange(keyAt(total)),
 			clientv3.WithRev(filled+1), clientv3.WithPrevKV(), clientv3.WithFilterPut()))
 	}
 	do(client, clientv3.OpDelete(prefix, clientv3.WithPrefix()))

@@ -99,6 +99,6 @@ func main() {
 	if os.Args[2] == "steady" {
 		steady(int64(number))
 	}
-	bursts := map[string]func(*clientv3.Client, string, int64){"cancellations": cancellations, "deletion": deletion}
-	bursts[os.Args[2]](connect([]int{number}), os.Args[4], must(strconv.ParseInt(os.Args[5], 10, 64)))
+	bursts := map[string]func([]int, string, int64){"cancellations": cancellations, "deletion": deletion}
+	bursts[os.Args[2]]([]int{number}, os.Args[4], must(strconv.ParseInt(os.Args[5], 10, 64)))
 }
