@@ -215,6 +215,8 @@ export class HttpBlocks implements BlockTransport {
     const reason = reasonIn(answer);
     const isRefusal = (status >= 400 && status < 500 && !TRANSIENT_STATUSES.has(status)) || status === 507;
     if (isRefusal) throw new StoreRefusal(`${addressOf(request)} refuses a block: ${reason}`);
+    // The complaint of one server, such as a removed one, does not explain the wait for the next server.
+    if (round === 0 && this.members.servers.length > 1) return undefined;
     // The caller appends the time waited to this sentence.
     this.trouble = `${addressOf(request)}: ${reason.replace(/\.$/, '')}`;
     return undefined;

@@ -143,6 +143,17 @@ describe('blocks over slow links and through proxies', () => {
     expect(troubles[0]).to.equal(`127.0.0.1:${server.port}: It took too long`);
   });
 
+  it("make the user read a server's complaint only once all servers have failed", async () => {
+    const troubles: unknown[] = [];
+    const removed = await serve((_request, response) => response.writeHead(503).end('Stop this process.'));
+    const next = await serve((_request, response) => {
+      response.writeHead(troubles.push(blocks.trouble) === 1 ? 503 : 201).end();
+    }, 1);
+    const blocks = syncWith([removed, next]);
+    await blocks.put(hash, large);
+    expect(troubles).to.deep.equal([undefined, `127.0.0.1:${removed.port}: Stop this process`]);
+  });
+
   it('do not count as stored when a proxy answers 404', async () => {
     const server = await serve((_request, response) =>
       response.writeHead(404).end('<title>Not Found</title>'),
