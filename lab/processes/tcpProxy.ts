@@ -1,9 +1,9 @@
 import { once } from 'node:events';
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { createServer, Socket, type AddressInfo } from 'node:net';
 import { Transform } from 'node:stream';
 
 interface ProxyOptions {
-  /** The port to listen on, on 127.0.0.1. @default a free port */
+  /** The port to listen on, on 127.0.0.1. @default an ephemeral port */
   readonly port?: number;
   /** The latency in each direction. @default 0 */
   readonly delayMs?: number;
@@ -11,25 +11,105 @@ interface ProxyOptions {
   readonly throttle?: (bytes: number, isRequest: boolean) => Promise<void>;
 }
 
-/**
- * A TCP proxy in front of a server, which counts requests and can slow them down. A connection carries one request at a
- * time, so a request begins with the first bytes on the connection or with the first bytes after a response.
- */
-export class TcpProxy {
-  requests = 0;
-  private connections = 0;
-  private readonly sockets = new Set<Socket>();
-  private readonly server = createServer((caller) => this.accept(caller));
+/** Sees each chunk before it is forwarded, and returns the bytes to forward in its place. */
+type Filter = (chunk: Buffer, isRequest: boolean, connection: ProxyConnection) => Buffer;
 
-  private constructor(
+/** One connection through a proxy. Data, FIN and RST are each forwarded to the other end. */
+export class ProxyConnection {
+  /** The direction of the last chunk that was forwarded. */
+  last: 'request' | 'answer' | undefined;
+  private readonly callee = new Socket({ allowHalfOpen: true });
+  private held: (() => void)[] | undefined;
+
+  constructor(
+    private readonly caller: Socket,
+    private readonly options: ProxyOptions,
+    private readonly filter: Filter,
+  ) {
+    for (const socket of [caller, this.callee]) socket.setNoDelay(true).on('error', () => undefined);
+  }
+
+  /** Connects to the target, and resolves when both ends are closed. */
+  async run(target: number): Promise<void> {
+    const { caller, callee } = this;
+    callee.connect(target, '127.0.0.1');
+    await Promise.all([this.forward(caller, callee), this.forward(callee, caller)]);
+  }
+
+  hold(): void {
+    this.held ??= [];
+  }
+
+  release(): void {
+    const { held = [] } = this;
+    this.held = undefined;
+    for (const action of held) action();
+  }
+
+  /** RST to both ends. */
+  reset(): void {
+    for (const socket of [this.caller, this.callee]) reset(socket);
+  }
+
+  /** FIN to both ends. */
+  finish(): void {
+    for (const socket of [this.caller, this.callee]) socket.unpipe().end().resume();
+  }
+
+  private forward(from: Socket, to: Socket): Promise<void> {
+    const isRequest = from === this.caller;
+    const { delayMs = 0, throttle } = this.options;
+    const afterHold = (action: () => void): unknown => (this.held ? this.held.push(action) : action());
+    const afterDelay = (action: () => void): unknown =>
+      delayMs > 0 ? setTimeout(action, delayMs) : action();
+    const link = new Transform({
+      transform: (chunk: Buffer, _encoding, next): void => {
+        const send = (): void => {
+          const bytes = this.filter(chunk, isRequest, this);
+          this.last = isRequest ? 'request' : 'answer';
+          afterDelay(() => link.push(bytes));
+          next();
+        };
+        if (throttle === undefined) afterHold(send);
+        else void throttle(chunk.length, isRequest).then(() => afterHold(send));
+      },
+      flush: (done): unknown => afterHold(() => afterDelay(done)),
+    });
+    from.pipe(link).pipe(to);
+    from.once('error', () => afterHold(() => afterDelay(() => reset(to))));
+    // Data for a closed socket must not use up the bandwidth.
+    to.once('close', () => link.destroy());
+    return new Promise((resolve) => from.once('close', () => resolve()));
+  }
+}
+
+/** Node cannot reset a socket that is connecting or sending its FIN. */
+function reset(socket: Socket): void {
+  if (socket.readyState === 'open' || socket.readyState === 'writeOnly') socket.resetAndDestroy();
+  else socket.destroy();
+}
+
+/** A TCP proxy in front of a server, which counts requests, and can slow down, hold, refuse and reset connections. */
+export class TcpProxy {
+  /** A request begins with the first bytes on a connection, or with the first bytes after an answer. */
+  requests = 0;
+  port: number;
+  readonly connections = new Set<ProxyConnection>();
+  private accepted = 0;
+  private isHeld = false;
+  private readonly server = createServer({ allowHalfOpen: true }, (caller) => this.accept(caller));
+
+  protected constructor(
     private targets: readonly number[],
     private readonly options: ProxyOptions,
-  ) {}
+  ) {
+    this.port = options.port ?? 0;
+  }
 
   /** @param target with several ports, the proxy is a round-robin load balancer */
   static async start(target: number | readonly number[], options: ProxyOptions = {}): Promise<TcpProxy> {
     const proxy = new TcpProxy([target].flat(), options);
-    await once(proxy.server.listen({ port: options.port ?? 0, host: '127.0.0.1' }), 'listening');
+    await proxy.listen();
     return proxy;
   }
 
@@ -38,61 +118,53 @@ export class TcpProxy {
     return Promise.all(targets.map((target) => TcpProxy.start(target, { delayMs })));
   }
 
-  get port(): number {
-    return (this.server.address() as AddressInfo).port;
+  /** Stops forwarding on all connections, including new ones, without notifying either end. */
+  hold(): void {
+    this.isHeld = true;
+    for (const connection of this.connections) connection.hold();
   }
 
-  /** Forwards to another port from now on, and closes the existing connections. */
+  /** Forwards everything that was held, in order. @param connections the others stay held */
+  release(connections: Iterable<ProxyConnection> = this.connections): void {
+    this.isHeld = false;
+    for (const connection of connections) connection.release();
+  }
+
+  /** Refuses new connections until {@link listen}. Give such a proxy a `port`: an ephemeral one may be taken meanwhile. */
+  refuse(): void {
+    this.server.close();
+  }
+
+  async listen(): Promise<void> {
+    if (this.server.listening) return;
+    await once(this.server.listen(this.port, '127.0.0.1'), 'listening');
+    this.port = (this.server.address() as AddressInfo).port;
+  }
+
+  /** Forwards to another port from now on, and resets the existing connections. */
   redirect(target: number): void {
     this.targets = [target];
-    for (const socket of this.sockets) socket.destroy();
+    for (const connection of this.connections) connection.reset();
   }
 
   close(): void {
-    this.server.close();
-    for (const socket of this.sockets) socket.destroy();
+    this.refuse();
+    for (const connection of this.connections) connection.reset();
+  }
+
+  /** The hook for subclasses: see {@link Filter}. */
+  protected filter(chunk: Buffer, isRequest: boolean, { last }: ProxyConnection): Buffer {
+    if (isRequest && last !== 'request') this.requests += 1;
+    return chunk;
   }
 
   private accept(caller: Socket): void {
-    this.connections += 1;
-    const callee = connect(this.targets[this.connections % this.targets.length] ?? 0, '127.0.0.1');
-    let isAnswered = true;
-    caller.on('data', () => {
-      if (isAnswered) this.requests += 1;
-      isAnswered = false;
-    });
-    callee.on('data', () => (isAnswered = true));
-    this.forward(caller, callee, true);
-    this.forward(callee, caller, false);
-  }
-
-  private forward(from: Socket, to: Socket, isRequest: boolean): void {
-    const { delayMs = 0, throttle } = this.options;
-    const afterDelay = (action: () => void): void => {
-      if (delayMs === 0) action();
-      else setTimeout(action, delayMs);
-    };
-    const link = new Transform({
-      transform(chunk: Buffer, _encoding, next): void {
-        const send = (): void => {
-          afterDelay(() => this.push(chunk));
-          next();
-        };
-        if (throttle === undefined) send();
-        else void throttle(chunk.length, isRequest).then(send);
-      },
-      flush: (done): void => afterDelay(done),
-    });
-    this.sockets.add(from.setNoDelay(true));
-    (delayMs === 0 && throttle === undefined ? from : from.pipe(link)).pipe(to);
-    from.on('error', () => undefined);
-    from.on('close', () => {
-      this.sockets.delete(from);
-      afterDelay(() => {
-        link.destroy();
-        to.destroy();
-      });
-    });
+    const connection = new ProxyConnection(caller, this.options, this.filter.bind(this));
+    if (this.isHeld) connection.hold();
+    this.connections.add(connection);
+    this.accepted += 1;
+    const target = this.targets[this.accepted % this.targets.length] ?? 0;
+    void connection.run(target).then(() => this.connections.delete(connection));
   }
 }
 

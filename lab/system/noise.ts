@@ -2,7 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { majorityOf } from '../../src/raft/config.js';
 import type { Prng } from '../sim/prng.js';
 import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
-import { startRelays, type Relays } from '../cluster/relays.js';
+import type { ProxyMesh } from '../cluster/proxyMesh.js';
+import { NoiseProxy } from './noiseProxy.js';
 import { RoleLog, roleLogFlags } from '../cluster/roleLog.js';
 import { Starvation } from '../cluster/starvation.js';
 import { SteadyWrites } from '../cluster/steadyWrites.js';
@@ -34,7 +35,7 @@ interface FalseElection {
   /** The noise before it, the last first. */
   readonly noise: readonly string[];
   readonly roles: readonly string[];
-  /** The leader's messages to its followers, as the relays saw them. */
+  /** The leader's messages to its followers, as the proxies saw them. */
   readonly heard: readonly string[];
   readonly starvation: string;
 }
@@ -53,7 +54,7 @@ interface NoiseResult {
   readonly unknown: number;
   readonly whyUnknown: readonly string[];
   readonly longestGapMs: number;
-  /** The longest time for which the relays stalled for lack of a core. */
+  /** The longest time for which the proxies stalled for lack of a core. */
   readonly longestStallMs: number;
   /** Violations beside false elections. */
   readonly violation: string | null;
@@ -73,7 +74,7 @@ export class NoiseRun {
 
   private constructor(
     private readonly cluster: Cluster,
-    private readonly relays: Relays,
+    private readonly proxies: ProxyMesh<NoiseProxy>,
     private readonly writes: SteadyWrites,
     private readonly firstLeader: number,
     private readonly options: NoiseOptions,
@@ -83,28 +84,28 @@ export class NoiseRun {
     this.leader = firstLeader;
     this.term = this.roles.highestTerm;
     this.firstTerm = this.term;
-    this.noise = new NoiseMaker(cluster, relays, () => this.leader);
+    this.noise = new NoiseMaker(cluster, proxies, () => this.leader);
   }
 
   static async run(options: NoiseOptions): Promise<NoiseResult> {
     const { servers, main, flags = [], prng } = options;
-    let relays: Relays | undefined;
+    let proxies: ProxyMesh<NoiseProxy> | undefined;
     const cluster = await Cluster.prepare(servers, [...roleLogFlags, ...flags], {
       main,
       durable: true,
       startMs: LONG_TIMEOUT_MS,
       routes: async (ports) => {
-        relays = await startRelays(ports);
-        return relays.route;
+        proxies = await NoiseProxy.startMesh(ports);
+        return proxies.route;
       },
     });
-    if (relays === undefined) throw new Error('the cluster has no relays');
+    if (proxies === undefined) throw new Error('the cluster has no proxies');
     await Promise.all(cluster.ids.map((id) => cluster.startServer(id)));
     await cluster.heal(LONG_TIMEOUT_MS);
     const writes = await SteadyWrites.start(cluster, prng.fork(0), { clients: 3, pauseMsMax: 60 });
     // The cluster is quiet only after each server has written what its peers know about its data directory.
     const leader = await cluster.heal(LONG_TIMEOUT_MS);
-    const run = new NoiseRun(cluster, relays, writes, leader, options);
+    const run = new NoiseRun(cluster, proxies, writes, leader, options);
     return run.runToEnd();
   }
 
@@ -128,7 +129,7 @@ export class NoiseRun {
     return {
       noise: this.noise.counts,
       misses: this.noise.misses,
-      questions: this.relays.all.reduce((sum, { probes }) => sum + probes, 0),
+      questions: this.proxies.all.reduce((sum, { probes }) => sum + probes, 0),
       preCampaigns: changes.filter(({ role }) => role === 'preCandidate').length,
       elections: this.elections,
       terms: [this.firstTerm, this.roles.highestTerm],
@@ -237,9 +238,9 @@ export class NoiseRun {
 
   /** Distinguishes a leader that sent nothing from followers that had no CPU time to read its messages. */
   private heardBefore(at: number): string[] {
-    const { leader, relays } = this;
+    const { leader, proxies } = this;
     return this.cluster.others(leader).map((id) => {
-      const sent = relays
+      const sent = proxies
         .between(leader, id)
         .recentRequests.filter((request) => request.at <= at && request.at > at - BEFORE_MS);
       const times = sent
@@ -276,7 +277,7 @@ export function noiseTable(servers: number, result: NoiseResult): string[] {
     ['leader', `${leaders[0]} at first, ${leaders[1]} at last`],
     ['updates', `${result.acknowledged} acknowledged, ${result.unknown} unknown`],
     ['longest gap in writes', `${result.longestGapMs} ms`],
-    ['longest relay stall', `${result.longestStallMs} ms`],
+    ['longest proxy stall', `${result.longestStallMs} ms`],
     ['result', result.violation ?? 'nothing acknowledged is lost'],
   ];
   return rows.map(([name, value]) => `${name.padEnd(26)}${value}`);

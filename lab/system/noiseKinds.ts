@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Prng } from '../sim/prng.js';
 import type { Cluster } from '../cluster/cluster.js';
-import type { Relays } from '../cluster/relays.js';
+import type { ProxyMesh } from '../cluster/proxyMesh.js';
+import type { NoiseProxy } from './noiseProxy.js';
 import { until } from '../cluster/waiting.js';
 
 /**
@@ -57,7 +58,7 @@ export class NoiseMaker {
 
   constructor(
     private readonly cluster: Cluster,
-    private readonly relays: Relays,
+    private readonly proxies: ProxyMesh<NoiseProxy>,
     /** The current leader. */
     private readonly leader: () => number,
   ) {}
@@ -125,13 +126,13 @@ export class NoiseMaker {
 
   /** Up to three cuts with as little as a message in between. */
   private async flap(id: number, prng: Prng): Promise<void> {
-    const link = this.relays.link(this.leader(), id);
+    const link = this.proxies.link(this.leader(), id);
     for (let cuts = prng.between(1, 3); cuts > 0; cuts -= 1) {
       const cutMs = prng.between(CUT_MS_MAX / 5, CUT_MS_MAX);
       this.note('flap', `the link of server ${id} is silent for ${cutMs} ms`);
-      for (const relay of link) relay.hold();
+      for (const proxy of link) proxy.hold();
       await sleep(cutMs);
-      for (const relay of link) relay.release();
+      for (const proxy of link) proxy.release();
       await sleep(prng.between(100, 400));
     }
   }
@@ -139,41 +140,41 @@ export class NoiseMaker {
   private async cutAll(ids: readonly number[], prng: Prng): Promise<void> {
     const cutMs = prng.between(CUT_ALL_MS_MAX / 5, CUT_ALL_MS_MAX);
     this.note('cut of all links', `all links of the leader are silent for ${cutMs} ms`);
-    const links = ids.flatMap((id) => this.relays.link(this.leader(), id));
-    for (const relay of links) relay.hold();
+    const links = ids.flatMap((id) => this.proxies.link(this.leader(), id));
+    for (const proxy of links) proxy.hold();
     await sleep(cutMs);
-    for (const relay of links) relay.release();
+    for (const proxy of links) proxy.release();
   }
 
   /** A message of the leader, or an answer to it, arrives only in part, then both ends get a reset. */
   private async truncate(prng: Prng): Promise<void> {
     const followers = this.chooseLinks(prng);
     const direction = prng.chance(0.5) ? 'request' : 'answer';
-    const ways = followers.map((id) => this.relays.between(this.leader(), id));
-    for (const way of ways) way.truncateNext(direction);
+    const ways = followers.map((id) => this.proxies.between(this.leader(), id));
+    for (const way of ways) way.truncatesNext = direction;
     this.note('reset in a message', `a ${direction} of the leader's link to ${followers.join(', ')}`);
     try {
       await until(
         'a message to be truncated',
-        () => ways.every((way) => !way.isTruncationPending),
+        () => ways.every((way) => way.truncatesNext === null),
         MESSAGE_MS,
       );
     } catch {
       // A server that is away has no messages.
       this.misses += 1;
     }
-    for (const way of ways) way.truncateNext(null);
+    for (const way of ways) way.truncatesNext = null;
   }
 
   private async endBetweenMessages(way: 'reset' | 'finish', prng: Prng): Promise<void> {
     const followers = this.chooseLinks(prng);
-    const links = followers.flatMap((id) => this.relays.link(this.leader(), id));
+    const links = followers.flatMap((id) => this.proxies.link(this.leader(), id));
     const found = await until(
       'a connection between two messages',
-      () => links.some(({ quiet }) => quiet > 0),
+      () => links.some(({ idle }) => idle.length > 0),
       MESSAGE_MS,
     ).catch(() => false);
-    const ended = links.reduce((sum, relay) => sum + relay.endBetweenMessages(way), 0);
+    const ended = links.reduce((sum, proxy) => sum + proxy.endBetweenMessages(way), 0);
     if (!found || ended === 0) this.misses += 1;
     const kind = way === 'reset' ? 'reset between messages' : 'idle close';
     this.note(kind, `${ended} connections of the leader and ${followers.join(', ')}`);
@@ -186,21 +187,21 @@ export class NoiseMaker {
   private async refuse(ids: readonly number[], prng: Prng): Promise<void> {
     const isReset = prng.chance(0.5);
     const kind = ids.length > 1 ? 'refusal at all' : 'refusal';
-    const back = ids.map((id) => this.relays.between(id, this.leader()));
+    const back = ids.map((id) => this.proxies.between(id, this.leader()));
     const asked = back.map(({ probes }) => probes);
     for (const way of back) {
-      if (isReset) way.resetNextProbe(true);
+      if (isReset) way.resetsNextProbe = true;
       else way.refuse();
     }
     this.note(
       kind,
       `server ${ids.join(', ')} is refused at the leader by ${isReset ? 'a reset' : 'the system'}`,
     );
-    for (const id of ids) this.relays.between(this.leader(), id).endBetweenMessages('reset');
+    for (const id of ids) this.proxies.between(this.leader(), id).endBetweenMessages('reset');
     await sleep(REFUSE_MS);
     for (const [place, way] of back.entries()) {
       if (isReset && way.probes === asked[place]) this.misses += 1;
-      way.resetNextProbe(false);
+      way.resetsNextProbe = false;
       await way.listen();
     }
   }

@@ -10,7 +10,7 @@ import {
   writeClusterFile,
 } from '../../lab/cluster/cluster.js';
 import { endProgramsWithTheirTest, Program, surfstore, surfstoreCommand } from '../../lab/cluster/program.js';
-import { Relay } from '../../lab/cluster/relays.js';
+import { TcpProxy } from '../../lab/processes/tcpProxy.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 /** Runs its arguments as a job, in a process group of its own that is not orphaned. */
@@ -66,13 +66,13 @@ describe('surfstore lock', function () {
   });
 
   it('has ended a slow command before the lock of a holder that is cut off expires', async () => {
-    const relay = await Relay.start(cluster.port(0));
-    atEnd(() => relay.close());
+    const proxy = await TcpProxy.start(cluster.port(0));
+    atEnd(() => proxy.close());
     const holder = surfstore(
-      argsOf("trap '' TERM; echo $$; sleep 20", ['--ttl', '2s'], writeClusterFile([relay.port])),
+      argsOf("trap '' TERM; echo $$; sleep 20", ['--ttl', '2s'], writeClusterFile([proxy.port])),
     );
     const [pid] = await pidsOf(holder);
-    relay.hold();
+    proxy.hold();
     expect(await seenByNextHolder(pid)).to.equal('');
     expect(await holder.closed).to.equal(1);
     expect(holder.stderr).to.include('is lost');
