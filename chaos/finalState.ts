@@ -105,10 +105,10 @@ class ReplicaReader {
   }
 
   async state(files: readonly string[]): Promise<Replica> {
-    const { commitIndex, lastApplied } = await this.server.status();
+    const { commitIndex, lastApplied, stateBytes } = await this.server.status();
     const versions: Record<string, number> = {};
     for (const file of files) versions[file] = await this.server.version(file);
-    return { server: this.server.id, commitIndex, lastApplied, versions, lists: {} };
+    return { server: this.server.id, commitIndex, lastApplied, stateBytes, versions, lists: {} };
   }
 
   async withLists(state: Replica | undefined, keys: readonly string[]): Promise<Replica | undefined> {

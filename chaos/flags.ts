@@ -4,6 +4,7 @@ import { shellWord, toolCommand } from '../src/config/ownCommand.js';
 
 export interface Flags {
   readonly managed?: boolean;
+  readonly run?: string;
   readonly servers?: number;
   readonly dataDir?: string;
   readonly scenario?: string;
@@ -25,6 +26,10 @@ export interface Flags {
 export function addFlags(command: Command): Command {
   return command
     .option('--managed', 'start a cluster on free ports of this machine, and stop it afterwards')
+    .option(
+      '--run <command>',
+      'with --managed: test your own program. Runs this shell command with SURFSTORE_CLUSTER and ETCDCTL_ENDPOINTS set, injects faults until it ends, and fails if it fails. --duration and --clients then apply only if they are given',
+    )
     .option('--servers <n>', 'with --managed: number of servers (default: 5)', whole(1, 10))
     .option('--data-dir <dir>', 'with --managed: the servers keep their state in DIR/serverN')
     .option('--scenario <name>', 'run this scenario instead of random faults')
@@ -45,7 +50,7 @@ export function addFlags(command: Command): Command {
     .option('--files <n>', 'number of files that the clients share', whole(1, 100), 5)
     .option(
       '--faults <list>',
-      'without --scenario: faults to inject, separated by commas: crash, leader, majority, partition, isolate, one-way, bridge, flaky, and with --managed kill, pause',
+      'without --scenario: faults to inject, separated by commas: crash, leader, majority, partition, isolate, one-way, bridge, flaky, with --managed kill, pause, and with --run lost-answer, cut-watch, stall',
     )
     .option(
       '--at-most-down <n>',
@@ -58,6 +63,18 @@ export function addFlags(command: Command): Command {
       'run the scenario "evaluation", and write the statuses of the servers, with explanations, to FILE as Markdown',
     )
     .option('--server-program <file>', 'with --managed: run this JavaScript file as the server');
+}
+
+/** The parsed flags. With `--run`, the command decides how long the run takes, and has the store to itself. */
+export function flagsOf(command: Command): Flags {
+  const flags = command.opts<Flags>();
+  if (flags.run === undefined) return flags;
+  const isGiven = (name: keyof Flags): boolean => command.getOptionValueSource(name) !== 'default';
+  return {
+    ...flags,
+    duration: isGiven('duration') ? flags.duration : Infinity,
+    clients: isGiven('clients') ? flags.clients : 0,
+  };
 }
 
 /** A parser of a flag whose value is a whole number in this range. */

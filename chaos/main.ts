@@ -12,18 +12,28 @@ import { ClientError } from '../src/client/errors.js';
 import { credentialsOf } from '../src/client/credentials.js';
 import { readClusterFile } from '../src/config/clusterFile.js';
 import { expandHomePaths } from '../src/config/homePaths.js';
+import type { ApplicationSettings } from './application/application.js';
+import { COMMAND_LOG } from './application/commandOutput.js';
 import type { CalledServer } from './calls/agent.js';
 import { attachedCluster, findDialect } from './cluster/attached.js';
 import { ClusterError, type Cluster } from './cluster/cluster.js';
 import { ManagedCluster, serverProgram } from './cluster/managed.js';
-import { addFlags, type Flags, commandLine, monkeyCommand, splitArguments, UsageError } from './flags.js';
+import {
+  addFlags,
+  type Flags,
+  commandLine,
+  flagsOf,
+  monkeyCommand,
+  splitArguments,
+  UsageError,
+} from './flags.js';
 import { evaluationText } from './output/evaluationText.js';
 import { createFolder, writeRun } from './output/files.js';
 import { scenarioList } from './output/scenarioList.js';
 import { summaryTable } from './output/summaryTable.js';
 import { runChaos, type RunSettings } from './run.js';
 import type { RunRecord } from '../lab/runRecord.js';
-import { planFrom, type RunPlan } from './runPlan.js';
+import { clientFaultsFrom, planFrom, type RunPlan } from './runPlan.js';
 
 /** The exit codes: no check failed, a check failed, wrong usage, or nothing was checked. */
 const EXIT = { pass: 0, fail: 1, usage: 2, noRun: 3 } as const;
@@ -32,6 +42,7 @@ const SERVERS = 5;
 const DISCOVERY_MS = 5_000;
 const SAME_SIGNAL_MS = 1_000;
 const SEED_MAX = 1_000_000;
+const QUOTE_HINT = "put the whole command in quotes, as in --run 'python3 app.py'";
 
 const { own, serverFlags } = splitArguments(process.argv.slice(2));
 
@@ -47,11 +58,16 @@ function createProgram(): Command {
       'cluster file, HOST:PORT or URL of a running cluster; its existing files and keys are not touched',
     )
     .configureOutput({
-      outputError: (text, write) => write(`chaos: ${text.trim().replace(/^error: /, '')} (see --help)\n`),
+      outputError: (text, write) => {
+        const isUnquoted = own.includes('--run') && /too many arguments|unknown option|'--run /.test(text);
+        write(
+          `chaos: ${text.trim().replace(/^error: /, '')} (${isUnquoted ? `${QUOTE_HINT}; ` : ''}see --help)\n`,
+        );
+      },
     })
     .exitOverride();
-  return expandHomePaths(addFlags(program)).action((config: string | undefined, flags: Flags) =>
-    perform(config, flags),
+  return expandHomePaths(addFlags(program)).action((config: string | undefined) =>
+    perform(config, flagsOf(program)),
   );
 }
 
@@ -97,7 +113,12 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
     process.stderr.write(
       `chaos: ${plan.scenario}, seed ${seed}, ${counted(cluster.servers.length, 'server')}\n`,
     );
-    const { record, notes } = await runChaos(cluster, settings);
+    const application = applicationOf(flags, cluster, out);
+    if (application !== undefined)
+      process.stderr.write(
+        `chaos: running the command until it ends; its output goes to ${application.logFile}\n`,
+      );
+    const { record, notes } = await runChaos(cluster, { ...settings, application });
     const files = writeRun(out, record);
     if (flags.writeEvaluation !== undefined) {
       writeFileSync(flags.writeEvaluation, evaluationText(record, notes));
@@ -111,8 +132,9 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
 }
 
 /** A run in which no check was decided has not shown that anything works. */
-function exitCodeOf({ checks }: RunRecord): number {
+function exitCodeOf({ checks, application }: RunRecord): number {
   if (checks.some(({ verdict }) => verdict === 'fail')) return EXIT.fail;
+  if (application?.status === 'interrupted') return EXIT.noRun;
   if (checks.some(({ verdict }) => verdict === 'pass')) return EXIT.pass;
   process.stderr.write('chaos: no check could be decided\n');
   return EXIT.noRun;
@@ -120,6 +142,14 @@ function exitCodeOf({ checks }: RunRecord): number {
 
 /** @throws UsageError */
 function checkUsage(config: string | undefined, flags: Flags): void {
+  if (flags.run !== undefined) {
+    if (flags.managed !== true)
+      throw new UsageError('--run starts its own servers: add --managed, and give no cluster');
+    if (config !== undefined || /^\s*(?:-|$)/.test(flags.run))
+      throw new UsageError(`--run takes one command, and no cluster: ${QUOTE_HINT}`);
+    if (serverFlags.some((flag) => /^--(?:tls|tokens)/.test(flag)))
+      throw new UsageError('--run needs servers without TLS and tokens: remove those flags after --');
+  }
   if ((config === undefined) === (flags.managed !== true))
     throw new UsageError('give either the cluster file of a running cluster, or --managed');
   if (flags.managed === true) return;
@@ -131,13 +161,29 @@ function checkUsage(config: string | undefined, flags: Flags): void {
 }
 
 function startCluster(flags: Flags, { needsDisk }: RunPlan, out: string): Promise<Cluster> {
+  const hasCommand = flags.run !== undefined;
   return ManagedCluster.start({
     size: flags.servers ?? SERVERS,
     program: flags.serverProgram ?? serverProgram,
-    flags: serverFlags,
-    state: flags.dataDir === undefined ? (needsDisk ? 'temporary' : 'inMemory') : { dataDir: flags.dataDir },
+    flags: hasCommand ? ['--etcd', ...serverFlags] : serverFlags,
+    state:
+      flags.dataDir === undefined
+        ? needsDisk || hasCommand
+          ? 'temporary'
+          : 'inMemory'
+        : { dataDir: flags.dataDir },
     logDir: out,
   });
+}
+
+function applicationOf(flags: Flags, cluster: Cluster, out: string): ApplicationSettings | undefined {
+  if (flags.run === undefined || !(cluster instanceof ManagedCluster)) return undefined;
+  return {
+    command: flags.run,
+    faults: clientFaultsFrom(flags),
+    serverPorts: cluster.knownPorts,
+    logFile: join(out, COMMAND_LOG),
+  };
 }
 
 function settingsOf(

@@ -1,5 +1,7 @@
+import { once } from 'node:events';
 import { Prng } from '../lab/sim/prng.js';
 import { addressOf } from '../src/wire/net/connections.js';
+import { Application, type ApplicationSettings } from './application/application.js';
 import { runChecks } from './checks/index.js';
 import type { IdleTraffic, RunFacts } from './checks/facts.js';
 import { Client } from './clients/client.js';
@@ -13,7 +15,7 @@ import { FaultControl } from './faults/faultControl.js';
 import { countIdle, finalKeyReads, finalRead, finalReplicas } from './finalState.js';
 import type { Note } from './notes.js';
 import { Progress } from './progress.js';
-import type { RunMs, RunRecord, ServerId } from '../lab/runRecord.js';
+import type { ApplicationRecord, RunMs, RunRecord, ServerId } from '../lab/runRecord.js';
 import type { Step } from './scenarios/scenario.js';
 import { Evaluator } from './runner/evaluator.js';
 import { Expectations } from './runner/expectations.js';
@@ -41,7 +43,10 @@ export interface RunSettings {
   /** Whether the scenario is cut short when the time is up; otherwise it runs to its end once. */
   readonly stopsOnTime: boolean;
   readonly seed: number;
+  /** Infinity: until the application ends. */
   readonly durationMs: number;
+  /** The user's command. The scenario ends when it does. */
+  readonly application?: ApplicationSettings | undefined;
   readonly clients: number;
   /** The number of key/value clients, in addition to the file clients. */
   readonly kvClients: number;
@@ -96,6 +101,7 @@ class Run {
   private readonly evaluator: Evaluator;
   private readonly runner: ScenarioRunner;
   private readonly progress: Progress | undefined;
+  private application: Application | undefined;
 
   constructor(
     private readonly cluster: Cluster,
@@ -127,7 +133,7 @@ class Run {
             at: now(),
             leader: this.leadership.leader,
             down: this.control.ids.filter((id) => !this.control.ledger.isUp(id)),
-            operations: this.log.history.size,
+            operations: this.log.history.size + (this.application?.calls ?? 0),
             doing: this.runner.lines.at(-1)?.text ?? 'starting',
           }));
   }
@@ -147,11 +153,16 @@ class Run {
         : undefined;
     const workload = new Workload([...this.workers(keyPool), ...(revisionWork?.workers() ?? [])]);
     let unhealed: readonly string[];
+    let application: ApplicationRecord | undefined;
     try {
+      if (settings.application !== undefined)
+        this.application = await Application.start(settings.application, this.prng.fork(5), this.now);
       await this.runSteps();
     } finally {
       runner.record('heal everything');
+      this.application?.heal();
       unhealed = await control.healAll();
+      application = await this.application?.finish(settings.interrupted);
       await workload.end(GRACE_MS);
       this.expectations.close();
     }
@@ -161,7 +172,8 @@ class Run {
     await finalKeyReads(cluster, this.log, keys);
     await revisionWork?.readCounter();
     const replicas = await finalReplicas(cluster, this.allFiles, keys);
-    const idle = settings.isPart === true ? undefined : await this.idle();
+    // The leases that an application leaves behind keep the servers busy.
+    const idle = settings.isPart === true || application !== undefined ? undefined : await this.idle();
     await this.watcher.stop();
     const revisions = revisionWork?.facts;
     return this.evaluate({
@@ -169,6 +181,7 @@ class Run {
       replicas,
       idle,
       revisions,
+      application,
       unhealed: [...unhealed, ...control.deaths()],
     });
   }
@@ -206,12 +219,16 @@ class Run {
     const { steps, repeats, stopsOnTime, durationMs, interrupted } = this.settings;
     // Not `AbortSignal.any` with a timeout signal: Node 20 may collect it before it fires.
     const end = new AbortController();
-    const timer = setTimeout(() => end.abort(), durationMs);
+    const timer = durationMs === Infinity ? undefined : setTimeout(() => end.abort(), durationMs);
     const onInterrupt = (): void => end.abort();
     interrupted.addEventListener('abort', onInterrupt);
+    if (interrupted.aborted) end.abort();
+    const hasApplication = this.application !== undefined;
+    void this.application?.ended.then(() => end.abort());
     try {
-      await this.runner.runSteps(steps, stopsOnTime ? end.signal : interrupted);
+      await this.runner.runSteps(steps, stopsOnTime || hasApplication ? end.signal : interrupted);
       while (repeats && !end.signal.aborted) await this.runner.runSteps(steps, end.signal);
+      if (hasApplication && !end.signal.aborted) await once(end.signal, 'abort');
     } catch (error) {
       ignoreAbort(error);
     } finally {
@@ -221,7 +238,7 @@ class Run {
   }
 
   private evaluate(
-    finalState: Pick<RunFacts, 'finalMap' | 'replicas' | 'idle' | 'revisions' | 'unhealed'>,
+    finalState: Pick<RunFacts, 'finalMap' | 'replicas' | 'idle' | 'revisions' | 'application' | 'unhealed'>,
   ): RunResult {
     const { settings, cluster, control, watcher } = this;
     const endedAt = this.now();
@@ -263,6 +280,7 @@ class Run {
       samples: watcher.samples,
       elections: electionsOf(gaps),
       checks: runChecks(facts),
+      ...(facts.application && { application: facts.application }),
       operations,
     };
     return { record, notes: this.evaluator.notes };

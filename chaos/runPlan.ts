@@ -1,4 +1,6 @@
 import { Prng } from '../lab/sim/prng.js';
+import { clientFaultKinds, type ClientFaultKind } from '../lab/runRecord.js';
+import { isClientFault } from './application/clientFaults.js';
 import { type Flags, UsageError } from './flags.js';
 import type { Dialect } from './calls/server.js';
 import {
@@ -23,6 +25,8 @@ export interface RunPlan extends Pick<
 }
 
 const RANDOM = 'random';
+/** A run without a time limit repeats a random plan of this length. */
+const REPEATED_SECONDS = 3_600;
 
 /**
  * The scenario that was named, or random faults.
@@ -44,6 +48,11 @@ export function planFrom(flags: Flags, servers: number, seed: number, dialect: D
       `scenario ${name} cuts links, but the servers have no surfstore.makeUnreachableFrom`,
     );
   return plan;
+}
+
+/** The faults between the command of `--run` and the servers: all of them, unless `--faults` chooses. */
+export function clientFaultsFrom({ faults }: Flags): readonly ClientFaultKind[] {
+  return faults?.split(',').filter(isClientFault) ?? clientFaultKinds;
 }
 
 function scenarioPlan(scenario: Scenario, flags: Flags, servers: number): RunPlan {
@@ -75,24 +84,26 @@ function scenarioPlan(scenario: Scenario, flags: Flags, servers: number): RunPla
 function randomPlan(flags: Flags, servers: number, seed: number, dialect: Dialect): RunPlan {
   const named = faultsFrom(flags);
   const faults = dialect === 'own' ? named : named.filter((fault) => !linkFaults.includes(fault));
-  if (faults.length === 0)
+  if (faults.length === 0 && flags.run === undefined)
     throw new UsageError(
       `--faults ${named.join(',')}: the servers have no surfstore.makeUnreachableFrom, so their links cannot be cut`,
     );
   if (flags.atMostDown !== undefined && flags.atMostDown > servers)
     throw new UsageError(`--at-most-down: there are only ${servers} servers`);
+  const repeats = flags.duration === Infinity;
+  const enabled = [...faults, ...(flags.run === undefined ? [] : clientFaultsFrom(flags))];
   const steps = generateSteps(new Prng(seed).fork(0), {
     servers,
-    seconds: flags.duration,
+    seconds: repeats ? REPEATED_SECONDS : flags.duration,
     faults,
     atMostDown: flags.atMostDown,
     crashesLeaderFirst: flags.faults === undefined,
   });
   return {
     scenario: RANDOM,
-    shows: `One random fault after another, generated from seed ${seed}: ${faults.join(', ')}.`,
-    steps: [...steps, { wait: flags.duration }],
-    repeats: false,
+    shows: `One random fault after another, generated from seed ${seed}: ${enabled.join(', ')}.`,
+    steps: [...steps, { wait: repeats ? 1 : flags.duration }],
+    repeats,
     stopsOnTime: true,
     needsHooks: steps.some(usesHooks),
     needsDisk: false,
@@ -106,16 +117,20 @@ function randomPlan(flags: Flags, servers: number, seed: number, dialect: Dialec
 function faultsFrom(flags: Flags): RandomFault[] {
   if (flags.faults === undefined) {
     return randomFaults.filter((fault) => {
-      if (fault === 'kill') return flags.managed === true && flags.dataDir !== undefined;
+      if (fault === 'kill') return flags.managed === true && (flags.dataDir ?? flags.run) !== undefined;
       return flags.managed === true || !processFaults.includes(fault);
     });
   }
   // Every fault is undone anyway, so `restore` is accepted beside `crash` and changes nothing.
   const names = flags.faults.split(',').filter((name) => name !== 'restore');
-  const unknown = names.find((name) => !isRandomFault(name));
+  const ofClients = names.find(isClientFault);
+  if (ofClients !== undefined && flags.run === undefined)
+    throw new UsageError(`--faults ${ofClients} affects your own program: it needs --run`);
+  const known: readonly string[] = [...randomFaults, ...(flags.run === undefined ? [] : clientFaultKinds)];
+  const unknown = names.find((name) => !known.includes(name));
   if (names.length === 0 || unknown !== undefined) {
     throw new UsageError(
-      `--faults: give one or more of ${randomFaults.join(', ')}; got ${JSON.stringify(flags.faults)}`,
+      `--faults: give one or more of ${known.join(', ')}; got ${JSON.stringify(flags.faults)}`,
     );
   }
   const faults = names.filter(isRandomFault);

@@ -45,6 +45,28 @@ export interface Step {
   readonly text: string;
 }
 
+/** The faults between the command of `--run` and the servers, as typed after `--faults`. */
+export const clientFaultKinds = ['lost-answer', 'cut-watch', 'stall'] as const;
+export type ClientFaultKind = (typeof clientFaultKinds)[number];
+
+export interface ClientFault extends Step {
+  readonly kind: ClientFaultKind;
+}
+
+/** What the command of `--run` did, and what was done to it. */
+export interface ApplicationRecord {
+  readonly command: string;
+  /** Its exit code, the name of the signal that ended it, or why the monkey stopped it: `timeout` or `interrupted`. */
+  readonly status: number | string;
+  readonly calls: number;
+  /** The calls whose answers confirmed a write, including the answers that were then lost. */
+  readonly writes: number;
+  readonly faults: readonly ClientFault[];
+  /** The last lines of stdout and stderr, and the number of lines before them. */
+  readonly output: readonly Step[];
+  readonly omittedLines: number;
+}
+
 /** A change of leader, as seen from outside. */
 export interface Election {
   /** When a majority was up and had no leader: the five seconds count from here. */
@@ -57,6 +79,7 @@ export interface Election {
 }
 
 export type VerdictName =
+  | 'the command succeeds'
   | 'linearizable'
   | 'nothing acknowledged is lost'
   | 'no lost and no doubled element'
@@ -136,6 +159,8 @@ export interface RunRecord {
   readonly samples: readonly StatusSample[];
   readonly elections: readonly Election[];
   readonly checks: readonly CheckResult[];
+  /** Only with `--run`. */
+  readonly application?: ApplicationRecord;
   readonly operations: readonly RunOperation[];
 }
 

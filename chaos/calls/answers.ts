@@ -15,7 +15,7 @@ export type SeenStatus = Pick<
   | 'lastIndex'
   | 'waitingCalls'
   | 'unreachableFrom'
->;
+> & { readonly stateBytes?: number };
 
 /** @throws NoAnswerError for any other value: an answer that cannot be understood tells nothing */
 export function asBoolean(value: unknown): boolean {
@@ -47,6 +47,7 @@ export function asStatus(value: unknown): SeenStatus {
     lastIndex: int('lastIndex'),
     waitingCalls: int('waitingCalls'),
     unreachableFrom: Array.isArray(from) ? from.map(asInt) : [],
+    ...(status.has('stateBytes') && { stateBytes: int('stateBytes') }),
   };
 }
 

@@ -4,6 +4,7 @@ import type { Attempt } from '../clients/attempts.js';
 import type { CrashObservation } from '../faults/crashedState.js';
 import type { ExpectationResult } from '../notes.js';
 import type {
+  ApplicationRecord,
   CheckResult,
   FaultSpan,
   RunMs,
@@ -22,6 +23,8 @@ export interface Replica {
   readonly server: ServerId;
   readonly commitIndex: number;
   readonly lastApplied: number;
+  /** The size of all files, keys and leases, if the server reports it. */
+  readonly stateBytes?: number | undefined;
   readonly versions: Readonly<Record<string, number>>;
   /** By key; null: there is none. */
   readonly lists: Readonly<Record<string, readonly string[] | null>>;
@@ -84,6 +87,8 @@ export interface RunFacts {
   readonly idle: IdleTraffic | undefined;
   /** Undefined without `--revisions`. */
   readonly revisions?: RevisionFacts | undefined;
+  /** Undefined without `--run`. */
+  readonly application?: ApplicationRecord | undefined;
   /** Faults that could not be healed at the end, and servers that died on their own, one line each. */
   readonly unhealed: readonly string[];
   /** The longest time between two polls of a server: a change may have been seen this much too late. */

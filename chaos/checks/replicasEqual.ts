@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CheckResult } from '../../lab/runRecord.js';
-import { counted } from '../../src/util/format.js';
+import { counted, listed } from '../../src/util/format.js';
 import type { Replica, RunFacts } from './facts.js';
 import { duration } from '../format.js';
 
 /** Whether all servers had the same applied state within 10 s of everything being healed. */
-export function replicasEqual({ replicas: seen, unhealed }: RunFacts): CheckResult {
+export function replicasEqual({ replicas: seen, unhealed, application }: RunFacts): CheckResult {
   const name = 'replicas are equal';
   if (seen === undefined)
     return { name, verdict: 'unknown', summary: 'The replicas were not compared.', details: unhealed };
@@ -26,10 +26,13 @@ export function replicasEqual({ replicas: seen, unhealed }: RunFacts): CheckResu
   const hasSomething = [...Object.values(first?.versions ?? {}), ...Object.values(first?.lists ?? {})].some(
     (value) => value !== 0 && value !== null,
   );
+  if (!hasSomething && ((first?.stateBytes ?? 0) > 0 || (application?.writes ?? 0) > 0))
+    return { name, ...compareSizes(seen.replicas), details };
   if (!hasSomething)
     return {
       name,
       verdict: 'unknown',
+      ...(application && { exercised: false }),
       summary: 'Nothing was written, so there is nothing to compare.',
       details,
     };
@@ -37,6 +40,18 @@ export function replicasEqual({ replicas: seen, unhealed }: RunFacts): CheckResu
     `${counted(seen.replicas.length, 'server')} had the same state ${duration(seen.afterMs)} after all faults were healed: ` +
     `commit index ${first?.commitIndex ?? 0}, ${counted(Object.keys(first?.versions ?? {}).length, 'file')}, ${counted(Object.keys(first?.lists ?? {}).length, 'key')}.`;
   return { name, verdict: 'pass', summary, details };
+}
+
+/** The monkey does not know which names other clients have written, so it compares the size of the whole state. */
+function compareSizes(replicas: readonly (Replica | undefined)[]): Pick<CheckResult, 'verdict' | 'summary'> {
+  const sizes = [...new Set(replicas.map((replica) => replica?.stateBytes ?? 0))];
+  const isSame = sizes.length === 1;
+  return {
+    verdict: isSame ? 'pass' : 'fail',
+    summary:
+      `${counted(replicas.length, 'server')} had applied the log up to index ${replicas[0]?.commitIndex ?? 0}, ` +
+      `with states of ${isSame ? 'the same size' : 'different sizes'}: ${listed(sizes)} bytes.`,
+  };
 }
 
 /** Whether all of them answered, and have the same state. */

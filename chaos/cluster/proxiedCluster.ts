@@ -30,6 +30,11 @@ export abstract class ProxiedCluster<Server extends ProcessGroup> extends LocalC
     process.once('exit', this.onExit);
   }
 
+  /** For each server, the port on which it listens, and the one at which its peers reach it. */
+  get knownPorts(): number[][] {
+    return this.ports.map((port, id) => [port, this.proxyPorts[id] ?? port]);
+  }
+
   messageCounts(): MessageCounts {
     return new Map(this.proxies.map(({ requests }, server) => [server, requests]));
   }

@@ -1,5 +1,6 @@
 import { counted } from '../../src/util/format.js';
 import type { RunRecord } from '../../lab/runRecord.js';
+import { outputBesideFaults } from './application.js';
 import { badHistories } from './badHistory.js';
 import { callTables, electionTable, faultTable } from './tables.js';
 import { patterns, styles } from './styles.js';
@@ -24,12 +25,16 @@ export function renderReport(record: RunRecord, replay?: string, logs: readonly 
   const axis = wholeRun(record);
   const noMajority = withoutMajority(record, axis.endMs);
   const summary = summarize(record, axis.endMs);
+  const { application, clients, kvClients } = record;
+  // The calls of the user's command are not in the history.
+  const ifHistory = (content: Markup): Markup | undefined =>
+    application === undefined || clients + kvClients > 0 ? content : undefined;
   const timeline = markup`<section id="timeline" aria-labelledby="timeline-title"><h2 id="timeline-title">What happened</h2>
 ${replay === undefined ? undefined : markup`<p><a href="${replay}">Watch the run</a> on the Raft page. The time of each step below links to that moment.</p>`}
 ${zoomTools}
 ${titled('Servers', markup`${lanesLegend(record)}${lanes(record, axis, noMajority)}`)}
-${titled('Operations', operationsPlot(record, axis, noMajority, summary))}
-${titled('Throughput', throughput(record, axis, noMajority))}
+${ifHistory(titled('Operations', operationsPlot(record, axis, noMajority, summary)))}
+${ifHistory(titled('Throughput', throughput(record, axis, noMajority)))}
 </section>`;
   const page = markup`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
@@ -40,12 +45,13 @@ ${titled('Throughput', throughput(record, axis, noMajority))}
 ${resultHeader(record)}
 ${badHistories(record, axis)}
 ${runDetails(record, logs)}
-${figures(record, axis, summary, noMajority)}
+${application && section('application', 'Your command', outputBesideFaults(record, application, axis))}
+${ifHistory(figures(record, axis, summary, noMajority))}
 ${section('checks', 'Checks', checkList(record))}
 ${timeline}
 ${section('steps', 'Steps', stepList(record, axis, replay))}
 ${section('elections', 'Elections', electionTable(record, axis, summary.elections))}
-${section('words', 'Faults and operations in detail', markup`${faultTable(record, axis)}${callTables(record, axis)}`)}
+${section('words', 'Faults and operations in detail', markup`${faultTable(record, axis)}${ifHistory(callTables(record, axis))}`)}
 <footer>Written by ${record.program} from the record of the run. All times are relative to the start of the run.</footer>
 </main><script>${trusted(pageScript)}</script></body></html>
 `;
@@ -55,7 +61,7 @@ ${section('words', 'Faults and operations in detail', markup`${faultTable(record
 const zoomTools = markup`<div class="tools scripted">Zoom ${[1, 2, 4, 8].map(
   (zoom) =>
     markup`<button type="button" data-zoom="${zoom}" aria-pressed="${String(zoom === 1)}">${zoom}×</button>`,
-)} <span>When zoomed in, the three charts scroll together.</span></div>`;
+)} <span>When zoomed in, the charts scroll together.</span></div>`;
 
 function titled(title: string, content: Markup): Markup {
   return markup`<div class="chart"><h3>${title}</h3>${content}</div>`;

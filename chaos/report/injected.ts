@@ -7,7 +7,7 @@ export function purposeOf({ scenario, shows }: RunRecord): string {
 }
 
 /** The faults that occurred, as in `Faults: 3 crashes (2 of the leader), 1 network partition.` */
-export function injectedFaults({ faults, samples }: RunRecord): string {
+export function injectedFaults({ faults, samples, application }: RunRecord): string {
   const of = (wanted: FaultKind): FaultSpan[] => faults.filter(({ kind }) => kind === wanted);
   const hitLeader = ({ server, startedAt }: FaultSpan): boolean => {
     const before = samples.findLast((sample) => sample.server === server && sample.at <= startedAt);
@@ -20,11 +20,13 @@ export function injectedFaults({ faults, samples }: RunRecord): string {
     return spans.length === 0 ? [] : [counted(spans.length, kind, plural) + remark];
   };
   const partitions = periodsOf(of('unreachable'));
+  const ofClient = application?.faults.length ?? 0;
   const parts = [
     ...ofServers('crash', 'crashes'),
     ...ofServers('kill', 'kills'),
     ...ofServers('pause', 'pauses'),
     ...(partitions === 0 ? [] : [counted(partitions, 'network partition')]),
+    ...(ofClient === 0 ? [] : [`${counted(ofClient, 'fault')} of the command's connections`]),
   ];
   return parts.length === 0 ? 'No fault was injected.' : `Faults: ${parts.join(', ')}.`;
 }

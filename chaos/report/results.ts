@@ -40,15 +40,16 @@ export function resultHeader(record: RunRecord): Markup {
  * @param logs the names of the servers' log files beside the report
  */
 export function runDetails(record: RunRecord, logs: readonly string[]): Markup {
-  const { servers, clients, kvClients, managed, durable } = record;
-  const cluster = `${counted(servers.length, 'server')}${managed ? ' started by the run' : ''}, ${durable ? 'state on disk' : 'state in memory'}, ${clientsText(clients, kvClients)}`;
+  const { servers, managed, durable } = record;
+  const cluster = `${counted(servers.length, 'server')}${managed ? ' started by the run' : ''}, ${durable ? 'state on disk' : 'state in memory'}, ${clientsText(record)}`;
   const links = logs.map((log) => markup`<a href="${log}">${log}</a> `);
   const logList =
     logs.length === 0 ? undefined : markup`<div><dt>Server logs</dt><dd class="logs">${links}</dd></div>`;
   return markup`<dl class="run"><div><dt>Seed</dt><dd><code>${record.seed}</code></dd></div><div><dt>Started</dt><dd>${utcText(record.startedAt)}</dd></div><div><dt>Duration</dt><dd>${scaledDuration(record.durationMs)}</dd></div><div><dt>Cluster</dt><dd>${cluster}</dd></div>${logList}<div class="command"><dt>Run it again</dt><dd><code id="command" tabindex="0">${commandWords(record.command)}</code><button type="button" class="scripted" id="copy">Copy</button></dd></div></dl>`;
 }
 
-function clientsText(clients: number, kvClients: number): string {
+function clientsText({ clients, kvClients, application }: RunRecord): string {
+  if (application !== undefined && clients + kvClients === 0) return 'your command as the only client';
   if (kvClients === 0) return counted(clients, 'client');
   return `${counted(clients, 'file client')} and ${counted(kvClients, 'key client')}`;
 }

@@ -106,6 +106,9 @@ th, td { padding: 5px 14px 5px 0; vertical-align: top; }
 td { border-bottom: 1px solid var(--line); overflow-wrap: break-word; } td.long { overflow-wrap: anywhere; }
 td.who { min-width: 84px; }
 .number { text-align: right; font-variant-numeric: tabular-nums; white-space: nowrap; }
+.output { display: flex; flex-direction: column-reverse; max-height: 70vh; }
+.output table { table-layout: fixed; } .output .number { width: 90px; } .output td { padding-block: 2px; }
+.output th { position: sticky; top: 0; background: var(--ground); } .output code { white-space: pre-wrap; }
 .elections td { white-space: nowrap; vertical-align: middle; }
 .wide { width: 42%; padding-right: 0; }
 .wide svg { display: block; }
@@ -136,7 +139,7 @@ const printStyles = `
   h2, h3 { break-after: avoid; }
   .verdict, .tiles, .checks > li, .frame, .chart, .legend, tr, .step-list li, .history .frame { break-inside: avoid; }
   thead { display: table-header-group; }
-  .view, .scroll { overflow: visible; }
+  .view, .scroll { overflow: visible; max-height: none; }
   .stretch { width: 100% !important; }
   details::details-content { content-visibility: visible; height: auto; }
   a { color: inherit; text-decoration: none; }
