@@ -155,8 +155,10 @@ class Run {
     let unhealed: readonly string[];
     let application: ApplicationRecord | undefined;
     try {
-      if (settings.application !== undefined)
+      if (settings.application !== undefined) {
+        runner.record('start the command');
         this.application = await Application.start(settings.application, this.prng.fork(5), this.now);
+      }
       await this.runSteps();
     } finally {
       runner.record('heal everything');

@@ -26,7 +26,8 @@ export function replicasEqual({ replicas: seen, unhealed, application }: RunFact
   const hasSomething = [...Object.values(first?.versions ?? {}), ...Object.values(first?.lists ?? {})].some(
     (value) => value !== 0 && value !== null,
   );
-  if (!hasSomething && ((first?.stateBytes ?? 0) > 0 || (application?.writes ?? 0) > 0))
+  const hasState = seen.replicas.some((replica) => (replica?.stateBytes ?? 0) > 0);
+  if (!hasSomething && (hasState || (application?.writes ?? 0) > 0))
     return { name, ...compareSizes(seen.replicas), details };
   if (!hasSomething)
     return {

@@ -51,7 +51,7 @@ const program = new Command('applications')
 const { seeds, seconds, jobs } = program.opts<Record<'seeds' | 'seconds' | 'jobs', number>>();
 if (Math.min(seeds, seconds, jobs) < 1) program.error('--seeds, --seconds and --jobs must be at least 1');
 
-/** Whether the run lost answers, saw every write, and ended as it should for this counter. */
+/** Whether the run lost answers, had a call through the proxies for each increment, and ended as it should for this counter. */
 async function runsAsExpected({ name, isWrong }: Counter, command: string, seed: number): Promise<boolean> {
   const out = temporaryFolder();
   const flags = ['--seed', `${seed}`, '--duration', `${seconds + OVERTIME_SECONDS}`, '--out', out];

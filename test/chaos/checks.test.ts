@@ -344,6 +344,17 @@ describe('chaos: checks', () => {
       expect(resultOf(replica(0), undefined)).to.equal('fail');
     });
 
+    it('compares the sizes of the states when only other clients have written', () => {
+      const ofSizes = (...sizes: number[]) =>
+        resultOf(...sizes.map((stateBytes, id) => replica(id, { versions: {}, lists: {}, stateBytes })));
+      expect([ofSizes(9, 9), ofSizes(9, 8), ofSizes(0, 9), ofSizes(0, 0)]).to.deep.equal([
+        'pass',
+        'fail',
+        'fail',
+        'unknown',
+      ]);
+    });
+
     it('fails when a server did not come back', () => {
       const replicas = { afterMs: 100, replicas: [replica(0), replica(1)] };
       const result = replicasEqual(facts({ replicas, unhealed: ['server 1 could not be healed'] }));

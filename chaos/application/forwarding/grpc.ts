@@ -7,7 +7,9 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import { signatureOf } from '../../../src/server/api/etcd/transport/schema.js';
+import { repairFirstRequest } from '../../../src/wire/grpc/firstRequest.js';
 import { PREFIX_BYTES } from '../../../src/wire/grpc/frames.js';
+import { StartGate } from '../../../src/wire/grpc/startGate.js';
 import { ignore } from '../../../src/wire/net/connections.js';
 import { revealsAddresses } from '../calls.js';
 import { decoded, type Connection } from './connection.js';
@@ -24,14 +26,25 @@ export function forwardGrpc(connection: Connection): void {
   const session = connect(`http://127.0.0.1:${serverPort}`, UNLIMITED).on('error', ignore);
   session.once('close', () => caller.destroy());
   caller.once('close', () => session.destroy());
+  caller.once('end', () => caller.destroy()).once('finish', () => caller.destroy());
+  // Like the server, the proxy needs `StartGate` and `repairFirstRequest` to work around nghttp2.
+  const server = createServer(UNLIMITED).once('session', (accepted) => {
+    const gate = new StartGate(accepted);
+    accepted.on('stream', (stream, headers) => {
+      stream.on('error', ignore);
+      gate.pass(() => {
+        if (session.closed || session.destroyed) caller.destroy();
+        else if (!stream.closed && !stream.destroyed) forward(connection, session, stream, headers);
+      });
+    });
+  });
   session.once('remoteSettings', () => {
     if (caller.destroyed) return;
-    const server = createServer(UNLIMITED).on('stream', (stream, headers) => {
-      stream.on('error', ignore);
-      if (session.closed || session.destroyed) caller.destroy();
-      else forward(connection, session, stream, headers);
+    const first = caller.read() as Buffer;
+    repairFirstRequest(caller.resume(), first, (bytes) => {
+      caller.pause().unshift(bytes);
+      server.emit('connection', caller);
     });
-    server.emit('connection', caller);
   });
 }
 

@@ -8,8 +8,7 @@ import { decoded, jsonIn, type Connection, type OpenCall } from './connection.js
 
 const RPC = /^POST \/(?:RPC2)?$/;
 const MESSAGE = 'POST /messages';
-/** Requests and answers that may be huge or endless, and so are passed on without being read. */
-const UPLOAD = /^PUT /;
+/** Answers that may be huge or endless. Like the body of a PUT, they are passed on without being read. */
 const STREAM = /^GET \/(?:files|blocks|ui|admin\/backup)|^POST \/v3\w*\/(?:watch|election\/observe)/;
 const HOP_BY_HOP = /^(?:connection|keep-alive|transfer-encoding)$/i;
 
@@ -33,7 +32,7 @@ async function forward(
 ): Promise<void> {
   const { method = '', url = '', headers } = incoming;
   const [route = '', query] = `${method} ${url}`.split('?');
-  const sent = UPLOAD.test(route) ? undefined : await buffer(incoming);
+  const sent = method === 'PUT' ? undefined : await buffer(incoming);
   const call =
     sent === undefined
       ? { name: route, argument: new Map(new URLSearchParams(query)) }

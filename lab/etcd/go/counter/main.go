@@ -35,6 +35,11 @@ func main() {
 		log.Fatal(err)
 	}
 	untilAnswered(client.Sync)
+	// Status opens a connection of its own, with an unusual header.
+	untilAnswered(func(ctx context.Context) error {
+		_, err := client.Status(ctx, client.Endpoints()[0])
+		return err
+	})
 	var events clientv3.WatchChan
 	untilAnswered(func(ctx context.Context) error {
 		before, err := client.Get(ctx, "counter")
