@@ -17,11 +17,15 @@ const DEBIAN = {
   postgresql: 'ls /usr/lib/postgresql/*/bin/postgres',
   'python3-etcd': '/usr/bin/python3 -c "import etcd"',
   'python3-etcd3': '/usr/bin/python3 -c "import etcd3"',
+  'python3-etcd3gw': '/usr/bin/python3 -c "import etcd3gw"',
+  'python3-oslotest': '/usr/bin/python3 -c "import oslotest"',
+  'python3-tooz': '/usr/bin/python3 -c "import tooz"',
 };
 const CONDA_FORGE = {
   'kubernetes-client': 'command -v kubectl',
   'kubernetes-server': 'command -v kube-apiserver',
   traefik: 'command -v traefik',
+  vault: 'command -v vault',
 };
 const PROBES = { ...DEBIAN, ...CONDA_FORGE };
 

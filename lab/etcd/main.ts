@@ -12,7 +12,9 @@ import { checkKubernetes } from './kubernetes.js';
 import { checkPatroni } from './patroni.js';
 import { checkPerf } from './perf.js';
 import { checkSpeed } from './speed.js';
+import { checkEtcd3gw, checkTooz } from './suites.js';
 import { checkTraefik } from './traefik.js';
+import { checkVault } from './vault.js';
 import { install, SKIPPED, type Package } from './installation.js';
 
 interface Options {
@@ -27,6 +29,9 @@ const checks = {
   etcdctl: { needs: ['etcd-client', 'etcd-server'], run: checkEtcdctl },
   perf: { needs: ['etcd-client'], run: checkPerf },
   clients: { needs: ['python3-etcd3'], run: checkClients },
+  etcd3gw: { needs: ['python3-etcd3gw', 'python3-oslotest'], run: checkEtcd3gw },
+  tooz: { needs: ['python3-tooz', 'python3-etcd3', 'python3-etcd3gw', 'python3-oslotest'], run: checkTooz },
+  vault: { needs: ['vault', 'etcd-client'], run: checkVault },
   kubernetes: { needs: ['kubernetes-server', 'etcd-client', 'curl'], run: checkKubernetes },
   patroni: { needs: ['patroni', 'postgresql', 'python3-etcd', 'etcd-client'], run: checkPatroni },
   traefik: { needs: ['traefik', 'etcd-client'], run: checkTraefik },
