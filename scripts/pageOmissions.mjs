@@ -16,7 +16,12 @@ const unreachable = (...names) => Object.fromEntries(names.map((name) => [name, 
 const REPLACEMENTS = {
   // Text that the page never shows.
   'src/protocol/errors.ts': { changeRefusals: '{}' },
-  'lab/sim/trace.ts': { describeMessage: '{ return ""; }' },
+  'lab/sim/trace.ts': {
+    describeMessage: '{ return ""; }',
+    traceLine: '{ return ""; }',
+    lastLines: '{ return []; }',
+  },
+  'lab/sim/run.ts': { describeOutcome: '{ return ""; }' },
 
   // The page generates no plans, and simulated servers have no size limits or validation of forwarded commands.
   'lab/sim/faults.ts': { generate: 'undefined', basicFaultKinds: '[]' },
@@ -59,7 +64,12 @@ const REPLACEMENTS = {
   'src/server/stateMachine/transactionSteps.ts': unreachable('obstacleTo'),
   'src/server/service/leaseRenewals.ts': { LeaseRenewals: '{}' },
   'src/server/revisions/leaseTimer.ts': { LeaseTimer: '{ reconsider() {} }' },
-  'lab/sim/reference.ts': unreachable('maintainAtLevel3', 'deleteAll', 'runTxn', 'fileAt'),
+  'lab/sim/reference.ts': {
+    ...unreachable('maintainAtLevel3', 'deleteAll', 'runTxn', 'fileAt'),
+    LEVEL_3_CHANGES: '[]',
+    LEVEL_3_MAINTENANCE: '[]',
+  },
+  'lab/sim/runLink.ts': { historyPlan: '() => true' },
   'lab/sim/referenceHistory.ts': unreachable('at', 'hold', 'date'),
   'lab/sim/revisions/expiryCheck.ts': unreachable('checkExpiredLeases'),
   'lab/sim/revisions/revisionClient.ts': unreachable('reachHistoryLevel'),

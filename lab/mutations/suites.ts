@@ -46,6 +46,7 @@ const parts = mochaSuite('parts', 'src/', [
   'test/wire/differential/httpPaths.test.ts',
   'test/server/storage',
   'test/lab/sim/reference.test.ts',
+  'test/lab/sim/settings.test.ts',
 ]);
 
 /** The stores of blocks, and their collection. */
@@ -153,13 +154,13 @@ export const explorer: Suite = {
   },
 };
 
-/** The simulator with the conditions `revisions` and `history`. Like the explorer, it runs only on request. */
+/** The simulator with the conditions `revisions`, `history` and `etcd`. Like the explorer, it runs only on request. */
 export function revisionSimulator(seeds: number): Suite {
   const args = [
     'lab/sim/main.ts',
     '--no-shrink',
     '--with',
-    'revisions,history,levels',
+    'revisions,history,etcd,levels',
     '--seeds',
     String(seeds),
   ];

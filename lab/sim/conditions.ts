@@ -27,6 +27,8 @@ export const allConditions = [
   'revisions',
   'members',
   'history',
+  'etcd',
+  'settings',
 ] as const;
 export type Condition = (typeof allConditions)[number];
 
@@ -53,6 +55,7 @@ const LEVELS_FORK = 9;
 const DISKLESS_FORK = 10;
 const REVISIONS_FORK = 11;
 const MEMBERS_FORK = 12;
+const SETTINGS_FORK = 13;
 
 /** A plan with some of these conditions in it, each from its own random stream. */
 export function withConditions(plan: Plan, conditions: readonly Condition[], random: Prng): Plan {
@@ -69,10 +72,11 @@ export function withConditions(plan: Plan, conditions: readonly Condition[], ran
   if (has('handOvers')) wider = withLeadershipTransfers(wider, random.fork(TRANSFERS_FORK));
   if (has('levels')) wider = withLevels(wider, random.fork(LEVELS_FORK));
   if (has('diskless')) wider = withDiskless(wider, random.fork(DISKLESS_FORK));
-  if (has('revisions') || has('history'))
-    wider = withRevisions(wider, random.fork(REVISIONS_FORK), has('history'));
+  if (has('revisions') || has('history') || has('etcd'))
+    wider = withRevisions(wider, random.fork(REVISIONS_FORK), has);
   if (has('members')) wider = withMembershipChanges(wider, random.fork(MEMBERS_FORK));
-  return has('liveness') ? { ...wider, isLivenessJudged: true } : wider;
+  if (has('liveness')) wider = { ...wider, isLivenessJudged: true };
+  return has('settings') ? withSettings(wider, random.fork(SETTINGS_FORK)) : wider;
 }
 
 /**
@@ -103,6 +107,30 @@ function withShapes(plan: Plan, random: Prng): Plan {
     chaosMs: Math.max(plan.chaosMs, atMs),
     network: calmed(plan.network, isAlone),
     faults: isAlone ? faults : [...plan.faults, ...faults],
+  };
+}
+
+/** Servers with other settings than the defaults. Short appends often end before the leader's commit index. */
+function withSettings(plan: Plan, random: Prng): Plan {
+  const needsDirectory =
+    plan.levels !== undefined || plan.faults.some(({ kind }) => !basicFaultKinds.includes(kind));
+  const appendEntriesMax = random.chance(0.5) ? random.pick([1, 3]) : defaultRaftConfig.appendEntriesMax;
+  const varied: Plan = {
+    ...plan,
+    hasDirectory: random.chance(0.5) || needsDirectory,
+    network: { ...plan.network, hidesEnds: random.chance(0.3) },
+    replyAfter: random.pick(['majority', 'commit'] as const),
+    voteDelayTicks: random.pick([0, defaultRaftConfig.electionMaxTicks]),
+    raft: { checkQuorum: random.chance(0.5), appendEntriesMax },
+  };
+  if (appendEntriesMax === defaultRaftConfig.appendEntriesMax) return varied;
+  // Catching up now takes a round trip and a sync for every few entries, so deadlines hold only while both are fast.
+  return {
+    ...varied,
+    network: { ...varied.network, latencyMinMs: 0.05, latencyMaxMs: 2 },
+    disk: { writeMinMs: 0.2, writeMaxMs: 2 },
+    syncMs: [],
+    isLivenessJudged: false,
   };
 }
 
@@ -300,9 +328,9 @@ function withDiskless(plan: Plan, random: Prng): Plan {
 /**
  * Transactions, watchers and lock holders, beside fewer of the other clients. No session is evicted, because a client
  * settles an unknown outcome by resending its request id.
- * @param hasHistory adds readers of the past and holders of leases
+ * @param has `history` adds readers of the past and holders of leases; `etcd` adds those, `kvTxn` and watchers of ranges
  */
-function withRevisions(plan: Plan, random: Prng, hasHistory: boolean): Plan {
+function withRevisions(plan: Plan, random: Prng, has: (condition: Condition) => boolean): Plan {
   const anyTime = (): number => random.between(1_000, plan.chaosMs - 1_000);
   return {
     ...plan,
@@ -321,11 +349,19 @@ function withRevisions(plan: Plan, random: Prng, hasHistory: boolean): Plan {
       ...(random.chance(0.4)
         ? { rollback: { copyAtMs: anyTime(), forMs: random.between(3_000, 8_000) } }
         : {}),
-      ...(hasHistory && {
+      ...((has('history') || has('etcd')) && {
         history: {
           bytes: random.pick([500, 4_000, 20_000]),
           readers: random.between(1, 3),
           holders: random.between(1, 3),
+          ...(has('etcd') && {
+            etcd: {
+              writers: random.between(1, 2),
+              watchers: random.between(2, 6),
+              // The deadlines on slow links allow only for the other clients' values.
+              hasLargeRevision: random.chance(0.2) && plan.network.bytesPerSecond === undefined,
+            },
+          }),
         },
       }),
     },

@@ -120,6 +120,7 @@ function markOfCommand(text: string): string | undefined {
     case 'kvDelete':
       return markOf({ kind: command.type, key: command.key });
     case 'transact':
+    case 'kvTxn':
       return command.request && `transaction ${command.request.clientId} ${command.request.sequence}`;
     case 'openSession':
     case 'raiseEpoch':
@@ -129,7 +130,6 @@ function markOfCommand(text: string): string | undefined {
     case 'expireKeys':
     case 'beginTimeline':
     case 'kvDeletePrefix':
-    case 'kvTxn':
     case 'offerHistory':
     case 'keepHistory':
     case 'compact':

@@ -1,3 +1,5 @@
+import type { RaftConfig } from '../../src/raft/config.js';
+import type { ReplyAfter } from '../../src/raft/output.js';
 import type { Fault } from './faults.js';
 import type { DiskBehaviour } from './simDisk.js';
 import type { NetworkBehaviour } from './simNetwork.js';
@@ -49,6 +51,8 @@ export interface HistoryPlan {
   readonly readers: number;
   /** The clients that hold leases. */
   readonly holders: number;
+  /** The clients that send `kvTxn` and watch ranges. @default none */
+  readonly etcd?: { readonly writers: number; readonly watchers: number; readonly hasLargeRevision: boolean };
 }
 
 /** The clients of transactions, change feeds and locks. Times in milliseconds. */
@@ -100,6 +104,12 @@ export interface Plan {
   readonly waitingCallsMax: number;
   /** Ticks after its start in which a server does not vote, for servers that may lose their disks; 0 by default. */
   readonly voteDelayTicks?: number;
+  /** If false, servers follow the rules for running without `--data-dir`, but keep their disks. @default true */
+  readonly hasDirectory?: boolean;
+  /** As `--reply-after`. @default majority */
+  readonly replyAfter?: ReplyAfter;
+  /** @default as in production */
+  readonly raft?: Pick<RaftConfig, 'checkQuorum' | 'appendEntriesMax'>;
   /**
    * The servers that begin with an older version, the feature level of each server's older version (0 by default), and
    * `--level-after`. @default no feature levels

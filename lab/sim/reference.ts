@@ -250,7 +250,7 @@ export class Reference {
 
   private run(command: KeyValueChange): Effect & { readonly result: RequestResult } {
     const result = this.change(command);
-    return { result, isEffective: result.startsWith('applied') };
+    return { result, isEffective: /^(applied|txn)/.test(result) };
   }
 
   private change(command: KeyValueChange): RequestResult {

@@ -14,7 +14,7 @@ import {
   type Check,
 } from './validators.js';
 import { isFault } from './faults.js';
-import type { Plan, RevisionsPlan } from './plan.js';
+import type { HistoryPlan, Plan, RevisionsPlan } from './plan.js';
 import { pack, unpack } from '../../src/protocol/pageLinks.js';
 
 /** A reproducible run, which is determined by its plan and by the bug that is injected into the servers. */
@@ -88,15 +88,26 @@ const client = objectWith({
   attemptMs: either(ms, isNull),
 } satisfies Record<keyof Plan['clients'][number], Check>);
 
+const historyPlan = objectWith({
+  bytes: positive,
+  readers: integer(0, ITEMS_MAX),
+  holders: integer(0, ITEMS_MAX),
+  etcd: optional(
+    objectWith({
+      writers: integer(0, ITEMS_MAX),
+      watchers: integer(0, ITEMS_MAX),
+      hasLargeRevision: isBoolean,
+    }),
+  ),
+} satisfies Record<keyof HistoryPlan, Check>);
+
 const revisions = objectWith({
   writers: integer(0, ITEMS_MAX),
   watchers: integer(0, ITEMS_MAX),
   holders: integer(0, ITEMS_MAX),
   thinkMaxMs: ms,
   breaks: share,
-  history: optional(
-    objectWith({ bytes: positive, readers: integer(0, ITEMS_MAX), holders: integer(0, ITEMS_MAX) }),
-  ),
+  history: optional(historyPlan),
   recoverAtMs: optional(ms),
   rollback: optional(objectWith({ copyAtMs: ms, forMs: ms })),
 } satisfies Record<keyof RevisionsPlan, Check>);
@@ -117,6 +128,11 @@ const hasPlanParts = objectWith({
   sessionsMax: integer(1, Number.MAX_SAFE_INTEGER),
   waitingCallsMax: positive,
   voteDelayTicks: optional(positive),
+  hasDirectory: optional(isBoolean),
+  replyAfter: optional((value) => value === 'majority' || value === 'commit'),
+  raft: optional(
+    objectWith({ checkQuorum: isBoolean, appendEntriesMax: integer(1, Number.MAX_SAFE_INTEGER) }),
+  ),
   levels: optional(
     objectWith({
       older: listOf(integer(0, SERVERS_MAX - 1)),

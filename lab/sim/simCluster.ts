@@ -220,7 +220,8 @@ export class SimCluster implements FaultContext {
     const { current, committed } = this.configurations;
     const isVoter = (server: SimServer): boolean =>
       isEstablished(this, server) && fillsSlot(committed, server.id, server.directory);
-    return current.length === 1 && this.members.every(isVoter);
+    // Only a data directory is ever promoted.
+    return current.length === 1 && (this.plan.hasDirectory === false || this.members.every(isVoter));
   }
 
   private noteCommitted(id: NodeId, entry: Entry): void {
@@ -444,6 +445,7 @@ function settingsOf(plan: Plan): SimServerSettings {
     serverCount: plan.initialServers ?? plan.servers,
     raft: {
       ...defaultRaftConfig,
+      ...plan.raft,
       // Peer-list hashes are compared only in plans where they can differ, because every message carries its sender's.
       roster: plan.faults.some(({ kind }) => kind === 'move') ? 'list' : '',
       voteDelayTicks: plan.voteDelayTicks ?? defaultRaftConfig.voteDelayTicks,
@@ -453,6 +455,8 @@ function settingsOf(plan: Plan): SimServerSettings {
     },
     tickMs: TICK_MS,
     turnMs: 1,
+    hasDirectory: plan.hasDirectory,
+    replyAfter: plan.replyAfter,
     electionMinTicks: ELECTION_MIN_TICKS,
     exchange: { timeoutMs: RPC_TIMEOUT_MS },
     waitingCallsMax: plan.waitingCallsMax,

@@ -46,11 +46,11 @@ export interface SimServerSettings {
   /** For servers with feature levels. @default as in production */
   readonly stateLimits?: StateLimits | undefined;
   /** @default majority */
-  readonly replyAfter?: ReplyAfter;
+  readonly replyAfter?: ReplyAfter | undefined;
   /** Follows the calls of clients on every server. */
   readonly calls?: Pick<NodeListener, 'callStarted' | 'callAnswered' | 'callFailed'>;
   /** Whether the server has a data directory with an identity, and so can detect that it was wiped. @default true */
-  readonly hasDirectory?: boolean;
+  readonly hasDirectory?: boolean | undefined;
   /** Returns a new election timeout for a server. @default random */
   readonly randomElectionTicks?: (id: NodeId) => number;
   /** Schedules one piece of a server's long-running work. @default after a random delay */

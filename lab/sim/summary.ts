@@ -1,5 +1,5 @@
 import type { Request } from './requests.js';
-import { historyEvents, revisionEvents } from './revisions/revisionClient.js';
+import { etcdEvents, historyEvents, revisionEvents } from './revisions/revisionClient.js';
 import type { RunResult } from './run.js';
 
 /** The summary of a number of runs. */
@@ -15,6 +15,7 @@ export class Summary {
   private searched = 0;
   private stalls = 0;
   private hasHistory = false;
+  private hasEtcd = false;
   private readonly changes = new Map<string, number>();
   private readonly conditions = { slowSyncs: 0, limited: 0 };
   private readonly liveness = { runs: 0, connectedMs: 0, probes: 0 };
@@ -41,6 +42,7 @@ export class Summary {
   }: RunResult): void {
     this.runs += 1;
     this.hasHistory ||= plan.revisions?.history !== undefined;
+    this.hasEtcd ||= plan.revisions?.history?.etcd !== undefined;
     this.simulatedMs += simulatedMs;
     this.elections += counts.elections;
     this.messages += counts.messages;
@@ -108,6 +110,7 @@ export class Summary {
     return Object.entries<readonly string[]>({
       ...revisionEvents,
       ...(this.hasHistory && historyEvents),
+      ...(this.hasEtcd && etcdEvents),
     }).map(
       ([title, events]) =>
         title.padEnd(19) + events.map((event) => `${revisions.get(event) ?? 0} ${event}`).join(', '),

@@ -73,6 +73,14 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     ' && history.inMemoryAfter <= revision',
     '',
   ],
+  ['watchers of one range share a page although their positions differ', hub, ' && last.next === next', ''],
+  ['a page of events ends within a large revision', hub, 'events.slice(0, whole.count)', 'events'],
+  [
+    'a watcher that is still behind after a page waits for the next change',
+    hub,
+    '(page.until < this.seen ? this.due : idle)',
+    'idle',
+  ],
 ];
 
 /** Bugs in history and leases. */

@@ -94,10 +94,10 @@ function renew(client: RevisionClient, id: string): Promise<boolean | undefined>
   });
 }
 
-function anyName({ random }: RevisionClient): string {
+export function anyName({ random }: RevisionClient): string {
   return HISTORY_PREFIX + random.pick(['a0', 'a1', 'b0', 'b1']);
 }
 
-function recentRevision({ random, world }: RevisionClient): number {
+export function recentRevision({ random, world }: RevisionClient): number {
   return Math.max(0, world.history.latest.revision - random.between(0, 20));
 }

@@ -39,7 +39,14 @@ export const historyEvents = {
   leases: ['granted', 'renewals', 'renewals too late', 'revoked', 'expired', 'expired after an election'],
 } as const;
 
-type Events = typeof revisionEvents & typeof historyEvents;
+/** The same for the condition `etcd`. */
+export const etcdEvents = {
+  'etcd transactions': ['success branches', 'failure branches', 'refused'],
+  'etcd deliveries': ['events', 'large revisions', 'progress reports'],
+  'etcd watchers': ['full buffers', 'resumed elsewhere', 'canceled by compaction'],
+} as const;
+
+type Events = typeof revisionEvents & typeof historyEvents & typeof etcdEvents;
 
 export type RevisionEvent = Events[keyof Events][number];
 

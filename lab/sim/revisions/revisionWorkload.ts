@@ -3,7 +3,7 @@ import type { CommandResult } from '../../../src/protocol/command.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { decodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { errorOf } from '../../../src/util/errors.js';
-import { catchUpMs } from '../conditions.js';
+import { catchUpMs, transferMs } from '../conditions.js';
 import type { HistoryPlan, Plan, RevisionsPlan } from '../plan.js';
 import { Prng } from '../prng.js';
 import { REVISION_PREFIX } from '../requests.js';
@@ -14,9 +14,11 @@ import type { Trace } from '../trace.js';
 import { ExpiryCheck } from './expiryCheck.js';
 import { HISTORY_PREFIX, holdLeases, manageHistory, writeVersions } from './historyWriters.js';
 import { readThePast } from './pastReader.js';
+import { watchRanges } from './rangeWatcher.js';
 import { RevisionClient, type RevisionEvent, type RevisionWorld } from './revisionClient.js';
 import { SimWatcher, type Position } from './simWatcher.js';
 import { StoreHistory } from './storeHistory.js';
+import { sendTxns, writeLargeRevision } from './txnWriter.js';
 import { holdLocks, LEASE_MS, leaseAndPurge, runTransactions } from './writers.js';
 
 export type RevisionCounts = Map<RevisionEvent, number>;
@@ -41,7 +43,7 @@ const POSITIONS_AROUND_COPY = 16;
 /** Far above any log index, as after `surfstore recover`. */
 const RECOVERED_REVISION = 1e15;
 
-/** The clients and the checks of the conditions `revisions` and `history`. */
+/** The clients and the checks of the conditions `revisions`, `history` and `etcd`. */
 export class RevisionWorkload implements RevisionWorld {
   readonly history = new StoreHistory();
   readonly counts: RevisionCounts;
@@ -79,6 +81,20 @@ export class RevisionWorkload implements RevisionWorld {
       at + POSITIONS_AROUND_COPY,
     );
     return { copy, positions, history: this.history, counts: this.counts };
+  }
+
+  /**
+   * Whether entries are still being committed, and no member lags by more than slow disks and links explain. After
+   * healing, these clients finish their work and their keys expire, so on slow disks the logs may not be equal at any moment.
+   */
+  get isKeepingUp(): boolean {
+    const { history, cluster, time } = this;
+    const sinceMs = time.nowMs - transferMs(this.runPlan);
+    return cluster.members.every(
+      ({ process }) =>
+        process !== undefined &&
+        (history.atIndex(process.state.lastApplied + 1) ?? history.latest).atMs > sinceMs,
+    );
   }
 
   start(): void {
@@ -141,12 +157,16 @@ export class RevisionWorkload implements RevisionWorld {
     this.cluster.violation ??= errorOf(error);
   }
 
-  private startHistory({ bytes, readers, holders }: HistoryPlan, transactions: string): void {
+  private startHistory({ bytes, readers, holders, etcd }: HistoryPlan, transactions: string): void {
     const prefixes = [REVISION_PREFIX, transactions, HISTORY_PREFIX, `${HISTORY_PREFIX}a`];
     this.write(manageHistory(this.client(), bytes));
     this.write(writeVersions(this.client()));
     for (let left = holders; left > 0; left -= 1) this.write(holdLeases(this.client()));
     for (let left = readers; left > 0; left -= 1) this.write(readThePast(this.client(), prefixes));
+    if (etcd === undefined) return;
+    for (let left = etcd.writers; left > 0; left -= 1) this.write(sendTxns(this.client()));
+    for (let left = etcd.watchers; left > 0; left -= 1) this.write(watchRanges(this.client()));
+    if (etcd.hasLargeRevision) this.write(writeLargeRevision(this.client()));
   }
 
   private client(): RevisionClient {
@@ -198,7 +218,7 @@ export class RevisionWorkload implements RevisionWorld {
     const isReplayed = entry.index <= (restored?.copy.committed.length ?? 0);
     // A replayed write keeps its time, because the copies may hold an uncommitted entry that expires it.
     const atMs = (isReplayed ? restored?.history.atIndex(entry.index)?.atMs : undefined) ?? this.time.nowMs;
-    history.add(entry, result.startsWith('applied'), cluster.effects.reference, atMs);
+    history.add(entry, /^(applied|txn)/.test(result), cluster.effects.reference, atMs);
     const type = !isReplayed && result === 'applied' ? decodeCommand(entry.command)?.type : undefined;
     if (type === 'expireKeys') this.count('keys expired', this.expiry.checkExpired(before));
     if (type === 'expireLeases')

@@ -158,7 +158,7 @@ describe('the Raft page', function () {
       const sets: (readonly Condition[])[] = [
         ['revisions', 'levels'],
         ['revisions', 'members'],
-        allConditions.filter((condition) => condition !== 'history'),
+        allConditions.filter((condition) => condition !== 'history' && condition !== 'etcd'),
       ];
       for (const [index, conditions] of sets.entries()) {
         const plan = generatePlan(index + 1, { conditions, chaosMs: 8_000 });

@@ -74,3 +74,61 @@ describe('the simulator with the condition history', () => {
     for (const line of lines ?? []) expect(line).not.to.match(/ 0 /);
   });
 });
+
+describe('the simulator with the condition etcd', function () {
+  this.timeout(60_000);
+  const etcd = { writers: 3, watchers: 12, hasLargeRevision: true };
+  const plan = busyPlan(1, { bytes: 4_000, readers: 0, holders: 2, etcd });
+  let result: RunResult;
+
+  before(async () => {
+    result = await runPlan(plan, options);
+  });
+
+  it('finds nothing wrong, and exercises everything that its summary counts', () => {
+    expect(result.violation?.message).to.equal(undefined);
+    const summary = new Summary();
+    summary.add(result);
+    const lines = summary.text().match(/^etcd .*/gm);
+    expect(lines).to.have.length(3);
+    for (const line of lines ?? []) expect(line).not.to.match(/ 0 /);
+  });
+
+  it('gives the same events for the same plan', async () => {
+    expect((await runPlan(plan, options)).traceHash).to.equal(result.traceHash);
+  });
+});
+
+describe('the deadline for equal logs, while clients still write to slow disks', () => {
+  const plan = pinnedPlan(1221, {
+    conditions: [
+      'history',
+      'levels',
+      'members',
+      'liveness',
+      'shapes',
+      'slowSyncs',
+      'lostDisks',
+      'resets',
+      'twins',
+      'handOvers',
+    ],
+  });
+
+  it('is met by servers that keep up', async () => {
+    expect((await runPlan(plan, options)).violation?.message).to.equal(undefined);
+  });
+
+  for (const id of [0, 1])
+    it(`is missed if server ${id} stalls`, async () => {
+      const { violation } = await runPlan(plan, {
+        ...options,
+        record: (run) => () => {
+          // By then the first calls after healing have been answered.
+          if (run.nowMs > plan.chaosMs + 8_500) run.cluster.servers[id]?.process?.host.pause();
+          return undefined;
+        },
+      });
+      expect(violation?.rule).to.equal('equal logs and states within 10 s of healing');
+    });
+});
