@@ -20,10 +20,6 @@ export class Calls {
 
   constructor(private readonly nowMs: () => number) {}
 
-  get waiting(): readonly Call[] {
-    return this.all.filter(({ outcome }) => outcome === undefined);
-  }
-
   /** @param answer what the caller sees once the call has succeeded */
   make<T>(server: NodeId, text: string, begin: () => PendingCall<T>, answer: (value: T) => unknown): Call {
     const call: { -readonly [K in keyof Call]: Call[K] } = {

@@ -38,8 +38,6 @@ export class ManualCluster {
   readonly servers: readonly ManualServer[];
   readonly network: SimNetwork;
   readonly calls = new Calls(() => this.nowMs);
-  /** Something to do before the servers' next ticks. */
-  onTick: () => void = () => undefined;
   /** Called with every request as it is sent. */
   onSent: (request: RequestMessage) => void = () => undefined;
   /** Called with every request as it arrives. */
@@ -163,7 +161,6 @@ export class ManualCluster {
   }
 
   private async tick(): Promise<void> {
-    this.onTick();
     await this.passUntil(this.nowMs + TICK_MS);
   }
 
