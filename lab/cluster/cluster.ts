@@ -169,10 +169,11 @@ export class Cluster extends LocalCluster<Program> {
     this.list(this.ports.with(id, port));
   }
 
-  /** Writes the cluster file with these ports. Running servers keep the list that they have read. */
+  /** Writes the cluster files with these ports. Running servers keep the list that they have read. */
   list(ports: readonly number[]): void {
     this.ports = ports;
     this.writeConfig();
+    if (this.layout.route !== undefined) for (const id of this.ids) this.writeConfigOf(id);
   }
 
   process(id: number): Program {

@@ -18,7 +18,7 @@ import { OPERATION_MS, type Counts, type Load, type Workload } from './workload.
 
 /** Each of these watchers stays at one server. One more watcher reads slowly, and reconnects. */
 const FIXED_WATCHERS = [0, 1, 2];
-const BURST_TRANSACTIONS = 5_000;
+const BURST_TRANSACTIONS = 1_500;
 /** The most that one call may delete. So many changes can exceed the budget of the history, which is then compacted. */
 const DELETED_KEYS_MAX = 100_000;
 
@@ -110,7 +110,9 @@ class GoClients implements Load {
     if (!this.hasBursts || (!this.needsMoreTime && performance.now() < this.nextBurstAt)) return;
     const { bursts, counts } = this;
     const keys = bursts < 2 || prng.chance(0.1) ? DELETED_KEYS_MAX : prng.pick([1_000, 10_000]);
-    const [kind, size] = (bursts + this.bed.plan.seed) % 2 === 1 ? ['cancellations', BURST_TRANSACTIONS] : ['deletion', keys];
+    const transactions = this.bed.plan.transactions > 0 ? 4 * BURST_TRANSACTIONS : BURST_TRANSACTIONS;
+    const [kind, size] =
+      (bursts + this.bed.plan.seed) % 2 === 1 ? ['cancellations', transactions] : ['deletion', keys];
     const output = await outputOf(this.spawn(kind, prng.between(0, 9), `b${bursts}/`, size), OPERATION_MS);
     for (const [name, count] of Object.entries(JSON.parse(output) as Counts))
       counts[name] = (counts[name] ?? 0) + count;
