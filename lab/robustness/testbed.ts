@@ -58,7 +58,7 @@ export class Testbed {
     let proxies: ProxyMesh<TcpProxy> | undefined;
     const routes = async (ports: readonly number[]) =>
       (proxies = await ProxyMesh.start(ports, (target) => TcpProxy.start(target))).route;
-    const layout = { durable: !plan.inMemory, ...(plan.proxies && { routes, isNamed: false }) };
+    const layout = { durable: !plan.inMemory, ...(plan.proxies && { routes }) };
     const cluster = await Cluster.prepare(plan.servers + SPARE_SERVERS, [], layout);
     return new Testbed(plan, cluster, proxies);
   }
