@@ -8,7 +8,7 @@ import { SavedBlocks } from '../../src/backup/savedBlocks.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { type BlockPeer, PeerUnavailableError } from '../../src/server/blocks/clusterBlocks.js';
 import { encodePut, encodeRaiseEpoch } from '../../src/server/stateMachine/commandText.js';
-import { closeServers, listen } from '../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen } from '../support/xmlrpcServer.js';
 import { rejection } from '../server/blocks/suite.js';
 import { cleanUp, lostIn, newFolder, SavedServer, sourceOf } from './savedServer.js';
 

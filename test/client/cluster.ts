@@ -12,7 +12,7 @@ import {
 import { ServiceError, type ErrorKind } from '../../src/protocol/errors.js';
 import type { RequestId } from '../../src/protocol/command.js';
 import { handleXmlRpc, type ParsedValue, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
-import { closeServers, listen } from '../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen } from '../support/xmlrpcServer.js';
 
 /** A server's answer to one call: a value, a fault of the table (with the id of the leader that it names), any other
  * error to be thrown, a page with an HTTP status, nothing at all for ever, or the end of the connection.

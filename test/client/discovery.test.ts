@@ -6,7 +6,7 @@ import { KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/clien
 import { ConfigError } from '../../src/config/clusterFile.js';
 import type { Endpoint } from '../../src/wire/net/connections.js';
 import { freePorts } from '../../lab/cluster/ports.js';
-import { closeServers, listen, until } from '../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen, until } from '../support/xmlrpcServer.js';
 import { clientErrorOf } from './cluster.js';
 
 const NGINX =

@@ -1,7 +1,7 @@
 import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
 import { KeyValueClient } from '../../src/client/index.js';
-import { until } from '../../lab/cluster/xmlrpcServer.js';
+import { until } from '../support/xmlrpcServer.js';
 import { clientErrorOf } from './cluster.js';
 import {
   done,

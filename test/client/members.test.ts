@@ -9,7 +9,7 @@ import { MEMBERS_HEADER } from '../../src/protocol/members.js';
 import { HttpCall, noCallEvents } from '../../src/wire/http/httpCall.js';
 import { addressOf } from '../../src/wire/net/connections.js';
 import { FAULT_CODES, handleXmlRpc, XmlRpcFault, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
-import { closeServers, listen, until } from '../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen, until } from '../support/xmlrpcServer.js';
 import { clientErrorOf } from './cluster.js';
 
 const STALE = new XmlRpcFault(28, `notChanged: ${changeRefusals.staleConfiguration}`);

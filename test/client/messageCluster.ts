@@ -1,6 +1,6 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { KeyValueClient, type KeyValueClientOptions, type ServerInfo } from '../../src/client/index.js';
-import { closeServers, listen } from '../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen } from '../support/xmlrpcServer.js';
 import { absentPort } from './cluster.js';
 
 /**

@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { KeyValueClient, type ServerInfo } from '../../src/client/index.js';
 import { addressOf } from '../../src/wire/net/connections.js';
 import { OpenCall, until } from '../../lab/cluster/waiting.js';
-import { closeServers, listen } from '../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen } from '../support/xmlrpcServer.js';
 
 const PATIENCE_MS = 60_000;
 

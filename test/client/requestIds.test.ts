@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
-import { until } from '../../lab/cluster/xmlrpcServer.js';
+import { until } from '../support/xmlrpcServer.js';
 import { clientErrorOf, ScriptedCluster, yes, type Reply, type Script } from './cluster.js';
 
 const expired: Reply = { fault: 'sessionExpired' };

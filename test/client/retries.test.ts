@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { errorTable, type ErrorKind } from '../../src/protocol/errors.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
-import { until } from '../../lab/cluster/xmlrpcServer.js';
+import { until } from '../support/xmlrpcServer.js';
 import { clientErrorOf, no, ScriptedCluster, yes, type Reply, type Script } from './cluster.js';
 
 const emptyMap: Reply = { value: new Map() };

@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
 import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
-import { crashLeadersUnder } from '../../lab/cluster/crashingLeaders.js';
+import { crashLeadersUnder } from '../support/crashingLeaders.js';
 import { surfstore } from '../../lab/cluster/program.js';
 
 /** The parts of the client library that every release has. */

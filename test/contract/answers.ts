@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { ask, type ApiRequest } from '../../lab/cluster/describedApi.js';
+import { ask, type ApiRequest } from '../support/describedApi.js';
 import { until } from '../../lab/cluster/waiting.js';
 import type { Place } from './place.js';
 

@@ -5,7 +5,7 @@ import { expect } from 'chai';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { FakeS3 } from '../support/fakeS3.js';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
-import { DescribedApi } from '../../lab/cluster/describedApi.js';
+import { DescribedApi } from '../support/describedApi.js';
 import { type ExitStatus, surfstore } from '../../lab/cluster/program.js';
 import { within } from '../../lab/cluster/waiting.js';
 

@@ -8,7 +8,7 @@ import { placementOf } from '../../src/server/blocks/placement.js';
 import type { ParsedValue } from '../../src/wire/xmlrpc/index.js';
 import { FakeS3 } from '../support/fakeS3.js';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { DescribedApi, type ApiAnswer } from '../../lab/cluster/describedApi.js';
+import { DescribedApi, type ApiAnswer } from '../support/describedApi.js';
 import { mountSmallDisk, whyNoMounts } from '../../lab/cluster/mounts.js';
 import { until } from '../../lab/cluster/waiting.js';
 

@@ -6,7 +6,7 @@ import { placementOf } from '../../src/server/blocks/placement.js';
 import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { FakeS3 } from '../support/fakeS3.js';
 import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
-import { DescribedApi } from '../../lab/cluster/describedApi.js';
+import { DescribedApi } from '../support/describedApi.js';
 import { surfstore, type Program } from '../../lab/cluster/program.js';
 
 const hashOf = (block: Uint8Array): string => createHash('sha256').update(block).digest('hex');

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { DescribedApi } from '../../lab/cluster/describedApi.js';
+import { DescribedApi } from '../support/describedApi.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 interface Change {

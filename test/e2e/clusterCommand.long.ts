@@ -5,7 +5,7 @@ import { atEnd, quickElections, stopEverything, writeClusterFile } from '../../l
 import { freePorts, occupyPort } from '../../lab/cluster/ports.js';
 import { endProgramsWithTheirTest, surfstore, type Program } from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
-import { apartFromDelays, apartFromLeaders } from '../../lab/cluster/logLines.js';
+import { apartFromDelays, apartFromLeaders } from '../support/logLines.js';
 
 describe('surfstore cluster', function () {
   this.timeout(30_000);

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Page } from 'playwright-core';
 import type { ClusterSample, Hello } from '../../src/protocol/sample.js';
 import { axeProblems } from '../lab/playground/raftPage.js';
-import { closeBrowser, openPage, openProfile, requireBrowser, translate } from '../../lab/cluster/browser.js';
+import { closeBrowser, openPage, openProfile, requireBrowser, translate } from '../support/browser.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';

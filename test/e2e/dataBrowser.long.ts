@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Locator, Page } from 'playwright-core';
-import { closeBrowser, openProfile, requireBrowser } from '../../lab/cluster/browser.js';
+import { closeBrowser, openProfile, requireBrowser } from '../support/browser.js';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { keyOf } from '../../src/protocol/blocks.js';

@@ -6,7 +6,7 @@ import {
   stopEverything,
   temporaryFile,
 } from '../../lab/cluster/cluster.js';
-import { exchangeRaw } from '../../lab/cluster/xmlrpcServer.js';
+import { exchangeRaw } from '../support/xmlrpcServer.js';
 import { HISTORY_BYTES, type GrantedLease, type LeasePage } from '../../src/protocol/history.js';
 import { pageLevels } from '../../src/server/api/http/pages.js';
 import { messageLevels } from '../../src/server/api/jsonLines/jsonMessages.js';

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { KeyValueClient, SurfStoreClient, type ServerInfo } from '../../src/client/index.js';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { crashLeadersUnder } from '../../lab/cluster/crashingLeaders.js';
+import { crashLeadersUnder } from '../support/crashingLeaders.js';
 
 describe('our clients while leaders crash under them', function () {
   this.timeout(90_000);

@@ -1,7 +1,7 @@
 import { atEnd, Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { faultyAnswers, FaultyPeer } from '../../lab/cluster/faultyPeer.js';
+import { faultyAnswers, FaultyPeer } from '../support/faultyPeer.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { AckedUpdates } from '../../lab/cluster/ackedUpdates.js';
+import { AckedUpdates } from '../support/ackedUpdates.js';
 
 /** Enough that the leader has met the answer of the moment, also where each attempt ends in a timeout. */
 const REQUESTS = 2;

@@ -3,7 +3,7 @@ import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Scrape } from '../server/metrics/scrape.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { logLinesOf } from '../../lab/cluster/logLines.js';
+import { logLinesOf } from '../support/logLines.js';
 import { mountSmallDisk, resizeDisk, whyNoMounts } from '../../lab/cluster/mounts.js';
 import { until } from '../../lab/cluster/waiting.js';
 

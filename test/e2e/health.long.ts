@@ -9,7 +9,7 @@ import {
   temporaryFile,
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
-import { health } from '../../lab/cluster/health.js';
+import { health } from '../support/health.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 

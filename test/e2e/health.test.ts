@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, writeClusterFile } from '../../lab/cluster/cluster.js';
-import { health } from '../../lab/cluster/health.js';
+import { health } from '../support/health.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { DescribedApi } from '../../lab/cluster/describedApi.js';
+import { DescribedApi } from '../support/describedApi.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { connectRaw } from '../../lab/cluster/xmlrpcServer.js';
+import { connectRaw } from '../support/xmlrpcServer.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import {
   type VersionPage,

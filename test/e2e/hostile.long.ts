@@ -7,7 +7,7 @@ import { HEAD_MS, neverFinishHead } from './hostile/slowHead.js';
 import type { Target } from './hostile/target.js';
 import { Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { OpenCall } from '../../lab/cluster/waiting.js';
-import { AckedUpdates } from '../../lab/cluster/ackedUpdates.js';
+import { AckedUpdates } from '../support/ackedUpdates.js';
 
 describe('nothing that comes over the network ends a server or loses an update', function () {
   this.timeout(40_000);

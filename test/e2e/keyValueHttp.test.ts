@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { ask, DescribedApi, type ApiAnswer, type ApiRequest } from '../../lab/cluster/describedApi.js';
-import { send } from '../../lab/cluster/http.js';
+import { ask, DescribedApi, type ApiAnswer, type ApiRequest } from '../support/describedApi.js';
+import { send } from '../support/http.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 describe('the key/value service over HTTP, as docs/openapi.yaml describes it', function () {

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { ask } from '../../lab/cluster/describedApi.js';
+import { ask } from '../support/describedApi.js';
 
 describe('the largest writes', function () {
   this.timeout(300_000);

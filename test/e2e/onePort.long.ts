@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
 import { atEnd, Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { ask } from '../../lab/cluster/describedApi.js';
-import { apartFromDelays } from '../../lab/cluster/logLines.js';
-import { python } from '../../lab/cluster/python.js';
+import { ask } from '../support/describedApi.js';
+import { apartFromDelays } from '../support/logLines.js';
+import { python } from '../support/python.js';
 
 const garbage: readonly (string | Buffer)[] = [
   randomBytes(50_000),

@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path';
 import xmlrpc from 'xmlrpc';
 import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { Program } from '../../lab/cluster/program.js';
-import { python } from '../../lab/cluster/python.js';
+import { python } from '../support/python.js';
 import { OpenCall, until, within } from '../../lab/cluster/waiting.js';
 
 describe('third-party clients', function () {

@@ -8,7 +8,7 @@ import { minVersion, satisfies } from 'semver';
 import ts from 'typescript';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { root } from '../../lab/cluster/program.js';
-import { Tree } from '../../lab/cluster/sourceTree.js';
+import { Tree } from '../support/sourceTree.js';
 
 interface PackResult {
   readonly files: readonly { readonly path: string }[];

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ping } from '../../lab/cluster/http.js';
+import { ping } from '../support/http.js';
 import {
   atEnd,
   Cluster,
@@ -13,7 +13,7 @@ import {
 import { freePorts, occupyPort } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { OpenCall, timed, until, within } from '../../lab/cluster/waiting.js';
-import { apartFromDelays, apartFromLeaders, logLinesOf } from '../../lab/cluster/logLines.js';
+import { apartFromDelays, apartFromLeaders, logLinesOf } from '../support/logLines.js';
 
 /** A server that is told to stop has ended after this long. */
 const STOP_MS = 2_000;

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { expect } from 'chai';
 import { isCursorRefused, MetadataClient } from '../../src/client/index.js';
 import { atEnd, Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { apartFromLeaders } from '../../lab/cluster/logLines.js';
+import { apartFromLeaders } from '../support/logLines.js';
 import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { exchangeRaw } from '../../lab/cluster/xmlrpcServer.js';
+import { exchangeRaw } from '../support/xmlrpcServer.js';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
 

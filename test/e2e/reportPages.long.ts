@@ -5,7 +5,7 @@ import { renderReport } from '../../chaos/report/index.js';
 import { failingRecord } from '../chaos/support/sampleRecords.js';
 import { sampleGrade } from '../chaos/grade/support/sample.js';
 import { axeProblems } from '../lab/playground/raftPage.js';
-import { closeBrowser, openPage, requireBrowser } from '../../lab/cluster/browser.js';
+import { closeBrowser, openPage, requireBrowser } from '../support/browser.js';
 
 describe('the reports on a phone', function () {
   this.timeout(120_000);

@@ -13,7 +13,7 @@ import {
   quickElections,
   stopEverything,
 } from '../../lab/cluster/cluster.js';
-import { health } from '../../lab/cluster/health.js';
+import { health } from '../support/health.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';

@@ -8,7 +8,7 @@ import {
   temporaryFile,
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
-import { DescribedApi, type ApiRequest } from '../../lab/cluster/describedApi.js';
+import { DescribedApi, type ApiRequest } from '../support/describedApi.js';
 import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { MetadataClient } from '../../src/client/index.js';

@@ -11,7 +11,7 @@ import {
   utimesSync,
 } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { Tree, type Run } from '../../lab/cluster/sourceTree.js';
+import { Tree, type Run } from '../support/sourceTree.js';
 
 /** The commands that run-server.sh uses where there is no flock. */
 const commandsWithoutFlock = [

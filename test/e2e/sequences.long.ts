@@ -1,6 +1,6 @@
 import { majorityOf } from '../../src/raft/config.js';
 import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
-import { python } from '../../lab/cluster/python.js';
+import { python } from '../support/python.js';
 import { OpenCall } from '../../lab/cluster/waiting.js';
 
 const sizes = [1, 2, 3, 4, 5, 10];

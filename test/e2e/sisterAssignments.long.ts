@@ -1,5 +1,5 @@
 import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
-import { python } from '../../lab/cluster/python.js';
+import { python } from '../support/python.js';
 import { OpenCall } from '../../lab/cluster/waiting.js';
 
 describe('the steps of the sister assignments, from Python', function () {

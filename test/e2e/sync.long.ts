@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { Program, surfstoreCommand, type ExitStatus } from '../../lab/cluster/program.js';
-import { python } from '../../lab/cluster/python.js';
+import { python } from '../support/python.js';
 import { until, within } from '../../lab/cluster/waiting.js';
 
 interface CommandResult {

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
 import { SurfStoreClient } from '../../src/client/index.js';
-import { closeBrowser, openProfile, requireBrowser } from '../../lab/cluster/browser.js';
+import { closeBrowser, openProfile, requireBrowser } from '../support/browser.js';
 import {
   atEnd,
   Cluster,

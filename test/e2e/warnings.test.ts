@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { blockedPortWarning } from '../../src/server/dashboard/blockedPorts.js';
 import { LONG_TIMEOUT_MS, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
-import { apartFromLeaders } from '../../lab/cluster/logLines.js';
+import { apartFromLeaders } from '../support/logLines.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';

@@ -14,7 +14,7 @@ import {
   type ParsedValue,
   type XmlRpcValue,
 } from '../../src/wire/xmlrpc/index.js';
-import { closeServers, listen } from '../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen } from '../support/xmlrpcServer.js';
 import { MemoryFileSystem } from '../../lab/sim/sync/memoryFileSystem.js';
 import { Service } from '../server/api/service.js';
 

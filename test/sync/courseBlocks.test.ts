@@ -3,7 +3,7 @@ import { SurfStoreClient } from '../../src/client/index.js';
 import { CourseBlocks, StoreRefusal, Limiter } from '../../src/sync/blockTransport.js';
 import { hashOf } from '../../src/sync/fileSystem.js';
 import { XmlRpcFault, type ParsedValue, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
-import { closeServers, startServer } from '../../lab/cluster/xmlrpcServer.js';
+import { closeServers, startServer } from '../support/xmlrpcServer.js';
 
 /** A server that has the three calls of the course and no other, and keeps its blocks to itself. */
 class CourseServer {

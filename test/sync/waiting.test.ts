@@ -3,7 +3,7 @@ import { ClientError, SurfStoreClient } from '../../src/client/index.js';
 import { errorTable } from '../../src/protocol/errors.js';
 import { askWhyWaiting, reasonToWait, type ServerReport } from '../../src/sync/waiting.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
-import { startServer } from '../../lab/cluster/xmlrpcServer.js';
+import { startServer } from '../support/xmlrpcServer.js';
 
 function follower(id: number, leader: number): ServerReport {
   return { id, crashed: false, role: 'follower', leader, hasQuorum: false };

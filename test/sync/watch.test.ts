@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
 import { SyncSchedule, watchStore, type WatchTimes } from '../../src/sync/watch.js';
-import { until } from '../../lab/cluster/xmlrpcServer.js';
+import { until } from '../support/xmlrpcServer.js';
 
 const TIMES: WatchTimes = { quietMs: 20, quietMaxMs: 100 };
 

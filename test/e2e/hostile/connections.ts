@@ -4,8 +4,8 @@ import { connect, type Socket } from 'node:net';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Prng } from '../../../lab/sim/prng.js';
-import { connectRaw, post } from '../../../lab/cluster/xmlrpcServer.js';
-import { callXml, faultCodeOf, ping, send } from '../../../lab/cluster/http.js';
+import { connectRaw, post } from '../../support/xmlrpcServer.js';
+import { callXml, faultCodeOf, ping, send } from '../../support/http.js';
 import { until, within } from '../../../lab/cluster/waiting.js';
 import { toEveryServer, type Target } from './target.js';
 

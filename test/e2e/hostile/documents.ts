@@ -1,4 +1,4 @@
-import { callXml } from '../../../lab/cluster/http.js';
+import { callXml } from '../../support/http.js';
 
 /** Documents that no client should send, by what is wrong with them. Each is to be answered with a fault. */
 export const hostileDocuments: Readonly<Record<string, readonly (string | Buffer)[]>> = {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { connectRaw } from '../../../lab/cluster/xmlrpcServer.js';
-import { send } from '../../../lab/cluster/http.js';
+import { connectRaw } from '../../support/xmlrpcServer.js';
+import { send } from '../../support/http.js';
 import { within } from '../../../lab/cluster/waiting.js';
 import { toEveryServer, type Target } from './target.js';
 

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { FAULT_CODES, XmlRpcClient, XmlRpcFault, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { hostileDocuments } from './documents.js';
-import { callXml, faultCodeOf, postBody, send } from '../../../lab/cluster/http.js';
-import { python } from '../../../lab/cluster/python.js';
+import { callXml, faultCodeOf, postBody, send } from '../../support/http.js';
+import { python } from '../../support/python.js';
 import { toEveryServer, type Target } from './target.js';
 
 const MEBIBYTE = 1024 * 1024;

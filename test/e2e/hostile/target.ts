@@ -1,5 +1,5 @@
 import type { Cluster } from '../../../lab/cluster/cluster.js';
-import type { AckedUpdates } from '../../../lab/cluster/ackedUpdates.js';
+import type { AckedUpdates } from '../../support/ackedUpdates.js';
 
 /** The target of attacks, and the client that proves afterwards that it still works. */
 export interface Target {

@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import type { Page } from 'playwright-core';
 import { History } from '../../../lab/playground/history.js';
 import { readLink, type LinkedMoment } from '../../../lab/playground/permalink.js';
-import { translate } from '../../../lab/cluster/browser.js';
+import { translate } from '../../support/browser.js';
 import { allConditions, type Condition } from '../../../lab/sim/conditions.js';
 import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import { checkClientHistory } from '../../../lab/sim/historyCheck.js';

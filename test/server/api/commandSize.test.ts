@@ -14,7 +14,7 @@ import {
   serializeMethodCall,
   XmlRpcClient,
 } from '../../../src/wire/xmlrpc/index.js';
-import { closeServers, startServer } from '../../../lab/cluster/xmlrpcServer.js';
+import { closeServers, startServer } from '../../support/xmlrpcServer.js';
 import { Service } from './service.js';
 
 const bodyBytesMax = 20_000;

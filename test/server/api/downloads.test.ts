@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { until } from '../../../lab/cluster/xmlrpcServer.js';
+import { until } from '../../support/xmlrpcServer.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../../../src/protocol/blocks.js';
 import { ContentHttp } from '../../../src/server/api/http/contentHttp.js';
 import type { BlockService } from '../../../src/server/service/blockService.js';

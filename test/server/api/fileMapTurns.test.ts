@@ -5,7 +5,7 @@ import { expect } from 'chai';
 import { FileMapXml } from '../../../src/server/api/xmlrpc/fileXml.js';
 import { FileMetadata } from '../../../src/server/stateMachine/fileMetadata.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
-import { closeServers, post, startServer, until } from '../../../lab/cluster/xmlrpcServer.js';
+import { closeServers, post, startServer, until } from '../../support/xmlrpcServer.js';
 
 /**
  * How long a turn of the event loop may be, garbage collections not counted: how long these take depends on what else

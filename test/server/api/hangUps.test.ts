@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { HttpCall } from '../../../src/wire/http/httpCall.js';
 import type { Route } from '../../../src/server/api/apis.js';
-import { until } from '../../../lab/cluster/xmlrpcServer.js';
+import { until } from '../../support/xmlrpcServer.js';
 import { closeListeners, listenerOf, listen, rawTo } from '../listener/listeners.js';
 
 const CLIENTS = 50;

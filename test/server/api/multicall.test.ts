@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { closeServers, startServer } from '../../../lab/cluster/xmlrpcServer.js';
+import { closeServers, startServer } from '../../support/xmlrpcServer.js';
 import { errorTable } from '../../../src/protocol/errors.js';
 import { FaultTranslator, method } from '../../../src/server/api/xmlrpc/method.js';
 import { XmlRpcApi } from '../../../src/server/api/xmlrpc/xmlrpcApi.js';

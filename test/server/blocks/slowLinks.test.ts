@@ -12,7 +12,7 @@ import { SilenceWatch, type SilenceLimit } from '../../../src/wire/net/silence.j
 import { HttpBlocks, Limiter, StoreRefusal } from '../../../src/sync/blockTransport.js';
 import { findServers } from '../../../src/sync/clusterStore.js';
 import { watchStore } from '../../../src/sync/watch.js';
-import { closeServers, listen, until } from '../../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen, until } from '../../support/xmlrpcServer.js';
 import { gate, rejection } from './suite.js';
 
 const SILENCE_MS = 300;

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net';
 import { HttpListener } from '../../../src/server/listener/listener.js';
 import type { Route } from '../../../src/server/api/apis.js';
 import { XmlRpcClient, type XmlRpcFault } from '../../../src/wire/xmlrpc/index.js';
-import { exchangeRaw, until, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
+import { exchangeRaw, until, type RawConnection } from '../../support/xmlrpcServer.js';
 import { closeListeners, freePort, linesOf, rawTo } from './listeners.js';
 
 const PEER_HEADER = 'surfstore-peer';

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { noCallEvents, type Caller } from '../../../src/wire/http/httpCall.js';
 import type { LineApi } from '../../../src/server/api/apis.js';
 import { ByteBudget, OPEN_BYTES_MAX, openReplies } from '../../../src/wire/http/limits.js';
-import { until } from '../../../lab/cluster/xmlrpcServer.js';
+import { until } from '../../support/xmlrpcServer.js';
 import {
   closeListeners,
   closeOf,

@@ -8,7 +8,7 @@ import type { HttpCall } from '../../../src/wire/http/httpCall.js';
 import type { ServerReply } from '../../../src/wire/http/message.js';
 import type { Route } from '../../../src/server/api/apis.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
-import { until } from '../../../lab/cluster/xmlrpcServer.js';
+import { until } from '../../support/xmlrpcServer.js';
 import { closeListeners, freePort, listenerOf, listen, rawTo, secondsOf, socketTo } from './listeners.js';
 
 const hasIPv6 = Object.values(networkInterfaces()).some((list) =>

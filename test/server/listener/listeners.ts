@@ -4,7 +4,7 @@ import type { ClientCall } from '../../../src/wire/http/httpCall.js';
 import type { LineApi, Apis } from '../../../src/server/api/apis.js';
 import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch.js';
 import { freePorts } from '../../../lab/cluster/ports.js';
-import { connectRaw, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
+import { connectRaw, type RawConnection } from '../../support/xmlrpcServer.js';
 
 const listeners: HttpListener[] = [];
 const sockets: Socket[] = [];

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { textPage } from '../../../src/server/api/http/pages.js';
 import type { Route } from '../../../src/server/api/apis.js';
-import { exchangeRaw } from '../../../lab/cluster/xmlrpcServer.js';
+import { exchangeRaw } from '../../support/xmlrpcServer.js';
 import { closeListeners, listenerOf, linesOf, listen } from './listeners.js';
 
 const CALL = '<methodCall><methodName>surfstore.crash</methodName></methodCall>';

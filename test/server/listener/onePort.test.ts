@@ -4,7 +4,7 @@ import { Agent, request, type IncomingMessage } from 'node:http';
 import { expect } from 'chai';
 import type { Route } from '../../../src/server/api/apis.js';
 import { XmlRpcClient } from '../../../src/wire/xmlrpc/index.js';
-import { until } from '../../../lab/cluster/xmlrpcServer.js';
+import { until } from '../../support/xmlrpcServer.js';
 import { closeListeners, listenerOf, linesOf, listen, rawTo, socketTo } from './listeners.js';
 
 /** An answer that comes in some later turn of the event loop. */

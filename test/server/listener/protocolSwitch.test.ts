@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
-import { post, until } from '../../../lab/cluster/xmlrpcServer.js';
+import { post, until } from '../../support/xmlrpcServer.js';
 import {
   closeListeners,
   closeOf,

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch.js';
 import type { Route } from '../../../src/server/api/apis.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
-import { exchangeRaw, post, until, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
+import { exchangeRaw, post, until, type RawConnection } from '../../support/xmlrpcServer.js';
 import { closeListeners, listenerOf, listen, rawTo, socketTo } from './listeners.js';
 
 /** The status, and the body if it is one sentence of plain text and the last answer of its connection. */

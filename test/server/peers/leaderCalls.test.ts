@@ -7,7 +7,7 @@ import type { PendingCall } from '../../../src/node/pendingRequests.js';
 import { decodeCommand, encodePut } from '../../../src/server/stateMachine/commandText.js';
 import { XmlRpcFault, type Dispatch, type ParsedValue } from '../../../src/wire/xmlrpc/index.js';
 import { closePeerClients, peerAt } from '../../support/peerClients.js';
-import { closeServers, startServer, until } from '../../../lab/cluster/xmlrpcServer.js';
+import { closeServers, startServer, until } from '../../support/xmlrpcServer.js';
 import { freePort } from '../listener/listeners.js';
 
 /** Calls to server 1, which listens there; a machine may be short of cores, so that it has time to say that it is there. */

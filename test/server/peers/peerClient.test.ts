@@ -8,7 +8,7 @@ import { RpcTransport } from '../../../src/server/peers/rpcTransport.js';
 import type { SendOutcome } from '../../../src/node/transport.js';
 import { SMALL_BLOCK_BYTES } from '../../../src/protocol/blockBatches.js';
 import { keyOf } from '../../../src/protocol/blocks.js';
-import { closeServers, listen, until } from '../../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen, until } from '../../support/xmlrpcServer.js';
 import { requests } from './requests.js';
 
 /** No request of these tests ends by a timeout. */

@@ -16,7 +16,7 @@ import {
   type XmlRpcValue,
 } from '../../../src/wire/xmlrpc/index.js';
 import { closePeerClients, peerAt } from '../../support/peerClients.js';
-import { closeServers, listen, startServer, until } from '../../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen, startServer, until } from '../../support/xmlrpcServer.js';
 import { requests } from './requests.js';
 
 const back = { from: 1, to: 0, term: 3 };

@@ -13,7 +13,7 @@ import {
   fastServer,
   listen as listenPlain,
   until,
-} from '../../../lab/cluster/xmlrpcServer.js';
+} from '../../support/xmlrpcServer.js';
 import { closeListeners, listenerOf, listen } from '../../server/listener/listeners.js';
 import { mixtureOf } from './httpMixtures.js';
 

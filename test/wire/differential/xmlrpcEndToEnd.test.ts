@@ -11,7 +11,7 @@ import {
   type XmlRpcValue,
 } from '../../../src/wire/xmlrpc/index.js';
 import { pairs } from '../../support/xmlrpcPackage.js';
-import { closeServers, startServer, type TestServer } from '../../../lab/cluster/xmlrpcServer.js';
+import { closeServers, startServer, type TestServer } from '../../support/xmlrpcServer.js';
 
 describe("the npm package's client against our server", () => {
   let server: TestServer;

@@ -5,7 +5,7 @@ import { createServer, type AddressInfo, type Server, type Socket } from 'node:n
 import { fileURLToPath } from 'node:url';
 import { HttpClient, type HttpClientOptions, type HttpError } from '../../../src/wire/http/client.js';
 import type { HttpResponse } from '../../../src/wire/http/message.js';
-import { until } from '../../../lab/cluster/xmlrpcServer.js';
+import { until } from '../../support/xmlrpcServer.js';
 
 const OK = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok';
 

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import type { FastPath } from '../../../src/wire/http/fastPath.js';
 import type { ServerReply, ServerRequest } from '../../../src/wire/http/message.js';
 import { readBody } from '../../../src/wire/http/body.js';
-import { closeServers, fastServer, listen, until } from '../../../lab/cluster/xmlrpcServer.js';
+import { closeServers, fastServer, listen, until } from '../../support/xmlrpcServer.js';
 
 type Serve = (request: ServerRequest, reply: ServerReply) => void;
 

@@ -5,7 +5,7 @@ import { expect } from 'chai';
 import type { Route } from '../../../src/server/api/apis.js';
 import type { HttpCall } from '../../../src/wire/http/httpCall.js';
 import { openReplies } from '../../../src/wire/http/limits.js';
-import { until } from '../../../lab/cluster/xmlrpcServer.js';
+import { until } from '../../support/xmlrpcServer.js';
 import { closeListeners, listenerOf, listen, rawTo } from '../../server/listener/listeners.js';
 
 /** Long, and hard to compress into nothing. */

@@ -11,7 +11,7 @@ import {
   type XmlRpcClientOptions,
   type XmlRpcValue,
 } from '../../../src/wire/xmlrpc/index.js';
-import { closeServers, listen, startServer, until } from '../../../lab/cluster/xmlrpcServer.js';
+import { closeServers, listen, startServer, until } from '../../support/xmlrpcServer.js';
 
 const clients: XmlRpcClient[] = [];
 

@@ -20,7 +20,7 @@ import {
   post,
   startServer,
   until,
-} from '../../../lab/cluster/xmlrpcServer.js';
+} from '../../support/xmlrpcServer.js';
 
 const echo: Dispatch = (methodName, params) => [methodName, ...(params as XmlRpcValue[])];
 

@@ -17,7 +17,7 @@ import {
   post,
   startServer,
   until,
-} from '../../../lab/cluster/xmlrpcServer.js';
+} from '../../support/xmlrpcServer.js';
 
 const call = post(serializeMethodCall('surfstore.getfileinfomap', []));
 const closingCall = post(serializeMethodCall('surfstore.getfileinfomap', []), ['Connection: close']);

@@ -10,7 +10,7 @@ import {
   post,
   startServer,
   until,
-} from '../../../lab/cluster/xmlrpcServer.js';
+} from '../../support/xmlrpcServer.js';
 
 const limit = 10_000;
 const close = ['Connection: close'];

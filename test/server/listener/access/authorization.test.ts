@@ -4,9 +4,9 @@ import { PEER_HEADER } from '../../../../src/server/peers/peerClient.js';
 import { Access, tokenIn } from '../../../../src/server/api/access.js';
 import { HttpListener } from '../../../../src/server/listener/listener.js';
 import type { Route } from '../../../../src/server/api/apis.js';
-import { callXml } from '../../../../lab/cluster/http.js';
+import { callXml } from '../../../support/http.js';
 import { until } from '../../../../lab/cluster/waiting.js';
-import { exchangeRaw, type RawConnection } from '../../../../lab/cluster/xmlrpcServer.js';
+import { exchangeRaw, type RawConnection } from '../../../support/xmlrpcServer.js';
 import { closeListeners, listen, rawTo } from '../listeners.js';
 import { ALL_TOKENS, basic, bearer, GuardedServer, requestText, tokenOf } from './guardedServer.js';
 

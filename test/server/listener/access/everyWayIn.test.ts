@@ -3,8 +3,8 @@ import { expect } from 'chai';
 import { parse } from 'yaml';
 import { accessLevels, isAtLeast, type AccessLevel } from '../../../../src/config/tokensFile.js';
 import { messageLevels } from '../../../../src/server/api/jsonLines/jsonMessages.js';
-import { callXml } from '../../../../lab/cluster/http.js';
-import { connectRaw, type exchangeRaw } from '../../../../lab/cluster/xmlrpcServer.js';
+import { callXml } from '../../../support/http.js';
+import { connectRaw, type exchangeRaw } from '../../../support/xmlrpcServer.js';
 import { MeteredServer, stopServers } from '../../metrics/meteredServer.js';
 import { ALL_TOKENS, basic, bearer, GuardedServer } from './guardedServer.js';
 

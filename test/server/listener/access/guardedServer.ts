@@ -8,7 +8,7 @@ import { watchedTokens } from '../../../../src/config/tokensFile.js';
 import { startServer, type RunningServer } from '../../../../src/server/start.js';
 import { freePorts } from '../../../../lab/cluster/ports.js';
 import { until } from '../../../../lab/cluster/waiting.js';
-import { exchangeRaw } from '../../../../lab/cluster/xmlrpcServer.js';
+import { exchangeRaw } from '../../../support/xmlrpcServer.js';
 
 /** The token of a level; all of them are in {@link ALL_TOKENS}. */
 export function tokenOf(level: string): string {

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
 import { FastPath } from '../../../../src/wire/http/fastPath.js';
 import { ignore } from '../../../../src/wire/net/connections.js';
-import { python } from '../../../../lab/cluster/python.js';
+import { python } from '../../../support/python.js';
 import { removeFolders, TestFolder } from './folders.js';
 
 const TRUE =

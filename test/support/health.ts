@@ -1,4 +1,4 @@
-import { surfstore, type ExitStatus } from './program.js';
+import { surfstore, type ExitStatus } from '../../lab/cluster/program.js';
 
 /** Runs `surfstore health`; `text` is its stdout followed by its stderr. */
 export async function health(

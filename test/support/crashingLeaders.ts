@@ -1,5 +1,5 @@
-import type { Cluster } from './cluster.js';
-import { until } from './waiting.js';
+import type { Cluster } from '../../lab/cluster/cluster.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 const CRASHES = 4;
 

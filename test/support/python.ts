@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { Program, surfstoreCommand } from './program.js';
-import { within } from './waiting.js';
+import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
+import { within } from '../../lab/cluster/waiting.js';
 
 /**
  * Runs a script of test/e2e/python and returns its output; throws the output when it did not exit with 0. It finds the
@@ -11,7 +11,7 @@ export async function python(
   args: readonly string[] = [],
   deadlineMs = 120_000,
 ): Promise<string> {
-  const file = join(import.meta.dirname, '..', '..', 'test', 'e2e', 'python', script);
+  const file = join(import.meta.dirname, '..', 'e2e', 'python', script);
   const program = new Program(['python3', '-B', file, ...args], {
     env: { SURFSTORE_COMMAND: JSON.stringify(surfstoreCommand) },
   });

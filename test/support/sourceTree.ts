@@ -19,7 +19,7 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { root } from './program.js';
+import { root } from '../../lab/cluster/program.js';
 
 // run-server.sh in copies of this tree that hold a program of a few lines in place of the product. An empty
 // script stands in for tsc, because that program has no library to declare. The path of a copy contains a blank.

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
-import { ELECTION_MS, type Cluster } from './cluster.js';
-import { until } from './waiting.js';
+import { ELECTION_MS, type Cluster } from '../../lab/cluster/cluster.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 /** Records every acknowledged update, and verifies after the faults that none was lost. */
 export class AckedUpdates {

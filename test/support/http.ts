@@ -1,5 +1,5 @@
 import { connectRaw, post } from './xmlrpcServer.js';
-import { within } from './waiting.js';
+import { within } from '../../lab/cluster/waiting.js';
 
 /** The answer on one connection until the server, or the deadline, ended it. */
 interface HttpAnswer {
