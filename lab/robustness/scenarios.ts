@@ -63,7 +63,7 @@ export const scenarios = {
   },
   locks: {
     about: '`surfstore lock` from four shells, while holders and servers fail',
-    run: { workloads: ['locks'], faults: ['partition', 'kill'], seconds: 300 },
+    run: { workloads: ['locks'], faults: ['partition', 'kill'], seconds: 120 },
     isLong: true,
   },
   blocks: {
@@ -73,7 +73,7 @@ export const scenarios = {
       faults: ['collection', 'remove', 'collection', 'add'],
       during: ['partition', 'kill', 'slow-disk'],
       servers: 5,
-      seconds: 600,
+      seconds: 180,
     },
     isLong: true,
   },

@@ -26,14 +26,14 @@ export function addScenarioCommands(command: (name: string, description: string)
     );
 
   scenario('locks')
-    .option(...SECONDS, scenarios.locks.run.seconds)
+    .option(...SECONDS, 300)
     .option('--shells <n>', 'shells that compete for the lock', wholeNumber, 4)
     .action(({ shells, ...flags }: Flags<{ shells: number }>) =>
       runAndExit({ ...scenarios.locks.run, ...flags, clients: shells }),
     );
 
   scenario('blocks')
-    .option(...SECONDS, scenarios.blocks.run.seconds)
+    .option(...SECONDS, 600)
     .action((flags: Flags) => runAndExit({ ...scenarios.blocks.run, ...flags }));
 
   scenario('lost-disks')
