@@ -45,17 +45,27 @@ const program = new Command('applications')
   .addArgument(new Argument('[counters...]', 'by default all').choices(counters.map(({ name }) => name)))
   .option('--seeds <n>', 'runs of each counter', wholeNumber, 10)
   .option('--seconds <n>', 'duration of a run', wholeNumber, 30)
-  .option('--jobs <n>', 'runs at a time', wholeNumber, 3)
+  .option('--servers <n>', 'servers of each run', wholeNumber, 3)
+  .option('--jobs <n>', 'runs at a time; too many delay the elections', wholeNumber, 2)
   .exitOverride(exitOnBadUsage)
   .parse();
-const { seeds, seconds, jobs } = program.opts<Record<'seeds' | 'seconds' | 'jobs', number>>();
+const { seeds, seconds, servers, jobs } =
+  program.opts<Record<'seeds' | 'seconds' | 'servers' | 'jobs', number>>();
 if (Math.min(seeds, seconds, jobs) < 1) program.error('--seeds, --seconds and --jobs must be at least 1');
 
 /** Whether the run lost answers, had a call through the proxies for each increment, and ended as it should for this counter. */
 async function runsAsExpected({ name, isWrong }: Counter, command: string, seed: number): Promise<boolean> {
   const out = temporaryFolder();
   const flags = ['--seed', `${seed}`, '--duration', `${seconds + OVERTIME_SECONDS}`, '--out', out];
-  const monkey = surfstore(['chaos', '--managed', ...flags, '--run', `${command} ${seconds}`]);
+  const monkey = surfstore([
+    'chaos',
+    '--managed',
+    '--servers',
+    `${servers}`,
+    ...flags,
+    '--run',
+    `${command} ${seconds}`,
+  ]);
   const status = await monkey.closed;
   const file = join(out, 'result.json');
   const { application } = JSON.parse(
