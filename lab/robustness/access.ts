@@ -12,7 +12,7 @@ import { surfstore, type Program } from '../cluster/program.js';
 import { ClusterSecrets, newToken } from '../cluster/secrets.js';
 
 /** The operator uses the token of the peers, and the workloads use the other. */
-export interface Tokens {
+interface Tokens {
   readonly peer: string;
   readonly write: string;
 }
@@ -25,7 +25,7 @@ export function linesOf({ peer, write }: Tokens): string[] {
   return [`peer ${peer}`, `write ${write}`];
 }
 
-export interface RequestOptions {
+interface RequestOptions {
   readonly method?: string;
   /** An object is sent as JSON. */
   readonly body?: Buffer | object;

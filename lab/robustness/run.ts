@@ -17,7 +17,7 @@ import { Loads, type Counts, type Load } from './workloads/workload.js';
 
 const CHECK_EVERY_MS = 100;
 
-export interface RunFigures {
+interface RunFigures {
   readonly seconds: number;
   readonly memoryMib: number;
   /** How often each fault was injected. */

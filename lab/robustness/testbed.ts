@@ -16,7 +16,7 @@ const HEAP_MIB = 512;
 const SPARE_SERVERS = 4;
 
 /** The first server cannot send on its connections to the second. */
-export type Link = readonly [from: number, to: number];
+type Link = readonly [from: number, to: number];
 
 /** The servers of one run: their processes, disks and network. `stopEverything` removes all of it. */
 export class Testbed {
