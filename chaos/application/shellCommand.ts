@@ -9,7 +9,7 @@ import { ProcessGroup, type ExitStatus } from '../../lab/processes/processGroup.
 /** The time from SIGTERM to SIGKILL. */
 const STOP_MS = 2_000;
 
-/** A command that runs in `sh`. Neither it nor its children outlive the monkey, unless they leave its process group. */
+/** A command that runs in `sh`. Its process group is killed when the monkey exits. */
 export class ShellCommand {
   readonly ended: Promise<ExitStatus>;
   private readonly group: ProcessGroup;
