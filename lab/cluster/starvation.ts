@@ -6,7 +6,7 @@ const KEPT = 100;
 
 interface Sample {
   readonly at: number;
-  /** How much later than it should the sample was taken: this process, and its relays, stalled for this long. */
+  /** How much later than it should the sample was taken: this process, and its proxies, stalled for this long. */
   readonly lateMs: number;
   /** How long each server has waited for a core, in all, by its process id. */
   readonly waitedMs: ReadonlyMap<number, number>;
@@ -42,7 +42,7 @@ export class Starvation {
       return `server ${id} ${Number.isNaN(waited) ? '?' : Math.round(waited)} ms`;
     });
     const late = Math.max(...window.map(({ lateMs }) => lateMs));
-    return `waited for a core: ${servers.join(', ')}; the relays stalled for ${Math.round(late)} ms`;
+    return `waited for a core: ${servers.join(', ')}; the proxies stalled for ${Math.round(late)} ms`;
   }
 
   private sample(): void {

@@ -93,7 +93,7 @@ class GoClients implements Load {
 
   private checkBursts(): void {
     const { created = 0, failed = 0, canceled = 0, deletionsCompacted } = this.counts;
-    assert.ok(created > failed && canceled > created / 10, 'too few calls of the bursts have succeeded');
+    assert.ok(canceled > created, 'too few streams were canceled');
     if (this.bed.plan.faults.length > 0) return;
     assert.equal(deletionsCompacted, 0, 'a watcher that kept reading has missed a deletion');
     // Older versions cannot turn off the limit on resets, which ends the connection.

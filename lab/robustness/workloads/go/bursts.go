@@ -48,11 +48,11 @@ func inParallel(count int64, action func(int64)) {
 func cancellations(slot []int, prefix string, total int64) {
 	client := connect(slot)
 	lease := persist(func(ctx context.Context) (*clientv3.LeaseGrantResponse, error) { return client.Grant(ctx, 3600) })
-	var next, canceled, failed atomic.Int64
+	var next, succeeded, canceled, failed atomic.Int64
 	var created sync.Map
 	ctx := context.Background()
 	go inParallel(goroutines, func(int64) {
-		for next.Load() < total {
+		for succeeded.Load() < total {
 			// Each call opens a stream, and cancels it after the first response.
 			if _, err := client.KeepAliveOnce(ctx, lease.ID); err == nil {
 				canceled.Add(1)
@@ -62,7 +62,7 @@ func cancellations(slot []int, prefix string, total int64) {
 		}
 	})
 	inParallel(4*goroutines, func(int64) {
-		for number := next.Add(1); number <= total; number = next.Add(1) {
+		for succeeded.Load() < total {
 			// These cancellations do not wait for a response, so they reach a high rate on a slow machine too.
 			for i := 0; i < 4; i++ {
 				brief, cancel := context.WithCancel(ctx)
@@ -72,7 +72,7 @@ func cancellations(slot []int, prefix string, total int64) {
 				}
 				cancel()
 			}
-			key := fmt.Sprint(prefix, number)
+			key := fmt.Sprint(prefix, next.Add(1))
 			absent := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
 			response, err := client.Txn(ctx).If(absent).Then(clientv3.OpPut(key, "")).Commit()
 			if err != nil {
@@ -80,6 +80,7 @@ func cancellations(slot []int, prefix string, total int64) {
 				time.Sleep(10 * pause)
 			} else if response.Succeeded {
 				created.Store(key, true)
+				succeeded.Add(1)
 			} else {
 				log.Fatalf("a transaction ran twice: it found %s, which nobody else writes", key)
 			}
@@ -95,7 +96,7 @@ func cancellations(slot []int, prefix string, total int64) {
 		return false
 	})
 	do(client, clientv3.OpDelete(prefix, clientv3.WithPrefix()))
-	emit(record{"created": total - failed.Load(), "failed": failed.Load(), "canceled": canceled.Load()})
+	emit(record{"created": succeeded.Load(), "failed": failed.Load(), "canceled": canceled.Load()})
 }
 
 // deletion deletes many keys in one revision, under watchers of different ranges that ask for the previous values.
