@@ -59,7 +59,8 @@ const languages: readonly Language[] = [
 
 function compileC(): string[] | undefined {
   const libraries = spawnSync('xmlrpc-c-config', ['client', '--libs'], { encoding: 'utf8' });
-  if (libraries.status !== 0 || !succeeds('cc', '--version')) return undefined;
+  if (libraries.status !== 0 || !succeeds('cc', '--version') || !succeeds('curl-config', '--libs'))
+    return undefined;
   const program = join(temporaryFolder(), 'client');
   const args = ['-o', program, source('client.c'), ...libraries.stdout.trim().split(/\s+/)];
   const compiled = spawnSync('cc', args, { encoding: 'utf8' });
