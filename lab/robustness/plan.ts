@@ -1,3 +1,5 @@
+import { shellWord } from '../../src/config/ownCommand.js';
+
 /** Guarantees that hold only under some faults, so that a scenario must ask for them. */
 export const expectations = ['quiet-sync', 'unbroken-watches'] as const;
 
@@ -50,6 +52,5 @@ export function flagsOf(plan: Partial<Plan>): string[] {
 
 /** The shell command for these arguments of `npm run check`. */
 export function commandOf(args: readonly string[]): string {
-  const words = args.map((word) => (/^[\w,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`));
-  return `npm run check -- ${words.join(' ')}`;
+  return `npm run check -- ${args.map(shellWord).join(' ')}`;
 }

@@ -14,7 +14,7 @@ import { ignore } from '../../../src/wire/net/connections.js';
 import { revealsAddresses } from '../calls.js';
 import { decoded, type Connection } from './connection.js';
 
-/** The unary calls whose answers are read before they are passed on. */
+/** The unary calls whose answers are read before they are forwarded. */
 const INSPECTED =
   /^(?:KV\/(?!Range)|Lease\/Lease(?:Grant|Revoke)|Lock\/|Election\/(?!Observe)|Cluster\/MemberList)/;
 /** The server has its own limits, so the proxy adds none. */

@@ -8,7 +8,7 @@ import { decoded, jsonIn, type Connection, type OpenCall } from './connection.js
 
 const RPC = /^POST \/(?:RPC2)?$/;
 const MESSAGE = 'POST /messages';
-/** Answers that may be huge or endless. Like the body of a PUT, they are passed on without being read. */
+/** Answers that may be huge or endless. Like the body of a PUT, they are forwarded without being read. */
 const STREAM = /^GET \/(?:files|blocks|ui|admin\/backup)|^POST \/v3\w*\/(?:watch|election\/observe)/;
 const HOP_BY_HOP = /^(?:connection|keep-alive|transfer-encoding)$/i;
 
