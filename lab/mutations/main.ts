@@ -50,7 +50,7 @@ async function run(mutations: readonly Mutation[]): Promise<void> {
   const startedAt = performance.now();
   if (values.sample !== undefined)
     console.error(`the sample of seed ${values.seed}: --only ${mutations.map(({ id }) => id).join(',')}`);
-  console.error(`${mutations.length} mutations; first the unmutated sources`);
+  console.error(`${mutations.length} mutations`);
   const results = await runMutations({
     mutations,
     suites: chosenSuites(),

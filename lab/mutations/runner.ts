@@ -1,4 +1,3 @@
-import { forEachOf } from '../../src/util/concurrency.js';
 import type { Mutation } from './mutation.js';
 import { inOrderFor, type Suite, type SuiteResult } from './suites.js';
 import { Workspace } from './workspace.js';
@@ -18,7 +17,7 @@ export interface RunOptions {
   readonly suites: readonly Suite[];
   /** Mutations that are tried at the same time. */
   readonly jobs: number;
-  /** Whether the unmutated sources are shown to be green first. */
+  /** Whether a suite must pass on the unmutated sources, which is checked at its first kill. */
   readonly checksOriginal: boolean;
   /** Called with each result as it comes. */
   readonly onResult?: (result: Result) => void;
@@ -34,7 +33,7 @@ export async function runMutations(options: RunOptions): Promise<Result[]> {
   const { mutations, suites, onResult } = options;
   const original = Workspace.ofTree();
   try {
-    if (options.checksOriginal) await requireGreen(original, suites, options.jobs);
+    const unchecked = new Set(options.checksOriginal ? suites : []);
     const results = new Array<Result>(mutations.length);
     let next = 0;
     const work = async (): Promise<void> => {
@@ -44,6 +43,8 @@ export async function runMutations(options: RunOptions): Promise<Result[]> {
           const mutation = mutations[at];
           if (mutation === undefined) return;
           const result = await tryMutation(copy, mutation, suites);
+          const killer = suites.find(({ name }) => name === result.suite && isKilled(result));
+          if (killer !== undefined && unchecked.delete(killer)) await requireGreen(copy, killer);
           results[at] = result;
           onResult?.(result);
         }
@@ -72,12 +73,10 @@ async function tryMutation(copy: Workspace, mutation: Mutation, suites: readonly
   return { mutation, suite, verdict, seconds: (performance.now() - startedAt) / 1000 };
 }
 
-function requireGreen({ directory }: Workspace, suites: readonly Suite[], jobs: number): Promise<void> {
-  return forEachOf(suites, jobs, async ({ name, run }) => {
-    const verdict = await run(directory);
-    if (verdict.kind !== 'passed')
-      throw new Error(`the unmutated sources fail already, so nothing can be shown: ${name}: ${verdict.by}`);
-  });
+async function requireGreen({ directory }: Workspace, { name, run }: Suite): Promise<void> {
+  const verdict = await run(directory);
+  if (verdict.kind !== 'passed')
+    throw new Error(`the unmutated sources fail already, so nothing can be shown: ${name}: ${verdict.by}`);
 }
 
 async function firstFailure(
