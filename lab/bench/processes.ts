@@ -18,10 +18,12 @@ export function atEnd(cleanUp: () => Promise<void> | void): void {
 
 /** Runs a program that starts servers: none of them outlives it, even when it fails or is interrupted. */
 export async function runAndCleanUp(program: () => Promise<void>): Promise<void> {
+  let interrupt = (): void => undefined;
   const interrupted = new Promise<'interrupted'>((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-      process.once(signal, () => resolve('interrupted'));
+    interrupt = () => resolve('interrupted');
   });
+  // A signal can arrive twice, through the process group and from the parent. Only a second Ctrl-C ends the clean-up.
+  process.once('SIGINT', interrupt).on('SIGTERM', interrupt).on('SIGHUP', interrupt);
   try {
     const outcome = await Promise.race([program(), interrupted]);
     if (outcome === 'interrupted') process.exitCode = INTERRUPTED;
@@ -34,6 +36,7 @@ export async function runAndCleanUp(program: () => Promise<void>): Promise<void>
         process.stderr.write(`${String(error)}\n`);
       }
     }
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.off(signal, interrupt);
   }
   // An interrupted program may wait for servers that are gone.
   if (process.exitCode === INTERRUPTED) process.exit();
