@@ -166,7 +166,7 @@ export class Cluster extends LocalCluster<Program> {
    */
   async givePort(id: number): Promise<void> {
     const [port = 0] = await freePorts(1);
-    this.list(this.ports.with(id, port));
+    this.list(this.ports.toSpliced(id, 1, port));
   }
 
   /** Writes the cluster files with these ports. Running servers keep the list that they have read. */

@@ -87,7 +87,7 @@ else {
 function* commands(): Generator<string[]> {
   for (const run of runs)
     yield typeof run === 'string'
-      ? [...run.split(' '), ...flagsOf(changes)]
+      ? [...run.split(' '), ...flagsOf(changes, {})]
       : ['robustness', ...flagsOf({ ...run, ...changes })];
   const endsAt = performance.now() + random * 60_000;
   for (let { seed } = changes; performance.now() < endsAt; seed += 1)

@@ -1,7 +1,7 @@
 import { shellWord } from '../../src/config/ownCommand.js';
 
 /** Guarantees that hold only under some faults, so that a scenario must ask for them. */
-export const expectations = ['quiet-sync', 'unbroken-watches'] as const;
+export const expectations = ['quiet-sync', 'unbroken-lock', 'unbroken-watches'] as const;
 
 /** Everything that determines one run, apart from its timing. Each member is a flag of the command, which explains it. */
 export interface Plan {
@@ -41,9 +41,9 @@ export const defaultPlan: Plan = {
 };
 
 /** The flags of `npm run check -- robustness` that run this plan. */
-export function flagsOf(plan: Partial<Plan>): string[] {
+export function flagsOf(plan: Partial<Plan>, defaults: Partial<Plan> = defaultPlan): string[] {
   return Object.entries(plan).flatMap(([name, value]) => {
-    const isDefault = String(value) === String(defaultPlan[name as keyof Plan]);
+    const isDefault = String(value) === String(defaults[name as keyof Plan]);
     if (value === undefined || (isDefault && name !== 'seed' && name !== 'workloads')) return [];
     const flag = `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
     return value === true ? [flag] : [flag, String(value)];

@@ -64,6 +64,7 @@ class Run {
   private readonly reasons = new Map<string, string>();
   private readonly startedAt = performance.now();
   private memoryMib = 0;
+  private hasRecovered = false;
 
   constructor(
     private readonly bed: Testbed,
@@ -106,9 +107,10 @@ class Run {
       if (name !== undefined) await this.step(name, this.prng.fork(-1 - step));
       await this.loads.progress();
     }
-    await this.operator.untilHealthy();
+    await this.recover();
     const counts: Record<string, Counts> = {};
     await this.loads.each(async (load, name) => (counts[name] = await load.verify()));
+    // No block may be lost. A copy may still be missing, because servers look for missing copies only once a minute.
     await this.operator.run('blocks verify', '--repair');
     for (const [name, reason] of this.reasons) if (!(name in this.injected)) refuse(name, reason);
     return counts;
@@ -123,7 +125,7 @@ class Run {
     for (const [name, workload] of chosen) refuse(name, workload.prepare?.(bed));
     if (plan.secure) await bed.access.secure();
     await bed.start(...bed.members);
-    await this.operator.untilHealthy();
+    await this.recover();
     for (const [at, [name, workload]] of chosen.entries())
       this.started.set(name, await workload.start(bed, this.prng.fork(at)));
     await this.loads.progress();
@@ -133,7 +135,8 @@ class Run {
   private async step(name: string, prng: Prng): Promise<void> {
     const { operator, bed } = this;
     const { isTransient = false } = faultNamed(name);
-    if (!isTransient) await operator.untilHealthy();
+    if (!isTransient) await this.recover();
+    this.hasRecovered = false;
     const disturb = async (): Promise<void> => {
       await sleep(prng.between(0, 1_500));
       await this.inject(prng.pick(bed.plan.during), prng);
@@ -141,7 +144,12 @@ class Run {
     };
     if (bed.plan.during.length > 0) operator.disturbance = disturb();
     await Promise.all([operator.disturbance, this.inject(name, prng.fork(0))]);
-    if (!isTransient) await operator.untilHealthy();
+    if (!isTransient) await this.recover();
+  }
+
+  private async recover(): Promise<void> {
+    if (!this.hasRecovered) await this.operator.untilHealthy();
+    this.hasRecovered = true;
   }
 
   private async inject(name: string, prng: Prng): Promise<void> {

@@ -84,7 +84,7 @@ export const scenarios = {
       faults: ['add', 'add', 'add', 'remove', 'remove', 'add', 'remove', 'move', 'lost-disk'],
       servers: 1,
       secure: true,
-      expect: ['quiet-sync'],
+      expect: ['quiet-sync', 'unbroken-lock'],
     },
     isLong: true,
   },

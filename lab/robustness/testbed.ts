@@ -2,7 +2,6 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { atEnd, Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { HostFaults } from '../cluster/hostFaults.js';
-import { freePorts } from '../cluster/ports.js';
 import type { Program } from '../cluster/program.js';
 import { ProxyMesh } from '../cluster/proxyMesh.js';
 import { within } from '../cluster/waiting.js';
@@ -118,8 +117,8 @@ export class Testbed {
 
   /** Gives a server that is down, or the next unused id, a new port in the cluster file. */
   async assignPort(id: number): Promise<void> {
-    const [port = 0] = await freePorts(1);
-    this.cluster.list(this.cluster.ports.toSpliced(id, 1, port));
+    await this.cluster.givePort(id);
+    const port = this.cluster.port(id);
     for (const from of this.ids) if (from !== id) this.proxies?.between(from, id).redirect(port);
     this.applyCuts();
   }

@@ -12,11 +12,14 @@ export const move: Fault = {
   async inject(context) {
     const { bed, operator, turn } = context;
     const id = bed.members[turn % bed.members.length] ?? 0;
-    const way = variantOf(context, [
-      'with its disk',
-      'with an empty disk, by restarts',
-      'with an empty disk',
-    ] as const);
+    // A restart beside the moved server can leave no majority for a moment, which sync rightly reports.
+    const way = bed.plan.expect.includes('quiet-sync')
+      ? 'with an empty disk'
+      : variantOf(context, [
+          'with its disk',
+          'with an empty disk, by restarts',
+          'with an empty disk',
+        ] as const);
     await repairBlocks(context);
     context.say(`server ${id}, ${way}`);
     await bed.exclusively(async () => {

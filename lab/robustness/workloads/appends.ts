@@ -7,7 +7,7 @@ import type { Prng } from '../../sim/prng.js';
 import { checkList, type Append, type ListRead } from '../checks/lists.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf, mayCancel } from './libraryClients.js';
-import { OPERATION_MS, type Counts, type Load, type Workload } from './workload.js';
+import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
 
 /** The clients go on to a new key after this many appends, which bounds the size of a read. */
 const ITEMS_PER_KEY = 200;
@@ -42,7 +42,7 @@ class Appends implements Load {
     const settings = {
       clients: bed.plan.clients,
       prng,
-      pauseMsMax: 30,
+      pauseMsMax: 30 * slowdown(bed),
       deadlineMs: OPERATION_MS,
       acknowledged,
     };

@@ -14,7 +14,7 @@ import type { Prng } from '../../sim/prng.js';
 import { COUNTER_KEY, judge, MARKER_KEY } from '../checks/etcdHistory.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from './libraryClients.js';
-import { OPERATION_MS, type Counts, type Load, type Workload } from './workload.js';
+import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
 
 /** Each of these watchers stays at one server. One more watcher reads slowly, and reconnects. */
 const FIXED_WATCHERS = [0, 1, 2];
@@ -96,6 +96,7 @@ class GoClients implements Load {
     assert.ok(canceled > created, 'too few streams were canceled');
     if (this.bed.plan.faults.length > 0) return;
     assert.equal(deletionsCompacted, 0, 'a watcher that kept reading has missed a deletion');
+    assert.ok(failed < created, `${failed} transactions have failed, and ${created} succeeded`);
     // Older versions cannot turn off the limit on resets, which ends the connection.
     if (semver.gte(process.version, '22.10.0'))
       assert.equal(failed, 0, 'transactions have failed without a fault');
@@ -111,9 +112,10 @@ class GoClients implements Load {
     const { bursts, counts } = this;
     const keys = bursts < 2 || prng.chance(0.1) ? DELETED_KEYS_MAX : prng.pick([1_000, 10_000]);
     const transactions = this.bed.plan.transactions > 0 ? 4 * BURST_TRANSACTIONS : BURST_TRANSACTIONS;
-    const [kind, size] =
-      (bursts + this.bed.plan.seed) % 2 === 1 ? ['cancellations', transactions] : ['deletion', keys];
-    const output = await outputOf(this.spawn(kind, prng.between(0, 9), `b${bursts}/`, size), OPERATION_MS);
+    const cancels = (bursts + this.bed.plan.seed) % 2 === 1 || (bursts >= 2 && this.needsMoreTime);
+    const [kind, size] = cancels ? ['cancellations', transactions] : ['deletion', keys];
+    const share = Math.ceil(size / slowdown(this.bed));
+    const output = await outputOf(this.spawn(kind, prng.between(0, 9), `b${bursts}/`, share), OPERATION_MS);
     for (const [name, count] of Object.entries(JSON.parse(output) as Counts))
       counts[name] = (counts[name] ?? 0) + count;
     this.bursts += 1;

@@ -8,11 +8,12 @@ import { sync } from './sync.js';
 import type { Workload } from './workload.js';
 
 export const workloads: Readonly<Record<string, Workload>> = {
+  // First, so that no other workload competes with its compiler.
+  etcd,
   files,
   blocks,
   appends,
   revisions,
   locks,
-  etcd,
   sync,
 };

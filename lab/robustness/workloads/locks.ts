@@ -8,7 +8,7 @@ import { LoadRunner } from '../../cluster/loadRunner.js';
 import type { Program } from '../../cluster/program.js';
 import type { Prng } from '../../sim/prng.js';
 import type { Testbed } from '../testbed.js';
-import { OPERATION_MS, type Counts, type Load, type Workload } from './workload.js';
+import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
 
 /**
  * The kernel detects an overlap: the command and its child hold a file lock for as long as either lives. Both ignore
@@ -39,7 +39,7 @@ class Shells implements Load {
     const settings = {
       clients: bed.plan.clients,
       prng,
-      pauseMsMax: 1_000,
+      pauseMsMax: 1_000 * slowdown(bed),
       deadlineMs: OPERATION_MS,
       acknowledged,
     };

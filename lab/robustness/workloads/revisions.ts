@@ -8,12 +8,15 @@ import { checkRevisions, type RevisionCall, type RevisionOperation } from '../..
 import type { Prng } from '../../sim/prng.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf, mayCancel } from './libraryClients.js';
-import { OPERATION_MS, type Counts, type Load, type Workload } from './workload.js';
+import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
 
 const PREFIX = 'revisions/accounts/';
 const ACCOUNTS = Array.from({ length: 6 }, (_none, at) => `${PREFIX}${at}`);
 const [LOCK, COUNTER] = ['revisions/lock', 'revisions/counter'];
 const LOCK_TTL_MS = 2_000;
+/** Held from the start of a run to its end, by a client that must find later members by itself. */
+const HELD_LOCK = 'revisions/held';
+const HELD_LOCK_TTL_MS = 30_000;
 /** With the steps on two accounts, the most that a transaction may have. */
 const BULK_KEYS = 998;
 
@@ -21,7 +24,13 @@ const BULK_KEYS = 998;
  * Through the library, clients transfer amounts between accounts, keep copies of the accounts with a watch, and
  * increment a counter that only a lock protects. The history must be linearizable in the order of its revisions.
  */
-export const revisions: Workload = { start: (bed, prng) => new Revisions(bed, prng) };
+export const revisions: Workload = {
+  async start(bed, prng) {
+    if (!bed.plan.expect.includes('unbroken-lock')) return new Revisions(bed, prng);
+    const { revision } = await clientOf(bed, MetadataClient)().lock(HELD_LOCK, { ttlMs: HELD_LOCK_TTL_MS });
+    return new Revisions(bed, prng, revision);
+  },
+};
 
 class Revisions implements Load {
   readonly runner: LoadRunner;
@@ -31,11 +40,18 @@ class Revisions implements Load {
   constructor(
     private readonly bed: Testbed,
     prng: Prng,
+    private readonly heldLockRevision?: number,
   ) {
     const { counts } = this;
     // Progress needs every kind of client.
     const acknowledged = (): number => Math.min(counts.transfers, counts.increments);
-    const settings = { clients: 6, prng, pauseMsMax: 80, deadlineMs: OPERATION_MS, acknowledged };
+    const settings = {
+      clients: 6,
+      prng,
+      pauseMsMax: 80 * slowdown(bed),
+      deadlineMs: OPERATION_MS,
+      acknowledged,
+    };
     this.runner = new LoadRunner(bed.cluster, settings);
     this.runner.start((number, own) => {
       const client = clientOf(bed, MetadataClient, number);
@@ -50,6 +66,10 @@ class Revisions implements Load {
     await runner.until('a watcher completes another copy', () => counts.copies > copies, OPERATION_MS);
     await runner.end();
     const client = clientOf(this.bed, MetadataClient)();
+    if (this.heldLockRevision !== undefined) {
+      const { keys } = await client.getRecords({ keys: [HELD_LOCK] });
+      assert.equal(keys[0]?.revision, this.heldLockRevision, 'a lock was lost');
+    }
     await this.readAccounts(client);
     const verdict = checkRevisions(this.history);
     assert.equal(

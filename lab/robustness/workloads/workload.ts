@@ -6,6 +6,11 @@ import type { Testbed } from '../testbed.js';
 /** The limit for one operation of a client, which may consist of several calls that each wait through an outage. */
 export const OPERATION_MS = 3 * LONG_TIMEOUT_MS;
 
+/** By this factor each of more than two workloads reduces its load, so that the total leaves processor time to spare. */
+export function slowdown({ plan }: Testbed): number {
+  return Math.max(1, plan.workloads.length - 1);
+}
+
 export type Counts = Readonly<Record<string, number>>;
 
 export interface Workload {
