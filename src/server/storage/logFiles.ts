@@ -161,7 +161,7 @@ export class Segment {
 
 /** Writes to the current segment, and preallocates the next one while the current one fills up. */
 export class SegmentWriter {
-  private next: Promise<Segment> | null = null;
+  private next: Promise<Segment | null> | null = null;
   private readonly pace = new DiskSpeed();
 
   constructor(
@@ -197,7 +197,7 @@ export class SegmentWriter {
 
   /** Switches to the next segment. */
   async advance(): Promise<void> {
-    const next = await (this.next ?? this.prepare());
+    const next = (await this.next) ?? (await this.prepare());
     this.next = null;
     await this.current.trim(this.position);
     await this.current.close();
@@ -212,19 +212,13 @@ export class SegmentWriter {
     else await this.current.write(group, this.position);
     this.pace.took(performance.now() - startedAt);
     this.position += group.length;
-    if (this.next === null && this.position > this.current.size / 2) {
-      this.next = this.prepare();
-      // `advance` reports the error when it needs the segment.
-      this.next.catch(() => undefined);
-    }
+    // After a failure, `advance` tries again, because a disk that is full now may have room by then.
+    if (this.position > this.current.size / 2) this.next ??= this.prepare().catch(() => null);
   }
 
   async close(): Promise<void> {
     await this.current.close();
-    await this.next?.then(
-      (next) => next.close(),
-      () => undefined,
-    );
+    await (await this.next)?.close();
   }
 
   private prepare(): Promise<Segment> {

@@ -13,7 +13,7 @@ import {
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
-import type { Segment } from '../../../src/server/storage/logFiles.js';
+import { Segment } from '../../../src/server/storage/logFiles.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
 import { nothingStored, type Storage } from '../../../src/node/storage.js';
 import { entriesOf } from '../../support/coreHarness.js';
@@ -269,6 +269,25 @@ describe('WriteAheadLog', () => {
       ).to.equal(true);
       await writer.close();
       expect(statSync(join(directory, 'log-0000000002')).size).to.equal(8192);
+    });
+
+    it('keeps writing if the disk was full only while the next segment was preallocated', async () => {
+      const directory = newDirectory();
+      const sizes = { first: 4096, max: 8192 };
+      const writer = new BatchWriter(await open(directory, sizes));
+      const create = Segment.create.bind(Segment);
+      Segment.create = () => {
+        Segment.create = create;
+        writeFileSync(join(directory, 'log-0000000002'), Buffer.alloc(100));
+        return Promise.reject(new Error('ENOSPC: no space left on device'));
+      };
+      const entries = entriesOf([1, 1]).map((entry) => ({ ...entry, command: 'x'.repeat(3000) }));
+      for (const entry of entries) await writer.persist({ appended: [entry] });
+      await writer.close();
+      expect(statSync(join(directory, 'log-0000000002')).size).to.equal(8192);
+      const reopened = await open(directory, sizes);
+      expect((await load(reopened)).entries).to.deep.equal(entries);
+      await close(reopened);
     });
 
     it('gives back the end of a segment into which the next group did not fit', async () => {
