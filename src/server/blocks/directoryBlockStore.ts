@@ -287,7 +287,7 @@ export class DirectoryBlockStore implements BlockStore {
     if (free - this.arriving >= reserve) return;
     throw new BlockStoreFullError(
       blockBytes,
-      `its disk has ${free} bytes left, and ${Math.floor(reserve)} stay free for the log of the server`,
+      `its disk has ${Math.max(0, free)} bytes left, and ${Math.floor(reserve)} stay free for the log of the server`,
     );
   }
 
