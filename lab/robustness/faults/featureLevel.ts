@@ -3,7 +3,7 @@ import { LEVEL } from '../../../src/protocol/command.js';
 import { HISTORY_LEVEL } from '../../../src/protocol/history.js';
 import { REVISIONS_LEVEL } from '../../../src/protocol/records.js';
 import { LONG_TIMEOUT_MS, slowElections, type Cluster } from '../../cluster/cluster.js';
-import { until } from '../../cluster/waiting.js';
+import { until, within } from '../../cluster/waiting.js';
 import type { Fault, FaultContext } from './fault.js';
 import { beginWithOlderRelease, olderRelease } from './upgrade.js';
 
@@ -182,7 +182,8 @@ class Upgrade {
     if (cluster.durable) {
       const refused = bed.launch(id);
       bed.mayExit.add(refused);
-      expect(await refused.closed, refused.stderr).to.equal(2);
+      const status = await within(refused.closed, LONG_TIMEOUT_MS, 'the exit of the older program');
+      expect(status, refused.stderr).to.equal(2);
       expect(refused.stderr).to.include(`format ${3 + LEVEL}`);
       say(refused.stderr.trim());
       cluster.wipe(id);
