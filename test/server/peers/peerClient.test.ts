@@ -25,7 +25,7 @@ function answerXml(value: string): string {
 describe('peers: the client of a peer', () => {
   let cutLinks: CutLinks;
   let client: PeerClient;
-  /** The requests that the peer has got and does not answer: the method, or `block`. */
+  /** The requests that the peer has got and does not answer: the method, `block` or `ping`. */
   let held: string[];
 
   /** A peer that answers the messages of Raft, and all other requests only if it is not busy. */
@@ -33,7 +33,9 @@ describe('peers: the client of a peer', () => {
     held = [];
     const server = createServer((request, response) => {
       const answer = (body: string): void => {
-        const method = /<methodName>(.*?)</.exec(body)?.[1] ?? 'block';
+        // An upload that takes 250 ms is accompanied by pings.
+        const kind = request.method === 'PUT' ? 'block' : 'ping';
+        const method = /<methodName>(.*?)</.exec(body)?.[1] ?? kind;
         if (method.startsWith('surfstore.')) response.end(answerXml(JSON.stringify(refusal)));
         else if (isBusy) held.push(method);
         else if (method === 'block') response.writeHead(201).end();
