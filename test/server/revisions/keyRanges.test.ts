@@ -188,6 +188,13 @@ describe('watchers of ranges', () => {
     expect([past.seen, future.seen]).to.deep.equal([['a/1@3', 'a/1@5', 'a/2@6', 'a/3@7'], ['a/3@7']]);
   });
 
+  it('of one range each get their own events if they catch up from different revisions', () => {
+    apply(state, put('a', 1), put('a', 2));
+    const watchers = [4, 3, 4].map((from) => watch({ key: 'a' }, from));
+    settle();
+    expect(watchers.map(({ seen }) => seen)).to.deep.equal([['a@4'], ['a@3', 'a@4'], ['a@4']]);
+  });
+
   it('are canceled by a compaction only if they would miss an event', () => {
     const watchers = [watch({ key: 'busy' }), watch({ key: 'quiet' })];
     for (const { sink } of watchers) sink.isFull = true;
