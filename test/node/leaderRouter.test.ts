@@ -104,11 +104,12 @@ describe('leader router: a write', () => {
     for (const kind of unknown) {
       it(`(${kind}) is tried again with the same command, and its result says so`, async () => {
         const bench = RouterBench.knowing(1);
-        const call = bench.write('x');
+        const command = '{"type":"kvDelete","key":"x","request":{"clientId":"c","sequence":1}}';
+        const call = bench.write(command);
         bench.last.reject(failure(kind));
         await turn();
         bench.clock.pass(50);
-        expect(bench.texts).to.deep.equal(['1: propose x', '1: propose x']);
+        expect(bench.texts).to.deep.equal([`1: propose ${command}`, `1: propose ${command}`]);
         bench.last.resolve('done');
         await turn();
         expect(call.outcome).to.deep.equal({ result: 'done', repeated: true });

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { PeerChannel, PeerHealth } from '../../src/node/peers.js';
+import { CutLinks } from '../../src/node/cutLinks.js';
+import { PeerChannel, PeerHealth, Peers } from '../../src/node/peers.js';
 import type { RequestMessage, ResponseMessage } from '../../src/raft/types.js';
 import type { SendOutcome, Transport } from '../../src/node/transport.js';
 
@@ -145,6 +146,19 @@ describe('channel to a peer', () => {
     expect(transport.sent.slice(2)).to.deep.equal([1, 1]);
     transport.finish({ response: response(1) });
     expect(transport.sent.slice(2)).to.deep.equal([1, 1]);
+  });
+
+  it('tells the core of a failed append or vote request, but not of a heartbeat, which is repeated anyway', () => {
+    const reportsOf = (message: RequestMessage): number[] => {
+      const [transport, reported] = [new TestTransport(), [] as number[]];
+      const events = { answered: () => undefined, unreachable: (peer: number) => void reported.push(peer) };
+      const peers = new Peers(transport, new CutLinks(), events, {});
+      peers.follow([1]);
+      peers.send(message);
+      transport.finish({ failure: 'down' });
+      return reported;
+    };
+    expect([request(1), vote(2), heartbeat(1)].map(reportsOf)).to.deep.equal([[1], [1], []]);
   });
 
   it('delivers a late response, but none from before a reset', () => {

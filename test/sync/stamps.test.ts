@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { randomUUID } from 'node:crypto';
 import { readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -78,6 +79,36 @@ describe('an edit that keeps size and modification time', () => {
     await sync(a, { files });
     await edit(b, 'tagged b');
     expect(await sync(b)).to.deep.equal(['upload song']);
+  });
+});
+
+describe('an edit that changes neither timestamp, as can happen on FAT', () => {
+  const tickMs = Date.UTC(2026, 10, 28, 14, 3, 0);
+
+  async function folderWithStoppedClock(syncsAfterMs: number) {
+    const { store } = await twoMachines('classic', {});
+    const files = new MemoryFileSystem(() => tickMs);
+    const options = { ...usual, files, store, profile: 'classic', blockSize: 64, host: 'c' } as const;
+    const sync = () => syncFolder({ ...options, nowMs: () => tickMs + syncsAfterMs, newId: randomUUID });
+    files.write('song', 'first');
+    await sync();
+    return { store, files, sync };
+  }
+
+  it('is uploaded if it follows a sync within the same tick, even if it keeps the size', async () => {
+    const { files, sync } = await folderWithStoppedClock(100);
+    files.overwrite('song', 'FIRST');
+    expect(kindsOf(await sync())).to.deep.equal(['upload song']);
+  });
+
+  it('is not overwritten by a download that began before it, if it changes the size', async () => {
+    const { store, files, sync } = await folderWithStoppedClock(10_000);
+    store.write('song', 'second', 64);
+    store.before = (call) => {
+      if (call.startsWith('get ')) files.overwrite('song', 'edited meanwhile');
+    };
+    await sync();
+    expect(Object.values(files.visible())).to.include('edited meanwhile');
   });
 });
 

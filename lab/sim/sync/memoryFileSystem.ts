@@ -100,6 +100,14 @@ export class MemoryFileSystem implements FileSystem {
     this.makeDurable(parentOf(path));
   }
 
+  /** Like `write`, but in place, so that the file keeps its inode. */
+  overwrite(name: string, text: string): void {
+    const file = this.names.get(this.spelled(name));
+    if (file === undefined) throw new Error(`there is no file ${name}`);
+    Object.assign(file, this.newFile(Buffer.from(text)), { inode: file.inode, mode: file.mode });
+    file.durableBytes = file.bytes.length;
+  }
+
   delete(name: string): void {
     const path = this.spelled(name);
     this.change([[path, undefined]]);
