@@ -376,7 +376,7 @@ describe('attributes in a tree', () => {
     expect(store.read(TOP)).to.include('640 2026');
   });
 
-  it('an edit in the moment before its file gets another time is sent by the next sync', async () => {
+  it('an edit in the moment before its file gets another time keeps its own time, and is sent by the next sync', async () => {
     await prepare();
     await utimes(join(a.path, 'secret'), new Date(), new Date('2026-12-01T08:00:00.000Z'));
     await sync(a);
@@ -386,6 +386,8 @@ describe('attributes in a tree', () => {
       return NodeFileSystem.prototype.setAttributes.call(files, path, ...rest);
     };
     await sync(b, { files });
+    const timeIn = async ({ path }: SyncedFolder) => (await lstat(join(path, 'secret'))).mtimeMs;
+    expect(await timeIn(b)).to.not.equal(await timeIn(a));
     expect(kindsOf(await sync(b))).to.include('upload secret');
     expect(store.read('secret')).to.equal('edited');
   });

@@ -382,6 +382,20 @@ describe('the client of a folder', () => {
     expect(store.calls.filter((call) => call.startsWith('put '))).to.have.length(2);
   });
 
+  it('sends a block that the store had when it was asked, but has collected since', async () => {
+    store.write('deleted', 'text', 64);
+    store.lists.delete('deleted');
+    await a.write('f', 'text');
+    store.before = (call) => {
+      if (!call.startsWith('update') || store.epoch !== 1) return;
+      store.epoch = 2;
+      store.blocks.clear();
+    };
+    await a.sync({ blockSize: 64 });
+    expect(store.read('f')).to.equal('text');
+    expect(store.calls.filter((call) => call.startsWith('put '))).to.have.length(1);
+  });
+
   it('plans again when somebody was faster', async () => {
     await a.write('f', 'mine');
     let isFirst = true;

@@ -264,7 +264,7 @@ export const syncMutations: readonly Mutation[] = [
   ),
   mutation(
     'y34',
-    'an edit in the moment before its file gets another time is never noticed',
+    'an edit in the moment before its file gets another time loses its own time',
     'src/sync/attributeChanges.ts',
     'files.setAttributes(name, attributes, scanned.stat)',
     'files.setAttributes(name, attributes)',
