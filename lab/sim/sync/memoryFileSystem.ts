@@ -101,11 +101,12 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   /** Like `write`, but in place, so that the file keeps its inode. */
-  overwrite(name: string, text: string): void {
-    const file = this.names.get(this.spelled(name));
-    if (file === undefined) throw new Error(`there is no file ${name}`);
-    Object.assign(file, this.newFile(Buffer.from(text)), { inode: file.inode, mode: file.mode });
+  overwrite(name: string, text: string, mtimeMs = this.nowMs()): void {
+    const file = this.at(name);
+    file.bytes = Buffer.from(text);
     file.durableBytes = file.bytes.length;
+    file.mtimeMs = mtimeMs;
+    file.ctimeMs = this.nowMs();
   }
 
   delete(name: string): void {

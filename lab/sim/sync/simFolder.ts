@@ -168,7 +168,7 @@ export class SimFolder extends MemoryFileSystem {
   }
 
   /** A program writes into the file itself, which an interrupted client may have left under two names. */
-  overwrite(name: string, text: string, mtimeMs = this.nowMs()): void {
+  override overwrite(name: string, text: string, mtimeMs = this.nowMs()): void {
     const file = this.at(name);
     const names = this.namesOf(name);
     for (const each of names) this.release(each);
@@ -178,10 +178,7 @@ export class SimFolder extends MemoryFileSystem {
     const isStatKept =
       file.bytes.length === text.length && file.mtimeMs === mtimeMs && file.ctimeMs === this.nowMs();
     for (const each of names) if (isStatKept && this.opened.has(each)) this.racy.add(each);
-    file.bytes = Buffer.from(text);
-    file.durableBytes = file.bytes.length;
-    file.mtimeMs = mtimeMs;
-    file.ctimeMs = this.nowMs();
+    super.overwrite(name, text, mtimeMs);
     // Like all that the user does, the edit is durable, also under a name that a killed client has not synced.
     for (const each of names) this.makeDurable(parentOf(each));
     for (const each of names) this.author(each, text);
