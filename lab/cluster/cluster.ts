@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { clusterFileText, LocalCluster, type PeerRoute } from '../processes/localCluster.js';
+import { LEVEL } from '../../src/protocol/command.js';
 import {
   XmlRpcClient,
   XmlRpcFault,
@@ -96,11 +97,11 @@ export class Cluster extends LocalCluster<Program> {
     return Cluster.prepare(size, flags, { durable: true });
   }
 
-  /** Starts the servers. If all of them are started with data directories, also waits until they are voters. */
+  /** Starts the servers. If all of them are started with data directories, also waits for the bootstrap. */
   static async start(size: number, { flags, up, ...options }: ClusterOptions = {}): Promise<Cluster> {
     const cluster = await Cluster.prepare(size, flags, options);
     await Promise.all((up ?? cluster.ids).map((id) => cluster.startServer(id)));
-    if (options.durable === true && up === undefined) await cluster.waitForVoters();
+    if (options.durable === true && up === undefined) await cluster.waitForBootstrap();
     return cluster;
   }
 
@@ -236,6 +237,16 @@ export class Cluster extends LocalCluster<Program> {
       },
       LONG_TIMEOUT_MS,
     );
+  }
+
+  /** A bootstrap has two entries: the first makes the servers voters, and the second sets the feature level. */
+  private async waitForBootstrap(): Promise<void> {
+    await this.waitForVoters();
+    // Other builds may raise the level much later, or have none.
+    if (this.main !== undefined) return;
+    const hasLevel = async (id: number): Promise<boolean> =>
+      (await this.status(id))['clusterLevel'] === LEVEL;
+    for (const id of this.ids) await until('the feature level is set', () => hasLevel(id), LONG_TIMEOUT_MS);
   }
 
   async crash(...ids: readonly number[]): Promise<void> {
