@@ -107,7 +107,8 @@ class Run {
       if (name !== undefined) await this.step(name, this.prng.fork(-1 - step));
       await this.loads.progress();
     }
-    await this.recover();
+    // The health check also compares the servers' checksums, so it follows the load even if no fault did.
+    await this.operator.untilHealthy();
     const counts: Record<string, Counts> = {};
     await this.loads.each(async (load, name) => (counts[name] = await load.verify()));
     // No block may be lost. A copy may still be missing, because servers look for missing copies only once a minute.
