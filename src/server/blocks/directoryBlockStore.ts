@@ -181,7 +181,7 @@ export class DirectoryBlockStore implements BlockStore {
     if (refusedBytes === undefined && space?.inodes?.free !== 0) return;
     const byteLength = refusedBytes ?? 0;
     checkRoom({ byteLength }, { bytes: this.bytes, blocks: this.blocks }, this.limits);
-    this.requireSpace(space && { ...space, free: space.free - byteLength }, byteLength);
+    this.requireSpace(space, byteLength, this.arriving + byteLength);
     // The figures of a file system do not show a quota.
     const path = join(this.root, TRIAL);
     try {
@@ -270,7 +270,7 @@ export class DirectoryBlockStore implements BlockStore {
 
   private async writeIfRoom(hash: string, block: Uint8Array): Promise<void> {
     const space = await this.space();
-    this.requireSpace(space, block.byteLength);
+    this.requireSpace(space, block.byteLength, this.arriving);
     if (freeInodesOf(space) > 2 * RESERVE_INODES) return this.writeDurably(this.pathOf(hash), block);
     // Near the limit, concurrent writes would together use up the reserve.
     return this.changing('inodes', async () => {
@@ -279,15 +279,18 @@ export class DirectoryBlockStore implements BlockStore {
     });
   }
 
-  /** @throws {BlockStoreFullError} */
-  private requireSpace(space: DiskSpace | null, blockBytes: number): void {
+  /**
+   * @param unwrittenBytes of this block and of the others that are being written
+   * @throws {BlockStoreFullError}
+   */
+  private requireSpace(space: DiskSpace | null, blockBytes: number, unwrittenBytes: number): void {
     if (space === null) return;
     const { size, free } = space;
     const reserve = Math.min(RESERVE_BYTES, size / RESERVE_SHARE);
-    if (free - this.arriving >= reserve) return;
+    if (free - unwrittenBytes >= reserve) return;
     throw new BlockStoreFullError(
       blockBytes,
-      `its disk has ${Math.max(0, free)} bytes left, and ${Math.floor(reserve)} stay free for the log of the server`,
+      `its disk has ${free} bytes left, and ${Math.floor(reserve)} stay free for the log of the server`,
     );
   }
 
