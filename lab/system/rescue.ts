@@ -12,7 +12,7 @@ import {
 import { dirname, join, relative, sep } from 'node:path';
 import { MetadataClient } from '../../src/client/index.js';
 import { keyOf } from '../../src/protocol/blocks.js';
-import { isOutside } from '../../src/sync/names.js';
+import { isOutside } from '../../src/protocol/treeNames.js';
 import { atEnd, Cluster, LONG_TIMEOUT_MS, temporaryFile, temporaryFolder } from '../cluster/cluster.js';
 import { Program, surfstoreCommand } from '../cluster/program.js';
 import { timed, until } from '../cluster/waiting.js';

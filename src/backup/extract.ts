@@ -1,18 +1,17 @@
 import { mkdir } from 'node:fs/promises';
+import {
+  noAttributes,
+  type Attributes,
+  parseLines,
+  type AttributeLines,
+} from '../protocol/attributeLines.js';
 import { BackupError } from '../protocol/backupFormat.js';
+import { attributesEntryOf, isAttributesEntry, isOutside, directoryOf } from '../protocol/treeNames.js';
 import { generateId } from '../server/storage/dataDirectory.js';
 import { PRIVATE_DIRECTORY } from '../server/storage/fileSystem.js';
-import { FILE_MODE_MIN, FOLDER_MODE_MIN, parseLines, type AttributeLines } from '../sync/attributeEntries.js';
-import { noAttributes, type Attributes } from '../sync/attributeMerge.js';
-import { directoryOf, parentOf, reasonOf, unlessRefused, type FileSystem } from '../sync/fileSystem.js';
-import {
-  attributesEntryOf,
-  checkNames,
-  isAttributesEntry,
-  isOutside,
-  temporaryName,
-  type LeftFile,
-} from '../sync/names.js';
+import { FILE_MODE_MIN, FOLDER_MODE_MIN } from '../sync/attributeEntries.js';
+import { parentOf, reasonOf, unlessRefused, type FileSystem } from '../sync/fileSystem.js';
+import { checkNames, temporaryName, type LeftFile } from '../sync/names.js';
 import { NodeFileSystem } from '../sync/nodeFileSystem.js';
 import type { Content, RemoteFile } from '../sync/plan.js';
 import { remoteMapOf } from '../sync/store.js';

@@ -1,7 +1,7 @@
 import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BLOCK_BYTES_MAX, isKey, SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
-import { OWN_FOLDER } from '../sync/names.js';
+import { OWN_FOLDER } from '../protocol/treeNames.js';
 import { NodeFileSystem } from '../sync/nodeFileSystem.js';
 import { SyncState } from '../sync/state.js';
 

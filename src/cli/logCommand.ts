@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { NameSpace } from '../client/index.js';
 import { itemsOf } from '../protocol/hashLists.js';
+import { liveRecord, NOUNS } from '../protocol/records.js';
 import { treatOutputAs } from '../server/process/stdio.js';
 import { counted } from '../util/format.js';
 import {
@@ -12,7 +13,7 @@ import {
   printJsonLines,
   terminalText,
 } from './command.js';
-import { liveRecord, NOUNS, type Version, versionsOf } from './records.js';
+import { type Version, versionsOf } from './records.js';
 import { withMetadataClient } from './revisionCommands.js';
 import { table } from './table.js';
 

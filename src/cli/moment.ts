@@ -1,9 +1,9 @@
 // A moment in the past on the command line: a revision, a time or an age.
 import { InvalidArgumentError, Option } from 'commander';
 import type { Moment, NameSpace } from '../client/index.js';
+import { NOUNS } from '../protocol/records.js';
 import { parseAge } from './age.js';
 import { CommandError } from './command.js';
-import { NOUNS } from './records.js';
 
 export const MOMENT_HELP =
   'a revision, a time such as 2026-12-01T15:00 (local unless it has a zone), or an age such as 2h';

@@ -1,14 +1,5 @@
 // Reads that take several pages.
-import type {
-  FileRecord,
-  KeyRecord,
-  MetadataClient,
-  Moment,
-  NamedRecord,
-  NameSpace,
-  RecordOf,
-} from '../client/index.js';
-import { isTombstone } from '../protocol/hashLists.js';
+import type { MetadataClient, Moment, NamedRecord, NameSpace, RecordOf } from '../client/index.js';
 
 const PAGE_RECORDS = 10_000;
 
@@ -49,11 +40,3 @@ export async function* versionsOf(
     before = versions.at(-1)?.revision;
   }
 }
-
-/** The record, unless it stands for a deleted or missing name. */
-export function liveRecord(record: NamedRecord | undefined): FileRecord | KeyRecord | undefined {
-  if (record === undefined || 'removed' in record) return undefined;
-  return 'hashlist' in record && isTombstone(record.hashlist) ? undefined : record;
-}
-
-export const NOUNS = { files: 'file', keys: 'key' } as const;

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { MetadataClient, type Moment } from '../client/index.js';
-import { isAttributesEntry } from '../sync/names.js';
+import { isAttributesEntry } from '../protocol/treeNames.js';
 import { clientCommand, CommandError, EXIT } from './command.js';
 import { fileName, withContents } from './contentCommands.js';
 import { MOMENT_HELP, parseMoment } from './moment.js';

@@ -1,5 +1,6 @@
 // The arguments and results of `getrecords`, `getchanges` and `transact`, in their JSON form.
 import type { HashList, JsonValue } from './command.js';
+import { isTombstone } from './hashLists.js';
 
 /** The feature level from which files and keys have revisions. */
 export const REVISIONS_LEVEL = 2;
@@ -129,3 +130,11 @@ export function transactionOutcomeOf(result: string): TransactionOutcome | undef
 
 /** A list whose first item is a random id, by which `sync` recognizes the cluster. The first client appends it. */
 export const CLUSTER_KEY = 'surfstore/cluster';
+
+export const NOUNS = { files: 'file', keys: 'key' } as const;
+
+/** The record, unless it stands for a deleted or missing name. */
+export function liveRecord(record: NamedRecord | undefined): FileRecord | KeyRecord | undefined {
+  if (record === undefined || 'removed' in record) return undefined;
+  return 'hashlist' in record && isTombstone(record.hashlist) ? undefined : record;
+}

@@ -1,23 +1,11 @@
-import {
-  FILE_MODE_MIN,
-  FOLDER_MODE_MIN,
-  type Arrivals,
-  type AttributeEntries,
-  syncedTimeMs,
-} from './attributeEntries.js';
-import {
-  attributesWanted,
-  isEqual,
-  mergeFile,
-  mergeFolder,
-  noAttributes,
-  type Attributes,
-  type KnownAttributes,
-} from './attributeMerge.js';
+import { isEqual, noAttributes, type Attributes, syncedTimeMs } from '../protocol/attributeLines.js';
+import { foldedName } from '../protocol/treeNames.js';
+import { FILE_MODE_MIN, FOLDER_MODE_MIN, type Arrivals, type AttributeEntries } from './attributeEntries.js';
+import { attributesWanted, mergeFile, mergeFolder, type KnownAttributes } from './attributeMerge.js';
 import type { AttributeView, SyncedView } from './attributeView.js';
 import { systemCodeOf, reasonOf, type FileSystem, type NewAttributes } from './fileSystem.js';
 import type { LeftFile } from './names.js';
-import { foldedName, type AttributeOperation } from './plan.js';
+import type { AttributeOperation } from './plan.js';
 import { precedesUpload } from './privateModes.js';
 import type { SyncState } from './state.js';
 

@@ -1,18 +1,4 @@
-/** When a file was last changed. */
-interface ChangeTime {
-  /** Whole milliseconds since 1970. */
-  readonly ms: number;
-  /** The version of the file in the store whose content was written then. */
-  readonly version: number;
-}
-
-/** The permissions and modification time of a file or folder. A field is missing until some folder has published it. */
-export interface Attributes {
-  /** 0 to 0o777. A folder without a mode does not exist. */
-  readonly mode?: number | undefined;
-  /** Files only. */
-  readonly time?: ChangeTime | undefined;
-}
+import { type ChangeTime, type Attributes, isEqual } from '../protocol/attributeLines.js';
 
 /** The attributes of a file or folder when this folder and the store last agreed. */
 export interface KnownAttributes {
@@ -32,8 +18,6 @@ interface OwnPart {
   /** The user has set the permissions: on a downloaded file, or to something other than the default for a new file. */
   readonly isModeSet: boolean;
 }
-
-export const noAttributes: Attributes = {};
 
 /** The attributes that this folder wants: the store's, except for those that have since changed locally. */
 export function attributesWanted(known: KnownAttributes | undefined, here: Attributes): Attributes {
@@ -98,10 +82,4 @@ function merged<T extends number | ChangeTime>(
   if (theirs === undefined || isEqual(theirs, base)) return ours ?? theirs;
   if (ours === undefined || isEqual(ours, base)) return theirs;
   return isOursLater ? ours : theirs;
-}
-
-/** Whether two permissions, or two times, are the same. */
-export function isEqual(a: number | ChangeTime | undefined, b: number | ChangeTime | undefined): boolean {
-  if (typeof a !== 'object' || typeof b !== 'object') return a === b;
-  return a.ms === b.ms && a.version === b.version;
 }

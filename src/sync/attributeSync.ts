@@ -1,18 +1,20 @@
 import {
-  Arrivals,
-  AttributeEntries,
+  isEqual,
+  noAttributes,
+  type Attributes,
   formatLines,
   type AttributeLines,
-  type FolderEntry,
-} from './attributeEntries.js';
+} from '../protocol/attributeLines.js';
+import { attributesEntryOf, problemOfName } from '../protocol/treeNames.js';
+import { Arrivals, AttributeEntries, type FolderEntry } from './attributeEntries.js';
 import { AttributeChanges } from './attributeChanges.js';
-import { isEqual, noAttributes, type Attributes, type KnownAttributes } from './attributeMerge.js';
+import type { KnownAttributes } from './attributeMerge.js';
 import { AttributeView, type SyncedView } from './attributeView.js';
 import type { AttributeOperation, SyncEvent, SyncOperation, RemoteFile } from './plan.js';
 import type { FileSystem } from './fileSystem.js';
 import { forEachOf } from '../util/concurrency.js';
 import { pushAll } from '../util/arrays.js';
-import { attributesEntryOf, problemOfName, type LeftFile } from './names.js';
+import type { LeftFile } from './names.js';
 import { failureOf } from './operations.js';
 import { publishPrivateModes } from './privateModes.js';
 import { BUSY, type Scan } from './scan.js';

@@ -1,7 +1,6 @@
-import { syncedTimeMs } from './attributeEntries.js';
-import type { Attributes } from './attributeMerge.js';
-import { directoryOf } from './fileSystem.js';
-import { isAttributesEntry, problemOfName, type LeftFile } from './names.js';
+import { type Attributes, syncedTimeMs } from '../protocol/attributeLines.js';
+import { isAttributesEntry, problemOfName, directoryOf } from '../protocol/treeNames.js';
+import type { LeftFile } from './names.js';
 import { isSame, type Trees } from './plan.js';
 import { foldersWithMissingFiles } from './scan.js';
 import type { View } from './selection.js';

@@ -1,6 +1,6 @@
 // The lines of `.surfstore/base`, which the clients of all releases read.
+import type { Profile } from '../protocol/treeNames.js';
 import type { KnownAttributes } from './attributeMerge.js';
-import type { Profile } from './names.js';
 import type { BaseFile, Content } from './plan.js';
 
 /** The stat of a file when its content was known: as long as it is the same, the content need not be read. */

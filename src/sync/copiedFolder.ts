@@ -1,4 +1,4 @@
-import { isAttributesEntry } from './names.js';
+import { isAttributesEntry } from '../protocol/treeNames.js';
 import { isSame } from './plan.js';
 import type { Scan } from './scan.js';
 import type { SyncState } from './state.js';

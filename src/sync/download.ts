@@ -1,3 +1,4 @@
+import { foldedName } from '../protocol/treeNames.js';
 import { FILE_MODE_MIN } from './attributeEntries.js';
 import type { KnownAttributes } from './attributeMerge.js';
 import { BlockSource, MissingBlock, NO_PREFIX } from './blockSource.js';
@@ -13,7 +14,7 @@ import {
   unlessRefused,
 } from './fileSystem.js';
 import { FOLDER_HERE, caseVariantReason } from './names.js';
-import { foldedName, isSame, type Content, type SyncOperation } from './plan.js';
+import { isSame, type Content, type SyncOperation } from './plan.js';
 import type { OperationEnd, Round } from './round.js';
 import { BUSY } from './scan.js';
 import type { BaseEntry } from './baseFormat.js';

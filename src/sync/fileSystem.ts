@@ -130,11 +130,6 @@ export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }
 
-/** The parent folder of a path, which may end with a slash. */
-export function directoryOf(path: string): string {
-  return path.slice(0, Math.max(0, path.lastIndexOf('/', path.length - 2)));
-}
-
 /** The bytes of a small file, undefined when there is none. */
 export async function readBytes(
   files: FileSystem,

@@ -8,8 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import lockfile from 'proper-lockfile';
 import { homeDirectory } from '../config/homePaths.js';
 import { decodeText } from '../config/savedText.js';
+import { OWN_FOLDER } from '../protocol/treeNames.js';
 import { systemCodeOf, unlessRefused } from './fileSystem.js';
-import { OWN_FOLDER } from './names.js';
 
 /** Remembers, outside of the folder, which folder was synced at this place. */
 export interface FolderRegistry {

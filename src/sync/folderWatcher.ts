@@ -1,11 +1,11 @@
 import { realpath, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
+import { IGNORE_FILE, INDEX_FILE, isTemporary, OWN_FOLDER } from '../protocol/treeNames.js';
 import { messageOf } from '../util/errors.js';
 import { DirectoryWatches, type FolderEvents } from './directoryWatches.js';
 import { systemCodeOf, unlessRefused } from './fileSystem.js';
 import type { IgnoreRules } from './ignoreRules.js';
 import { locationOf } from './location.js';
-import { IGNORE_FILE, INDEX_FILE, isTemporary, OWN_FOLDER } from './names.js';
 import { PortableWatches } from './portableWatches.js';
 import { POLL_MS } from './watch.js';
 

@@ -3,15 +3,10 @@ import { lstat, readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import ignore from 'ignore';
 import { decodeText, shown, utf16OrderOf } from '../config/savedText.js';
+import { IGNORE_FILE, OWN_FOLDER, MISNAMED_FILE, CONFLICT_COPY } from '../protocol/treeNames.js';
 import { systemCodeOf, unlessRefused } from './fileSystem.js';
 import { FolderError } from './folder.js';
-import { IGNORE_FILE, OWN_FOLDER } from './names.js';
 import { patternsMeantBy, withoutTypos } from './nearMisses.js';
-
-/** Notepad saves it under this name, and Windows does not show the difference. */
-const MISNAMED_FILE = `${IGNORE_FILE}.txt`;
-/** The start of the name under which a folder's own rules end up when they conflict with the store's. */
-const CONFLICT_COPY = `${IGNORE_FILE} (conflict, `;
 
 const LINE_FEED = 0x0a;
 

@@ -1,5 +1,4 @@
-import { directoryOf } from './fileSystem.js';
-import { attributesEntryOf, isAttributesEntry } from './names.js';
+import { attributesEntryOf, isAttributesEntry, directoryOf } from '../protocol/treeNames.js';
 import type { Scan } from './scan.js';
 import type { SyncState } from './state.js';
 

@@ -1,6 +1,7 @@
+import { IGNORE_FILE, type Profile } from '../protocol/treeNames.js';
 import { hashOf } from './fileSystem.js';
 import type { IgnoreRules } from './ignoreRules.js';
-import { IGNORE_FILE, type LeftFile, type Profile } from './names.js';
+import type { LeftFile } from './names.js';
 import { isSame, type BaseFile, type Content } from './plan.js';
 import type { Scan } from './scan.js';
 import type { RemoteMap, Store } from './store.js';

@@ -1,10 +1,18 @@
+import {
+  IGNORE_FILE,
+  isAttributesEntry,
+  isOutside,
+  problemOfName,
+  type Profile,
+  foldedName,
+  DELETIONS_FREE,
+} from '../protocol/treeNames.js';
 import { parentOf } from './fileSystem.js';
 import { HeldBack } from './heldBack.js';
-import { IGNORE_FILE, isAttributesEntry, isOutside, problemOfName, type Profile } from './names.js';
-import { foldedName, isSame, type SyncOperation, type Trees } from './plan.js';
+import { isSame, type SyncOperation, type Trees } from './plan.js';
 import { applyPurges } from './purgedNames.js';
 import { RemoteCopy } from './remoteCopy.js';
-import { DELETIONS_FREE, isBehind } from './safetyChecks.js';
+import { isBehind } from './safetyChecks.js';
 import { NOT_A_FILE, scanScope, type Scan } from './scan.js';
 import { NeedsFullRound, PathMap, Scope } from './scope.js';
 import type { View } from './selection.js';

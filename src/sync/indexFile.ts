@@ -1,7 +1,8 @@
 import { decodeText } from '../config/savedText.js';
 import { contentIn, hashListOf } from '../protocol/hashLists.js';
+import { INDEX_FILE } from '../protocol/treeNames.js';
 import { readBytes, reasonOf, replaceText, unlessRefused, type FileSystem } from './fileSystem.js';
-import { INDEX_FILE, type LeftFile } from './names.js';
+import type { LeftFile } from './names.js';
 import type { BaseFile } from './plan.js';
 import type { Temporaries } from './temporaries.js';
 

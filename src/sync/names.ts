@@ -1,41 +1,17 @@
-import { byteLength, foldedName, isSame, NAME_BYTES_MAX, type Trees } from './plan.js';
-
-/** Which names a profile syncs: one folder without its subfolders as in the course, or a whole tree. */
-export type Profile = 'classic' | 'tree';
+import {
+  type Profile,
+  OWN_FOLDER,
+  isOutside,
+  isAttributesEntry,
+  problemOfName,
+  foldedName,
+} from '../protocol/treeNames.js';
+import { isSame, type Trees } from './plan.js';
 
 /** A file that is skipped on both sides, and the reason. */
 export interface LeftFile {
   readonly name: string;
   readonly reason: string;
-}
-
-/** The client's own subfolder: base, temporary files, trash. */
-export const OWN_FOLDER = '.surfstore';
-
-/** The file in which clients of the course keep their base; no client syncs it. */
-export const INDEX_FILE = 'index.txt';
-
-/** The user's ignore rules; in a tree the file is synced like any other. */
-export const IGNORE_FILE = '.surfignore';
-
-/** The store entry that holds the permissions and times of a folder's content; never a file on disk. */
-const ATTRIBUTES_FILE = '.surfattributes';
-
-const PATH_BYTES_MAX = 4096;
-
-/** Windows opens a device for these, whatever the extension. */
-const deviceName = /^(?:con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²³]|conin\$|conout\$)(?:\.|$)/iu;
-
-/** Whether files of this name are silently ignored on both sides, by the rules of the course. */
-export function isOutside(name: string, profile: Profile): boolean {
-  if (isAttributesEntry(name) || isTemporary(name)) return true;
-  if (profile === 'classic') return name === INDEX_FILE || /^\.[^./][^/]*$/.test(name);
-  return name === INDEX_FILE || name === OWN_FOLDER || name.startsWith(`${OWN_FOLDER}/`);
-}
-
-/** Whether a path is one of the client's temporary files, not yet moved into place. */
-export function isTemporary(path: string): boolean {
-  return path.endsWith('.tmp') && /(?:^|\/)\.surfstore-[^/]+-\d+[<>:"|?*]*\.tmp$/.test(path);
 }
 
 /**
@@ -45,48 +21,6 @@ export function isTemporary(path: string): boolean {
 export function temporaryName(id: string, count: number, target: string): string {
   const doubtful = new Set(target.slice(target.lastIndexOf('/') + 1).match(/[<>:"|?*]/g));
   return `${OWN_FOLDER}-${id}-${count}${[...doubtful].join('')}.tmp`;
-}
-
-/** The name of the entry that holds the attributes of a folder's content. */
-export function attributesEntryOf(directory: string): string {
-  return directory === '' ? ATTRIBUTES_FILE : `${directory}/${ATTRIBUTES_FILE}`;
-}
-
-export function isAttributesEntry(name: string): boolean {
-  return name.endsWith(ATTRIBUTES_FILE) && (name === ATTRIBUTES_FILE || name.endsWith(`/${ATTRIBUTES_FILE}`));
-}
-
-/**
- * Why no file of this name is written or sent; undefined when the name is fine. Names come from other clients, so they
- * may be mistaken or hostile: they may lead out of the folder, or mean something else on another system.
- */
-export function problemOfName(name: string, profile: Profile): string | undefined {
-  if (name === '') return 'the name is empty';
-  if (!name.isWellFormed()) return 'the name is not valid Unicode text';
-  if (/\p{Cc}/u.test(name)) return 'the name has control characters';
-  if (name.startsWith('/')) return 'the name is an absolute path';
-  if (/^[a-z]:/i.test(name)) return 'the name begins like a Windows drive letter';
-  if (name.includes('\\')) return 'the name has a backslash, which separates folders on Windows';
-  if (profile === 'classic' && name.includes('/')) return 'the name is a path: use --tree';
-  if (isLonger(name, PATH_BYTES_MAX)) return `the path has more than ${PATH_BYTES_MAX} bytes`;
-  for (const part of name.split('/')) {
-    const problem = problemOfPart(part);
-    if (problem !== undefined) return problem;
-  }
-  return undefined;
-}
-
-function problemOfPart(part: string): string | undefined {
-  if (part === '' || part === '.' || part === '..') return 'the name has an empty part, "." or ".."';
-  if (part.endsWith('.') || part.endsWith(' ')) return 'the name ends with a dot or a blank';
-  if (deviceName.test(part)) return 'the name is that of a device on Windows';
-  if (isLonger(part, NAME_BYTES_MAX)) return `the name has more than ${NAME_BYTES_MAX} bytes`;
-  return undefined;
-}
-
-function isLonger(text: string, bytes: number): boolean {
-  // No UTF-16 code unit takes more than three bytes.
-  return text.length * 3 > bytes && byteLength(text) > bytes;
 }
 
 /** Removes the files that must be skipped from the trees, and returns them with their reasons. */

@@ -1,3 +1,6 @@
+import { LATEST_MS } from '../protocol/attributeLines.js';
+import { NAME_BYTES_MAX, byteLength, foldedName } from '../protocol/treeNames.js';
+
 /** The hashes of a file's blocks, in order; none for an empty file. */
 export type Content = readonly string[];
 
@@ -158,13 +161,6 @@ class Copies {
   }
 }
 
-/** The form shared by all names that some file systems treat as the same. */
-export function foldedName(name: string): string {
-  // Most names are ASCII, which has only one Unicode form.
-  if (/^[\x20-\x7e]*$/.test(name)) return name.toLowerCase();
-  return name.normalize('NFC').toLowerCase().normalize('NFC');
-}
-
 /** Whether two files have the same blocks; null stands for no file. */
 export function isSame(a: Content | null, b: Content | null): boolean {
   if (a === null || b === null) return a === b;
@@ -193,9 +189,6 @@ export type SyncEvent =
   /** A message for the user that is not about a single file. */
   | { readonly kind: 'note'; readonly text: string };
 
-/** The longest file name that common file systems allow. */
-export const NAME_BYTES_MAX = 255;
-
 /** Which version lost, and where it was made. */
 interface LosingVersion {
   readonly host: string;
@@ -207,11 +200,8 @@ interface LosingVersion {
   readonly count: number;
 }
 
-/** The first and the last moment with a four-digit year; a file's time may lie outside this range. */
+/** The first moment with a four-digit year; a file's time may be earlier. */
 const EARLIEST_MS = Date.parse('0000-01-01T00:00:00Z');
-export const LATEST_MS = Date.UTC(9999, 11, 31, 23, 59, 59, 999);
-
-const encoder = new TextEncoder();
 
 /**
  * The name of the copy of a file that lost a conflict: `notes (conflict, lab3, 2026-11-28 14.03, v7).txt`. It depends
@@ -232,10 +222,6 @@ export function conflictName(path: string, { host, atMs, version, count }: Losin
   const stem = isExtension ? name.slice(0, dot) : name;
   const room = NAME_BYTES_MAX - byteLength(mark) - byteLength(extension);
   return `${path.slice(0, slash)}${shortened(stem, room)}${mark}${extension}`;
-}
-
-export function byteLength(text: string): number {
-  return encoder.encode(text).length;
 }
 
 /** A host name can contain anything; in a file name it becomes one plain word. */

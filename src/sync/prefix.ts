@@ -1,5 +1,5 @@
 // `sync --prefix`: a folder that stands for one subfolder of the store.
-import { isOutside, OWN_FOLDER, problemOfName } from './names.js';
+import { isOutside, OWN_FOLDER, problemOfName } from '../protocol/treeNames.js';
 import { RemoteCopy } from './remoteCopy.js';
 import type { Store } from './store.js';
 

@@ -1,3 +1,4 @@
+import { DELETIONS_FREE } from '../protocol/treeNames.js';
 import { counted } from '../util/format.js';
 import { isSame, type BaseFile, type SyncOperation, type Trees } from './plan.js';
 
@@ -33,9 +34,6 @@ interface Circumstances {
   /** The cluster of the last sync and this one's, when both are known. */
   readonly clusters?: { readonly last: string; readonly now: string } | undefined;
 }
-
-/** Up to this many deletions always pass the mass-deletion check. */
-export const DELETIONS_FREE = 10;
 
 /**
  * The safety checks that run before a plan is made. They detect that the folder, the store or the base has been

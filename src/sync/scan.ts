@@ -1,3 +1,4 @@
+import { isAttributesEntry, isOutside, isTemporary, type Profile } from '../protocol/treeNames.js';
 import {
   systemCodeOf,
   isSameStatAndCtime,
@@ -10,7 +11,7 @@ import {
 import { forEachOf } from '../util/concurrency.js';
 import { pushAll } from '../util/arrays.js';
 import type { Doubt, IgnoreRules } from './ignoreRules.js';
-import { isAttributesEntry, isOutside, isTemporary, type Profile, type LeftFile } from './names.js';
+import type { LeftFile } from './names.js';
 import { isSame, type BaseFile, type LocalFile } from './plan.js';
 import { NeedsFullRound, type Scope } from './scope.js';
 import type { Spellings } from './spellings.js';

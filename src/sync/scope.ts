@@ -1,6 +1,4 @@
-import { directoryOf } from './fileSystem.js';
-import { attributesEntryOf } from './names.js';
-import { foldedName } from './plan.js';
+import { attributesEntryOf, foldedName, directoryOf } from '../protocol/treeNames.js';
 
 /** Thrown when an incremental round meets something that only the whole folder can decide. */
 export class NeedsFullRound extends Error {

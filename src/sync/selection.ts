@@ -1,8 +1,9 @@
 import { shown } from '../config/savedText.js';
+import { isOutside, problemOfName, type Profile } from '../protocol/treeNames.js';
 import { parentOf } from './fileSystem.js';
 import type { HeldBack } from './heldBack.js';
 import type { IncomingRules } from './incomingRules.js';
-import { checkNames, isOutside, problemOfName, treesOf, type LeftFile, type Profile } from './names.js';
+import { checkNames, treesOf, type LeftFile } from './names.js';
 import type { Trees } from './plan.js';
 import type { Scan } from './scan.js';
 import type { Scope } from './scope.js';

@@ -1,5 +1,5 @@
+import { isAttributesEntry } from '../protocol/treeNames.js';
 import { parentOf } from './fileSystem.js';
-import { isAttributesEntry } from './names.js';
 import type { RemoteFile } from './plan.js';
 
 /** Names that consist of these characters have only one Unicode form. */

@@ -1,3 +1,4 @@
+import { OWN_FOLDER } from '../protocol/treeNames.js';
 import type { KnownAttributes } from './attributeMerge.js';
 import {
   formatOf,
@@ -20,7 +21,6 @@ import {
   replaceText,
   unlessRefused,
 } from './fileSystem.js';
-import { OWN_FOLDER } from './names.js';
 import type { BaseFile } from './plan.js';
 import { PathMap } from './scope.js';
 

@@ -1,4 +1,5 @@
 import { shown } from '../config/savedText.js';
+import { problemOfName, OWN_FOLDER } from '../protocol/treeNames.js';
 import { pushAll } from '../util/arrays.js';
 import { AttributeSync } from './attributeSync.js';
 import type { SyncedView } from './attributeView.js';
@@ -12,7 +13,7 @@ import { IncomingRules } from './incomingRules.js';
 import type { IncrementalState } from './incremental.js';
 import { IndexFile } from './indexFile.js';
 import { CACHE_FILE } from './mapCache.js';
-import { problemOfName, OWN_FOLDER, type LeftFile } from './names.js';
+import type { LeftFile } from './names.js';
 import { carryOut, type RoundOutcome } from './operations.js';
 import { isSame, plan, type AnyOperation, type Content, type SyncOperation } from './plan.js';
 import { ruleFor } from './nearMisses.js';

@@ -1,8 +1,9 @@
+import type { Profile } from '../protocol/treeNames.js';
 import type { FileSystem } from './fileSystem.js';
 import type { FolderRegistry } from './folder.js';
 import type { IgnoreRules } from './ignoreRules.js';
 import type { MapCache } from './mapCache.js';
-import type { LeftFile, Profile } from './names.js';
+import type { LeftFile } from './names.js';
 import type { AnyOperation, SyncEvent } from './plan.js';
 import type { SafetyCheck, SafetyCheckKind } from './safetyChecks.js';
 import type { Store } from './store.js';

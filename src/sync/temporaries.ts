@@ -1,3 +1,4 @@
+import { OWN_FOLDER } from '../protocol/treeNames.js';
 import {
   systemCodeOf,
   hashOf,
@@ -12,7 +13,7 @@ import {
   type NewAttributes,
   type NewFile,
 } from './fileSystem.js';
-import { OWN_FOLDER, temporaryName } from './names.js';
+import { temporaryName } from './names.js';
 
 const TEMPORARY_FOLDER = `${OWN_FOLDER}/tmp`;
 

@@ -1,7 +1,8 @@
+import { OWN_FOLDER, byteLength, NAME_BYTES_MAX } from '../protocol/treeNames.js';
 import { FOLDER_MODE_MIN } from './attributeEntries.js';
 import { systemCodeOf, parentOf, reasonOf, unlessRefused, type FileSystem } from './fileSystem.js';
-import { OWN_FOLDER, type LeftFile } from './names.js';
-import { byteLength, NAME_BYTES_MAX, shortened } from './plan.js';
+import type { LeftFile } from './names.js';
+import { shortened } from './plan.js';
 import type { Temporaries } from './temporaries.js';
 import { DAY_MS, dayOf, readTrashClock, type TrashClock } from './trashClock.js';
 

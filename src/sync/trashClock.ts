@@ -1,5 +1,5 @@
+import { OWN_FOLDER } from '../protocol/treeNames.js';
 import { systemCodeOf, readText, replaceText, unlessRefused, type FileSystem } from './fileSystem.js';
-import { OWN_FOLDER } from './names.js';
 
 export const DAY_MS = 86_400_000;
 

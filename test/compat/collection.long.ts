@@ -9,9 +9,9 @@ import {
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
-import { liveRecord } from '../../src/cli/records.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { keyOf } from '../../src/protocol/blocks.js';
+import { liveRecord } from '../../src/protocol/records.js';
 
 const older = join(import.meta.dirname, '617f28c', 'surfstore.mjs');
 

@@ -1,13 +1,16 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { formatLines, parseLines } from '../../src/sync/attributeEntries.js';
 import {
-  attributesWanted,
   isEqual,
-  mergeFile,
-  mergeFolder,
   noAttributes,
   type Attributes,
+  formatLines,
+  parseLines,
+} from '../../src/protocol/attributeLines.js';
+import {
+  attributesWanted,
+  mergeFile,
+  mergeFolder,
   type KnownAttributes,
 } from '../../src/sync/attributeMerge.js';
 

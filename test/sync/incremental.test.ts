@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { isVisible } from '../../lab/sim/sync/memoryFileSystem.js';
+import type { Profile } from '../../src/protocol/treeNames.js';
 import { IncrementalState } from '../../src/sync/incremental.js';
-import type { Profile } from '../../src/sync/names.js';
 import { PathMap } from '../../src/sync/scope.js';
 import { SyncState } from '../../src/sync/state.js';
 import { manyFiles, twoMachines, type Machine } from './machines.js';

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { checkNames, problemOfName } from '../../src/sync/names.js';
+import { problemOfName } from '../../src/protocol/treeNames.js';
+import { checkNames } from '../../src/sync/names.js';
 import type { Trees } from '../../src/sync/plan.js';
 
 function trees(local: readonly string[], remote: readonly string[], base: readonly string[] = []): Trees {

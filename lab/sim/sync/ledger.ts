@@ -1,11 +1,12 @@
 import { hashListOf, contentIn } from '../../../src/protocol/hashLists.js';
+import { foldedName } from '../../../src/protocol/treeNames.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { SafetyViolation } from '../safety.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { decodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { hashOf } from '../../../src/sync/fileSystem.js';
-import { foldedName, type Content } from '../../../src/sync/plan.js';
+import type { Content } from '../../../src/sync/plan.js';
 
 /** The hash list of the files that another program writes outside the folders' prefix. */
 export const OUTSIDE = 'outside';

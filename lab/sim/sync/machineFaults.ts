@@ -1,6 +1,6 @@
+import { OWN_FOLDER } from '../../../src/protocol/treeNames.js';
 import type { Prng } from '../prng.js';
 import type { VirtualTime } from '../simHost.js';
-import { OWN_FOLDER } from '../../../src/sync/names.js';
 import type { SyncFault } from './faults.js';
 import type { SimFolder } from './simFolder.js';
 

@@ -1,3 +1,4 @@
+import { isTemporary, OWN_FOLDER } from '../../../src/protocol/treeNames.js';
 import {
   hasStat,
   parentOf,
@@ -10,7 +11,6 @@ import {
   type NewFile,
   type OpenFile,
 } from '../../../src/sync/fileSystem.js';
-import { isTemporary, OWN_FOLDER } from '../../../src/sync/names.js';
 import { Drive } from './drive.js';
 
 /** A file, which may have several names. */

@@ -1,7 +1,8 @@
+import { INDEX_FILE, isAttributesEntry, type Profile } from '../../../src/protocol/treeNames.js';
 import type { Prng } from '../prng.js';
 import type { Trace } from '../trace.js';
 import { systemCodeOf } from '../../../src/sync/fileSystem.js';
-import { INDEX_FILE, isAttributesEntry, type LeftFile, type Profile } from '../../../src/sync/names.js';
+import type { LeftFile } from '../../../src/sync/names.js';
 import { CACHE_FILE, MapCache } from '../../../src/sync/mapCache.js';
 import type { SyncOperation } from '../../../src/sync/plan.js';
 import { syncFolder } from '../../../src/sync/syncFolder.js';

@@ -1,3 +1,4 @@
+import { isTemporary } from '../../../src/protocol/treeNames.js';
 import type { Drive } from './drive.js';
 import { isVisible, MemoryFileSystem } from './memoryFileSystem.js';
 import {
@@ -7,7 +8,6 @@ import {
   type NewFile,
   type OpenFile,
 } from '../../../src/sync/fileSystem.js';
-import { isTemporary } from '../../../src/sync/names.js';
 import type { Prng } from '../prng.js';
 
 /** Receives the events of files. */

@@ -1,5 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { contentIn } from '../../../src/protocol/hashLists.js';
+import { isAttributesEntry } from '../../../src/protocol/treeNames.js';
 import { encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
 import { hashOf } from '../../../src/sync/fileSystem.js';
 import { Prng } from '../prng.js';
@@ -8,7 +9,7 @@ import { SafetyViolation } from '../safety.js';
 import { SimCluster } from '../simCluster.js';
 import { SimHost, VirtualTime } from '../simHost.js';
 import { Trace } from '../trace.js';
-import { isAttributesEntry, type LeftFile } from '../../../src/sync/names.js';
+import type { LeftFile } from '../../../src/sync/names.js';
 import { DAY_MS } from '../../../src/sync/trashClock.js';
 import { AttributeLedger } from './attributeLedger.js';
 import { Collector } from './collector.js';

@@ -1,20 +1,22 @@
 // Reverts the permissions, times and empty folders that `sync --tree` records in one entry per folder.
 import { ClientError, type MetadataClient, type NamedRecord } from '../../client/index.js';
 import {
+  type Attributes,
+  isEqual,
+  noAttributes,
   type AttributeLines,
   blocksOfEntry,
   formatLines,
   type ParsedLines,
   parseLines,
   TEXT_BYTES_MAX,
-} from '../../sync/attributeEntries.js';
-import { directoryOf } from '../../sync/fileSystem.js';
-import { type Attributes, isEqual, noAttributes } from '../../sync/attributeMerge.js';
-import { attributesEntryOf, isAttributesEntry } from '../../sync/names.js';
+} from '../../protocol/attributeLines.js';
+import { liveRecord } from '../../protocol/records.js';
+import { attributesEntryOf, isAttributesEntry, directoryOf } from '../../protocol/treeNames.js';
 import { forEachOf } from '../../util/concurrency.js';
 import { CommandError, EXIT, warn } from '../command.js';
 import type { FileContents } from '../fileContents.js';
-import { liveRecord, versionsOf } from '../records.js';
+import { versionsOf } from '../records.js';
 import { type Comparison, covers, namesIn, type Plan } from './plan.js';
 import { CONCURRENT_WRITE, type Report } from './report.js';
 

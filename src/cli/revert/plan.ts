@@ -1,9 +1,9 @@
 // Compares the past with the present, and decides what a revert writes.
 import type { FileRecord, KeyRecord, NamedRecord, NameSpace, Step } from '../../client/index.js';
 import { stepOnKey } from '../../protocol/binaryNames.js';
-import { CLUSTER_KEY } from '../../protocol/records.js';
-import { isAttributesEntry } from '../../sync/names.js';
-import { type Listing, liveRecord } from '../records.js';
+import { CLUSTER_KEY, liveRecord } from '../../protocol/records.js';
+import { isAttributesEntry } from '../../protocol/treeNames.js';
+import type { Listing } from '../records.js';
 
 /** The names that a revert covers. */
 export interface Scope {

@@ -1,7 +1,8 @@
 import { isCompacted, type MetadataClient, type Moment, type NamedRecord } from '../../client/index.js';
+import { liveRecord, NOUNS } from '../../protocol/records.js';
 import { CommandError, print, warn } from '../command.js';
 import type { FileContents } from '../fileContents.js';
-import { type Listing, listRecords, liveRecord, NOUNS, versionsOf } from '../records.js';
+import { type Listing, listRecords, versionsOf } from '../records.js';
 import { AttributeRevert } from './attributes.js';
 import { type Comparison, planRevert, type Scope } from './plan.js';
 import { Report } from './report.js';
