@@ -4,6 +4,13 @@ import type { Fault } from './fault.js';
 export const collection: Fault = {
   async inject({ operator, say }) {
     say('without a grace period');
+    if (operator.disturbance !== undefined) {
+      const { disturbance } = operator;
+      if ((await operator.attempt('blocks gc', '--grace', '0s')) === undefined) return;
+      // A collection needs every server to have a leader, and a second fault ends before the election that it causes.
+      await disturbance;
+      await operator.untilHealthy();
+    }
     await operator.run('blocks gc', '--grace', '0s');
   },
 };
