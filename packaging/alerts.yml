@@ -106,6 +106,12 @@ groups:
         annotations:
           summary: Files and keys nearly fill the memory of {{ $labels.instance }}. See --state-bytes-max.
 
+      - alert: SurfStoreRetentionAtRisk
+        expr: surfstore_history_retention_at_risk > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The history of {{ $labels.instance }} is too small for its retention time. Run surfstore health.
+
       - alert: SurfStoreBlocksMissing
         expr: surfstore_blocks_missing > 0
         for: 1h

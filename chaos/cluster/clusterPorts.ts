@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { decodeText } from '../../src/config/savedText.js';
+import { decodeText } from '../../src/util/decodeText.js';
 import { freePorts, isFree } from '../../src/wire/net/freePorts.js';
 import { ClusterError } from './cluster.js';
 

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { decodeText } from '../../src/config/savedText.js';
+import { decodeText } from '../../src/util/decodeText.js';
 import { UsageError } from '../flags.js';
 
 /**

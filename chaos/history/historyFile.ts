@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
-import { decodeText } from '../../src/config/savedText.js';
 import { standardInput } from '../../src/server/process/stdio.js';
+import { decodeText } from '../../src/util/decodeText.js';
 import { messageOf } from '../../src/util/errors.js';
 import { UsageError } from '../flags.js';
 

@@ -135,6 +135,9 @@ function markOfCommand(text: string): string | undefined {
     case 'compact':
     case 'holdHistory':
     case 'dateHistory':
+    case 'dateChanges':
+    case 'retainHistory':
+    case 'compactForEtcd':
     case 'grantLease':
     case 'renewLeases':
     case 'revokeLease':

@@ -48,11 +48,22 @@ const LEVEL_3_CHANGES = [
   'kvDeletePrefix',
   'kvTxn',
   'keepHistory',
+  'retainHistory',
   'offerHistory',
   'grantLease',
   'revokeLease',
 ];
-const LEVEL_3_MAINTENANCE = ['compact', 'holdHistory', 'dateHistory', 'renewLeases', 'expireLeases'] as const;
+const LEVEL_3_MAINTENANCE = [
+  'compact',
+  'holdHistory',
+  'dateHistory',
+  'renewLeases',
+  'expireLeases',
+  'compactForEtcd',
+  'dateChanges',
+] as const;
+/** The commands on the history that need one level more. */
+const LEVEL_4_COMMANDS = ['retainHistory', 'compactForEtcd', 'dateChanges'];
 
 type Level3Maintenance = Extract<Command, { readonly type: (typeof LEVEL_3_MAINTENANCE)[number] }>;
 
@@ -132,6 +143,8 @@ export class Reference {
     if (command.type === 'raiseEpoch') return { result: this.raise(command.epoch), isEffective: false };
     if (this.level < 3 && [...LEVEL_3_CHANGES, ...LEVEL_3_MAINTENANCE].includes(command.type))
       return { result: 'refused', isEffective: false };
+    if (this.level < 4 && LEVEL_4_COMMANDS.includes(command.type))
+      return { result: 'refused', isEffective: false };
     if (this.level < 3 && command.type === 'transact' && command.steps.some(isLevel3Step))
       return NOTHING_DONE;
     if (!isChange(command)) return { result: this.maintain(command, entry.term), isEffective: false };
@@ -205,6 +218,12 @@ export class Reference {
         return this.past[command.of].hold(command.revision, command.untilMs) ? 'applied' : 'refused';
       case 'dateHistory':
         for (const history of Object.values(this.past)) history.date(this.revision, command.atMs);
+        return 'applied';
+      case 'dateChanges':
+        for (const history of Object.values(this.past)) history.date(this.revision, command.atMs, command);
+        return 'applied';
+      case 'compactForEtcd':
+        this.past.keys.compactForEtcd(command.revision, command.atMs);
         return 'applied';
       case 'renewLeases':
         for (const [id, { ttlMs }] of this.leases)
@@ -300,9 +319,14 @@ export class Reference {
         this.past.keys.keep(this.revision, command.bytes);
         return 'applied';
       case 'keepHistory':
+      case 'retainHistory':
         this.isBudgetChosen ||= command.keys_bytes !== undefined;
         this.past.files.keep(this.revision, command.files_bytes, command.files_for_ms);
-        this.past.keys.keep(this.revision, command.keys_bytes);
+        this.past.keys.keep(
+          this.revision,
+          command.keys_bytes,
+          'keys_for_ms' in command ? command.keys_for_ms : undefined,
+        );
         return 'applied';
       case 'grantLease':
         if (this.leases.has(command.id)) return 'refused';

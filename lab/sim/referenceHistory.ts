@@ -16,8 +16,10 @@ export class ReferenceHistory {
   compacted = 0;
   /** A reader of every change that is behind this revision may have missed a change. */
   horizon = 0;
+  /** The compaction revision that a client of etcd has set under a retention time. */
+  hiddenBefore = 0;
   private forMs = 0;
-  private dates: readonly (readonly [revision: number, atMs: number])[] = [];
+  private dates: readonly (readonly [revision: number, atMs: number, afterMs?: number])[] = [];
   private held: { readonly revision: number; readonly untilMs: number } | null = null;
 
   get bytes(): number {
@@ -70,11 +72,31 @@ export class ReferenceHistory {
     return true;
   }
 
-  date(revision: number, atMs: number): void {
+  compactForEtcd(asked: number, nowMs: number): void {
+    const revision = Math.min(asked, this.changes.at(-1)?.revision ?? this.compacted);
+    this.hiddenBefore = Math.max(this.hiddenBefore, revision);
+    const expired = this.dates.findLast(
+      ([, atMs], at) =>
+        atMs <= nowMs - this.forMs && this.dates.slice(0, at).every(([, earlierMs]) => earlierMs <= atMs),
+    );
+    this.compact(
+      Math.min(revision, this.forMs === 0 ? revision : (expired?.[0] ?? 0), this.held?.revision ?? revision),
+    );
+  }
+
+  date(
+    revision: number,
+    atMs: number,
+    interval?: { readonly seen: number; readonly seenAtMs: number },
+  ): void {
     if (this.held !== null && this.held.untilMs <= atMs) this.held = null;
     const isDated = (this.dates.at(-1)?.[0] ?? -1) >= (this.changes.at(-1)?.revision ?? 0);
-    if (this.budget > 0 && !isDated)
-      this.dates = [...this.dates.filter(([, earlierMs]) => earlierMs <= atMs), [revision, atMs]];
+    if (this.budget === 0 || isDated) return;
+    if (interval !== undefined) {
+      const undated = this.changes.filter((each) => each.revision > (this.dates.at(-1)?.[0] ?? 0));
+      const wasSeen = [...undated, { revision }].every((each) => each.revision > interval.seen);
+      this.dates = [...this.dates, [revision, atMs, wasSeen ? interval.seenAtMs : 0]];
+    } else this.dates = [...this.dates.filter(([, earlierMs]) => earlierMs <= atMs), [revision, atMs]];
   }
 
   /** The record that the first later change has replaced, or else the current record. */
@@ -85,7 +107,14 @@ export class ReferenceHistory {
 
   /** Whether a server has the same settings, dates and order of changes. */
   matches(history: ServiceState['files' | 'keys']['history']): boolean {
-    const { bytesMax, forMs, compactionRevision, completeAfter, hold } = history.retention;
+    const {
+      bytesMax,
+      forMs,
+      compactionRevision,
+      completeAfter,
+      hold,
+      etcdCompaction = 0,
+    } = history.retention;
     const textOf = (changes: readonly NamedChange[], ...rest: readonly unknown[]): string =>
       JSON.stringify([changes.map(({ name, revision }) => [name, revision]), rest]);
     return (
@@ -98,6 +127,7 @@ export class ReferenceHistory {
         compactionRevision,
         completeAfter,
         hold,
+        etcdCompaction,
       ) ===
       textOf(
         this.changes,
@@ -108,6 +138,7 @@ export class ReferenceHistory {
         this.compacted,
         this.horizon,
         this.held,
+        this.hiddenBefore,
       )
     );
   }

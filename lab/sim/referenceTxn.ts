@@ -34,7 +34,8 @@ export function referenceTxn(txn: Txn, store: ReferenceKeys): RequestResult {
   }
   for (const { read } of actions.filter((action) => 'read' in action)) {
     if (read.revision > before) return 'txn:future';
-    if (read.revision !== 0 && read.revision < history.compacted) return 'txn:compacted';
+    if (read.revision !== 0 && read.revision < Math.max(history.compacted, history.hiddenBefore))
+      return 'txn:compacted';
   }
   for (const step of actions.flatMap((action) => stepsOf(action, records))) store.perform(step);
   return `txn:${lastRevision()}:${Number(lastRevision() > before)}:${branches}`;

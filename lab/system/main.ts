@@ -15,6 +15,7 @@ import { rollingRestarts } from './rollingRestarts.js';
 import { runLanguages } from './languages.js';
 import { falseElections, NoiseRun, noiseTable } from './noise.js';
 import { Rescue, type RescueOptions } from './rescue.js';
+import { revertTrees } from './treeReverts.js';
 import { wipedMajority } from './wipedMajority.js';
 import { shapes } from './shape.js';
 import { runShapes } from './shapeRun.js';
@@ -177,6 +178,13 @@ command('failover', 'how long until a lost leader is replaced, and what idle ser
       finish(problems, { figures });
     },
   );
+
+command('reverts', 'randomly damaged trees are found in the log, reverted, and compared in two folders')
+  .option('--seeds <n>', 'number of trees, with consecutive seeds', wholeNumber, 1_000)
+  .action(async ({ seed, seeds }: Flags & { seeds: number }) => {
+    const { counts, problems } = await revertTrees(seed, seeds);
+    finish(problems, counts);
+  });
 
 command('handover', 'graceful restarts of leaders and followers under load')
   .option('--restarts <n>', 'restarts of the leader, and as many of a follower', wholeNumber, 30)

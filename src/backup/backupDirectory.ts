@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { OWNER } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
 import { BackupError } from '../protocol/backupFormat.js';
+import { linesOf } from './backupFile.js';
 
 const UNFINISHED = /^unfinished-[0-9a-f]{12}(?:\.absent)?$/;
 /** An unfinished file of this age is assumed not to belong to a running save. */
@@ -40,17 +41,31 @@ export function timeOf(name: string): number | undefined {
 
 /**
  * The newest backup in a directory, by the time in its name. Any other path is returned as it is.
+ * @param notAfter a time in ISO 8601; later backups do not count
  * @throws BackupError if the directory has no such backup
  */
-export async function backupFileAt(path: string): Promise<string> {
+export async function backupFileAt(path: string, notAfter?: string): Promise<string> {
   if ((await stat(path).catch(() => undefined))?.isDirectory() !== true) return path;
   const names = (await readdir(path)).filter((name) => timeOf(name) !== undefined);
-  const newest = names.sort().at(-1);
-  if (newest !== undefined) return join(path, newest);
+  for (const name of names.sort().toReversed())
+    if (notAfter === undefined || (await savedAt(join(path, name), name)) <= Date.parse(notAfter))
+      return join(path, name);
+  if (names[0] !== undefined)
+    throw new BackupError('usage', `${path} holds no backup that is so old; the oldest is ${names[0]}`);
   throw new BackupError(
     'usage',
     `${path} holds no backup that is named after its time; name the directory of backup save, or a .jsonl file`,
   );
+}
+
+/** The time of a backup's state. The time in its name is later, by as long as the transfer of its blocks has taken. */
+async function savedAt(file: string, name: string): Promise<number> {
+  let timeMs = NaN;
+  for await (const header of linesOf(file)) {
+    timeMs = Date.parse(/"time":"([^"]+)"/.exec(header)?.[1] ?? '');
+    break;
+  }
+  return Number.isNaN(timeMs) ? (timeOf(name) ?? NaN) : timeMs;
 }
 
 function nameAt(time: number): string {

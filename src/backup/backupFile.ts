@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
-import { utf16OrderOf } from '../config/savedText.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
 import { NewerVersionError, SnapshotError } from '../server/stateMachine/stateMachine.js';
 import type { SnapshotLoader } from '../node/stateMachine.js';
+import { utf16OrderOf } from '../util/decodeText.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { BackupError, type BackupHeader, FORMAT, FORMAT_VERSION, Seal } from '../protocol/backupFormat.js';
 

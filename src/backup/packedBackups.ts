@@ -2,8 +2,8 @@
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { decodeText } from '../config/savedText.js';
 import { FORMAT } from '../protocol/backupFormat.js';
+import { decodeText } from '../util/decodeText.js';
 import { timeOf } from './backupDirectory.js';
 
 const SAMPLE_BYTES = 4_096;

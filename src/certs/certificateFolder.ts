@@ -4,8 +4,9 @@ import { isIP } from 'node:net';
 import { dirname } from 'node:path';
 import { domainToASCII } from 'node:url';
 import { ConfigError } from '../config/clusterFile.js';
-import { decodeText, shown } from '../config/savedText.js';
+import { shown } from '../config/savedText.js';
 import { certificatesOf, endOf, isVouchedFor, keyOf, tlsPathsIn } from '../config/tlsFiles.js';
+import { decodeText } from '../util/decodeText.js';
 import {
   authorityCertificate,
   clientCertificate,

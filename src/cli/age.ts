@@ -16,20 +16,34 @@ const UNITS_MS: ReadonlyMap<string, number> = new Map([
   ['w', 7 * DAY_MS],
   ['mo', 31 * DAY_MS],
   ['y', 366 * DAY_MS],
+  ['second', 1_000],
+  ['minute', MINUTE_MS],
+  ['hour', 60 * MINUTE_MS],
+  ['day', DAY_MS],
+  ['week', 7 * DAY_MS],
 ]);
 
-/** An age in milliseconds. A unit is required: a bare 30 would mean seconds, and remove nearly everything. */
+/** An age such as `90d` or `1h30m`, in milliseconds. A unit is required: a bare 30 would mean seconds, and remove nearly everything. */
 export function parseAge(text: string): number {
-  const [, count = '', unit = ''] = /^(\d+(?:\.\d+)?)([a-z]+)$/.exec(text) ?? [];
-  const unitMs = UNITS_MS.get(unit);
-  if (unitMs === undefined)
+  const parts = text
+    .split(/(?<=[a-z]) ?(?=\d)/)
+    .map((part) => /^(\d+(?:\.\d+)?) ?([a-z]+)$/.exec(part) ?? []);
+  const ms = parts.reduce(
+    (sum, [, count, unit = '']) =>
+      sum + Number(count) * (UNITS_MS.get(unit.replace(/(?<=...)s$/, '')) ?? NaN),
+    0,
+  );
+  // Beside days or years, as in `1y6m`, the `m` may stand for months.
+  const units = parts.map(([, , unit]) => unit);
+  const isAmbiguous = units.length > 1 && units.includes('m') && !units.includes('h') && !units.includes('s');
+  if (Number.isNaN(ms) || isAmbiguous)
     throw new InvalidArgumentError(
       'Write an age with its unit, such as 90d or 12h; the units are s, min, h, d, w, mo and y.',
     );
-  const ms = Number(count) * unitMs;
   if (ms > DAYS_MAX * DAY_MS) throw new InvalidArgumentError(`Write at most ${DAYS_MAX}d.`);
   // In restic and Borg, `m` stands for months.
-  if (unit === 'm')
+  const count = /^([\d.]+) ?m$/.exec(text)?.[1];
+  if (count !== undefined)
     warn(
       `${text} means minutes, so the cut-off is ${new Date(Date.now() - ms).toISOString()}; ` +
         `write ${count}mo for months, or ${count}min to silence this warning`,

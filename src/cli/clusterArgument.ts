@@ -10,7 +10,8 @@ import { MemberSurvey, type MembersAnswer } from '../client/memberSurvey.js';
 import { ConfigError, readClusterFile, type ClusterConfig } from '../config/clusterFile.js';
 import { shellWord } from '../config/ownCommand.js';
 import { withoutPlaceholders } from '../config/placeholder.js';
-import { decodeText, shown } from '../config/savedText.js';
+import { shown } from '../config/savedText.js';
+import { decodeText } from '../util/decodeText.js';
 import { sharedAddresses } from '../wire/net/addressBook.js';
 
 export const CLUSTER_VARIABLE = 'SURFSTORE_CLUSTER';

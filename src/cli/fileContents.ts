@@ -7,7 +7,7 @@ import { contentIn } from '../protocol/hashLists.js';
 import { Limiter, StoreRefusal } from '../sync/blockTransport.js';
 import { ClusterStore } from '../sync/clusterStore.js';
 import type { Content } from '../sync/plan.js';
-import { storedAmong, type UpdateResult } from '../sync/store.js';
+import { storedAmong, type UpdateResult, type Store } from '../sync/store.js';
 import { forEachOf } from '../util/concurrency.js';
 import { CommandError, EXIT, type Session } from './command.js';
 import { getFile } from './fileListing.js';
@@ -21,6 +21,12 @@ const BLOCKS_AT_ONCE = 16;
  */
 export class FileContents {
   readonly cluster: ClusterConfig;
+  /** The block store, with the timeout. */
+  readonly blocks: Pick<Store, 'storedBlocks' | 'putBlock' | 'getBlock'> = {
+    storedBlocks: (hashes) => this.limited(this.store.storedBlocks(hashes)),
+    putBlock: (hash, block) => this.limited(this.store.putBlock(hash, block)),
+    getBlock: (hash) => this.limited(this.store.getBlock(hash)),
+  };
   private readonly store: ClusterStore;
   private readonly timedOut = new AbortController();
   private waitReason: string | undefined;
@@ -100,10 +106,10 @@ export class FileContents {
     const group = new Map<string, Uint8Array>();
     let epoch: number | undefined;
     const sendGroup = async (): Promise<void> => {
-      const known = await this.limited(this.store.storedBlocks([...group.keys()]));
+      const known = await this.blocks.storedBlocks([...group.keys()]);
       epoch ??= known.epoch;
       await forEachOf(group, BLOCKS_AT_ONCE, async ([hash, block]) => {
-        if (!known.stored.has(hash)) await this.limited(this.store.putBlock(hash, block));
+        if (!known.stored.has(hash)) await this.blocks.putBlock(hash, block);
       });
       group.clear();
     };
@@ -124,7 +130,7 @@ export class FileContents {
 
   private async *blocksOf(name: string, content: Content): AsyncIterable<Uint8Array> {
     const fetch = async (hash: string): Promise<Uint8Array> => {
-      const block = await this.limited(this.store.getBlock(hash));
+      const block = await this.blocks.getBlock(hash);
       if (block !== undefined && keyOf(block) === hash) return block;
       throw new CommandError(
         `block ${hash} of ${JSON.stringify(name)} is ${block === undefined ? 'missing' : 'corrupt'}, so the ` +
@@ -141,10 +147,7 @@ export class FileContents {
 
   /** The epoch after a garbage collection has begun. @throws CommandError if the collection removed any of the blocks */
   private async epochWith(hashes: readonly string[]): Promise<number | undefined> {
-    const { stored, epoch } = await storedAmong(
-      { storedBlocks: (part) => this.limited(this.store.storedBlocks(part)) },
-      hashes,
-    );
+    const { stored, epoch } = await storedAmong(this.blocks, hashes);
     if (hashes.every((hash) => stored.has(hash))) return epoch;
     throw new CommandError(
       'blocks gc removed blocks during the upload, and nothing was stored: run it again',

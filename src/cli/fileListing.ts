@@ -9,12 +9,12 @@ import {
   type ServerStatus,
   type SurfStoreClient,
 } from '../client/index.js';
+import { listRecords } from '../protocol/pagedReads.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
 import { hashListToXml } from '../server/api/xmlrpc/fileXml.js';
 import type { ParsedValue } from '../wire/xmlrpc/index.js';
 import { FIND_MS } from './clusterArgument.js';
 import type { Session } from './command.js';
-import { listRecords } from './records.js';
 
 type Files = Map<string, FileInfo>;
 

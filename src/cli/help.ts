@@ -99,6 +99,8 @@ const EXAMPLES: readonly string[] = [
   'revert myconfig.txt notes.txt --to 120',
   'revert myconfig.txt photos/ --prefix --to 2026-12-01T15:00 --dry-run',
   'revert myconfig.txt db/ --prefix --keys --to 2h',
+  'revert myconfig.txt photos/ --prefix --from-backup backups --to 3d',
+  'log myconfig.txt photos/ --prefix --since 2h',
   'history status myconfig.txt',
   'history keep myconfig.txt --files 64MiB --files-for 30d',
   'history compact myconfig.txt --keys --before 7d',

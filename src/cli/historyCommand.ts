@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { HistoryStatus, MetadataClient, Moment } from '../client/index.js';
+import type { HistoryStatus, MetadataClient, Moment, NameSpace } from '../client/index.js';
 import { HISTORY_BYTES, HISTORY_BYTES_MAX } from '../protocol/history.js';
 import { parseAge } from './age.js';
 import { addOutputFlags, clientCommand, CommandError, EXIT, print, warn } from './command.js';
@@ -15,7 +15,9 @@ interface Flags {
 interface KeepFlags extends Flags {
   readonly files?: number;
   readonly keys?: number;
+  readonly for?: number;
   readonly filesFor?: number;
+  readonly keysFor?: number;
 }
 
 interface CompactFlags extends Flags {
@@ -36,12 +38,24 @@ export function historyCommand(program: Command): void {
     clientCommand(history, 'status', 'show the size of the history, and its oldest revision'),
   ).action((config: string, flags: Flags) => printStatus(config, flags, (client) => client.getHistory()));
   addOutputFlags(
-    clientCommand(history, 'keep', 'set the budgets; without flags, turn on each history that is off'),
+    clientCommand(
+      history,
+      'keep',
+      'set the retention time and the budgets; without flags, turn on each history that is off',
+    ),
   )
     .option('--files <size>', 'the budget for files, such as 16MiB; 0 discards their history', parseBudget)
     .option('--keys <size>', 'the budget for keys, such as 16MiB; 0 discards their history', parseBudget)
-    .option('--files-for <age>', 'how long blocks gc keeps replaced versions, such as 30d or 0s', (text) =>
-      Math.round(parseAge(text)),
+    .option(
+      '--for <age>',
+      'the retention time of files and keys, such as 30d or 0s; turns their history on',
+      parseRetention,
+    )
+    .option('--files-for <age>', 'the retention time of files alone, which blocks gc obeys', parseRetention)
+    .option(
+      '--keys-for <age>',
+      'the retention time of keys alone, which compactions by clients of etcd obey',
+      parseRetention,
     )
     .action((config: string, flags: KeepFlags) =>
       printStatus(config, flags, (client) => keep(client, flags)),
@@ -67,18 +81,33 @@ export function historyCommand(program: Command): void {
     });
 }
 
-async function keep(client: MetadataClient, { files, keys, filesFor }: KeepFlags): Promise<HistoryStatus> {
-  if ((files ?? keys ?? filesFor) === undefined) {
-    const now = await client.getHistory();
+async function keep(client: MetadataClient, flags: KeepFlags): Promise<HistoryStatus> {
+  const { files, keys, for: both, filesFor = both, keysFor = both } = flags;
+  const now = await client.getHistory();
+  if ((files ?? keys ?? filesFor ?? keysFor) === undefined)
     return client.keepHistory({
       files_bytes: now.files.bytes_max || HISTORY_BYTES,
       keys_bytes: now.keys.bytes_max || HISTORY_BYTES,
     });
-  }
-  const status = await client.keepHistory({ files_bytes: files, keys_bytes: keys, files_for_ms: filesFor });
-  if ((filesFor ?? 0) > 0 && status.files.bytes_max === 0)
-    warn('the retention time has no effect until the history of files is turned on: add --files 16MiB');
+  const firstBudget = (of: NameSpace): number | undefined =>
+    (both ?? 0) > 0 && now[of].bytes_max === 0 ? HISTORY_BYTES : undefined;
+  const status = await client.keepHistory({
+    files_bytes: files ?? firstBudget('files'),
+    keys_bytes: keys ?? firstBudget('keys'),
+    files_for_ms: filesFor,
+    keys_for_ms: keysFor,
+  });
+  for (const [of, forMs = 0] of [
+    ['files', filesFor],
+    ['keys', keysFor],
+  ] as const)
+    if (forMs > 0 && status[of].bytes_max === 0)
+      warn(`the retention time has no effect until the history of ${of} is turned on: add --${of} 16MiB`);
   return status;
+}
+
+function parseRetention(text: string): number {
+  return Math.round(parseAge(text));
 }
 
 function printStatus(
@@ -106,14 +135,13 @@ function statusText(status: HistoryStatus): string {
           time,
         ];
   });
-  const retention =
-    status.files_for_ms === 0
-      ? 'none, so blocks gc discards all replaced versions'
-      : withUnit(status.files_for_ms, AGE_UNITS);
+  const retention = (forMs: number, command: string): string =>
+    forMs === 0 ? `none, so ${command} discards all replaced versions` : withUnit(forMs, AGE_UNITS);
   return [
     table(['HISTORY', 'BUDGET', 'USED', 'CHANGES', 'OLDEST REVISION', 'OLDEST TIME'], rows),
     `current revision: ${status.revision}`,
-    `retention time of files: ${retention}`,
+    `retention time of files: ${retention(status.files_for_ms, 'blocks gc')}`,
+    `retention time of keys: ${retention(status.keys_for_ms ?? 0, 'etcdctl compact')}`,
   ].join('\n');
 }
 

@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { revisionMismatch } from '../client/errors.js';
 import { type KeyPage, type KeyStep, KeyValueClient, MetadataClient, type Moment } from '../client/index.js';
 import { shown } from '../config/savedText.js';
+import { listRecords } from '../protocol/pagedReads.js';
 import { plainTextOf } from '../protocol/records.js';
 import { treatOutputAs } from '../server/process/stdio.js';
 import { counted } from '../util/format.js';
@@ -24,7 +25,6 @@ import { noSuchKey } from './hints.js';
 import { parseLeaseId, withLeaseHint, type GivenLease } from './leaseCommand.js';
 import { logCommand } from './logCommand.js';
 import { atOption, missingAt } from './moment.js';
-import { listRecords } from './records.js';
 import { withMetadataClient } from './revisionCommands.js';
 
 interface Flags extends ValueFlags {

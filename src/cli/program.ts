@@ -1,5 +1,6 @@
 import { type Command, CommanderError } from 'commander';
 import { ClientError, isNothingListening } from '../client/errors.js';
+import { redirectWarnings } from '../client/ignoredArguments.js';
 import { ListenError } from '../server/listener/listener.js';
 import { ConfigError } from '../config/clusterFile.js';
 import { expandHomePaths } from '../config/homePaths.js';
@@ -15,7 +16,7 @@ import { blocksCommand } from './blocksCommand.js';
 import { certsCommand } from './certsCommand.js';
 import { faultCommands, fileCommands } from './clientCommands.js';
 import { clusterCommand } from './clusterCommand.js';
-import { CommandError, EXIT, START_ADVICE } from './command.js';
+import { CommandError, EXIT, START_ADVICE, warn } from './command.js';
 import { contentCommands } from './contentCommands.js';
 import { demoCommand } from './demoCommand.js';
 import { forgetCommand } from './forgetCommand.js';
@@ -110,6 +111,7 @@ function report(error: unknown): number {
 
 /** Runs the command of this process's command line, and sets its exit code. */
 export async function runProgram(): Promise<void> {
+  redirectWarnings((message) => warn(`warning: ${message}`));
   watchOutput();
   // An empty value counts as unset.
   if (process.env['SURFSTORE_LOG_LEVEL'] === '') delete process.env['SURFSTORE_LOG_LEVEL'];

@@ -1,45 +1,117 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import { backupFileAt } from '../backup/backupDirectory.js';
+import { readBackup } from '../backup/backupFile.js';
+import { backupPast } from '../backup/backupPast.js';
+import { SavedBlocks } from '../backup/savedBlocks.js';
 import { MetadataClient, type Moment } from '../client/index.js';
+import { shellWord } from '../config/ownCommand.js';
 import { isAttributesEntry } from '../protocol/treeNames.js';
-import { clientCommand, CommandError, EXIT } from './command.js';
-import { fileName, withContents } from './contentCommands.js';
-import { MOMENT_HELP, parseMoment } from './moment.js';
-import { Reverter } from './revert/reverter.js';
+import { NothingFoundError, Reverter, type RevertRequest } from '../revert/reverter.js';
+import { RevertError } from '../revert/store.js';
+import { explained } from './backupCommand.js';
+import { clientCommand, CommandError, EXIT, warn } from './command.js';
+import { withContents, fileName } from './contentCommands.js';
+import type { FileContents } from './fileContents.js';
+import { otherSpaceHint } from './hints.js';
+import { MOMENT_HELP, parseMoment, timeText } from './moment.js';
+import { RevertOutput } from './revertOutput.js';
+import { revertStore } from './revertStore.js';
 
 interface Flags {
   readonly timeout: number;
+  /** Required by `revert`, except with a backup. */
+  readonly to?: Moment;
+  readonly fromBackup?: string;
   readonly prefix?: boolean;
   readonly keys?: boolean;
   readonly deleteNewer?: boolean;
+  readonly overwriteExpiring?: boolean;
+  readonly partial?: boolean;
   readonly dryRun?: boolean;
 }
 
 export function revertCommands(program: Command): void {
-  clientCommand(program, 'undelete', 'restore the last version of a deleted file')
-    .argument('<name>', 'file name', fileName)
+  clientCommand(program, 'undelete', 'restore the last version of a deleted file or key')
+    .argument('<name>', 'name of a file or key', fileName)
+    .option('--keys', 'restore a key instead of a file')
     .option('--dry-run', 'only show the plan')
     .action((config: string, name: string, flags: Flags) =>
-      withReverter(config, name, flags, (reverter) => reverter.undelete()),
+      withReverter(config, requestOf(name, flags), flags, (reverter) => reverter.undelete()),
     );
+  const to = new Option('--to <when>', `${MOMENT_HELP}; log --prefix finds the revision`).argParser(
+    parseMoment,
+  );
   clientCommand(program, 'revert', 'restore files or keys to a past moment, by writing new versions')
     .argument('<name>', "name of a file or key; with --prefix, a prefix such as photos/, or '' for all names")
-    .requiredOption('--to <when>', MOMENT_HELP, parseMoment)
+    .addOption(to.makeOptionMandatory())
+    .on('option:from-backup', () => to.makeOptionMandatory(false))
     .option('--prefix', 'revert all names that begin with NAME')
     .option('--keys', 'revert keys instead of files')
     .option('--delete-newer', 'also delete the names that did not exist then')
+    .option(
+      '--overwrite-expiring',
+      'also restore permanent keys that have since got a lease or a time to live',
+    )
+    .option(
+      '--from-backup <path>',
+      'restore from a backup file, or from the newest backup in a directory that is not after --to',
+    )
+    .addOption(
+      new Option(
+        '--partial',
+        'if the history no longer reaches that revision, restore what it still has',
+      ).conflicts('fromBackup'),
+    )
     .option('--dry-run', 'only show the plan')
-    .action((config: string, name: string, flags: Flags & { to: Moment }) =>
-      withReverter(config, name, flags, (reverter) => reverter.revert(flags.to)),
-    );
+    .action(revert);
 }
 
-function withReverter(
+async function revert(config: string, name: string, flags: Flags): Promise<void> {
+  const { to, fromBackup } = flags;
+  const request = requestOf(name, flags);
+  if (typeof to === 'string') warn(`--to means ${timeText(to)}`);
+  if (fromBackup !== undefined) await revertToBackup(config, request, flags, fromBackup);
+  else if (to !== undefined) await withReverter(config, request, flags, (reverter) => reverter.revert(to));
+}
+
+async function revertToBackup(
   config: string,
-  name: string,
+  request: RevertRequest,
   flags: Flags,
-  action: (reverter: Reverter) => Promise<void>,
+  fromBackup: string,
 ): Promise<void> {
-  const { timeout, prefix = false, keys = false, deleteNewer = false, dryRun = false } = flags;
+  const { to } = flags;
+  if (typeof to === 'number')
+    throw new CommandError(
+      'with --from-backup, --to selects a backup by its time, and cannot be a revision',
+      EXIT.usage,
+    );
+  await explained(`cannot restore from ${fromBackup}`, async () => {
+    const file = await backupFileAt(fromBackup, to);
+    const [backup, saved] = [await readBackup(file), await SavedBlocks.beside(file)];
+    const savedAt = `${file} was saved at ${timeText(backup.header.time)}`;
+    if (to !== undefined && backup.header.time > to)
+      throw new CommandError(
+        `${savedAt}, which is after --to; name the directory of the backups, or an earlier file`,
+        EXIT.usage,
+      );
+    const isNewest = to === undefined && file !== fromBackup;
+    warn(isNewest ? `${savedAt}; if that is after the damage, select an earlier backup with --to` : savedAt);
+    await withReverter(config, request, { ...flags, fromBackup: file }, (reverter, { blocks }) =>
+      reverter.revertToBackup(backupPast(backup, saved, blocks, request)),
+    );
+  });
+}
+
+function requestOf(name: string, flags: Flags): RevertRequest {
+  const {
+    prefix = false,
+    keys = false,
+    deleteNewer = false,
+    overwriteExpiring = false,
+    partial = false,
+    dryRun = false,
+  } = flags;
   if (!prefix && name === '')
     throw new CommandError('the name is empty; to revert all names, add --prefix', EXIT.usage);
   if (!keys && isAttributesEntry(name))
@@ -47,13 +119,56 @@ function withReverter(
       'sync keeps attributes in this entry; revert the files or their folder instead',
       EXIT.usage,
     );
-  const scope = { of: keys ? 'keys' : 'files', name, isPrefix: prefix, deletesNewer: deleteNewer } as const;
+  if (!keys && overwriteExpiring)
+    throw new CommandError('only keys expire: --overwrite-expiring needs --keys', EXIT.usage);
+  return {
+    of: keys ? 'keys' : 'files',
+    name,
+    isPrefix: prefix,
+    deletesNewer: deleteNewer,
+    overwritesExpiring: overwriteExpiring,
+    allowsPartial: partial,
+    isDryRun: dryRun,
+  };
+}
+
+function withReverter(
+  config: string,
+  request: RevertRequest,
+  { timeout, fromBackup, partial }: Flags,
+  action: (reverter: Reverter, contents: FileContents) => Promise<void>,
+): Promise<void> {
+  const { of, name } = request;
+  const output = new RevertOutput(request);
+  // An age, or the newest backup, would mean a later moment in a second run.
+  const source = (): string =>
+    fromBackup === undefined
+      ? `--to ${output.plan?.to ?? 0}${partial === true ? ' --partial' : ''}`
+      : `--from-backup ${shellWord(fromBackup)}`;
   return withContents(config, timeout, async (contents) => {
     const client = new MetadataClient({ servers: contents.cluster.servers, deadlineMs: timeout });
+    const reverter = new Reverter(revertStore(client, contents), request, output);
+    let canUndo: boolean;
     try {
-      await action(new Reverter(client, contents, scope, dryRun));
+      canUndo = fromBackup === undefined || (await client.getHistory())[of].bytes_max > 0;
+      await action(reverter, contents);
+    } catch (error) {
+      if (output.plan !== undefined)
+        warn(`the revert is incomplete; to continue, run revert with ${source()}`);
+      if (!(error instanceof RevertError)) throw error;
+      const hint =
+        error instanceof NothingFoundError
+          ? await otherSpaceHint(client, request, of === 'keys' ? 'omit --keys' : 'add --keys')
+          : '';
+      throw new CommandError(error.message + hint);
     } finally {
       client.close();
     }
+    output.end(
+      reverter.report,
+      canUndo,
+      (flag) =>
+        `surfstore revert ${shellWord(config)} --keys --prefix ${source()} ${flag} -- ${shellWord(name)}`,
+    );
   });
 }

@@ -50,6 +50,7 @@ interface SyncFlags {
   readonly allow: readonly SafetyCheckKind[];
   readonly deadline?: number;
   readonly dryRun?: boolean;
+  readonly fetchMissing?: boolean;
   readonly json?: boolean;
   readonly limit?: number;
   readonly prefix?: string;
@@ -74,6 +75,8 @@ interface SyncJob extends SyncArguments {
   /** The store of the last sync, if the next one may reuse it. */
   kept?: { readonly store: ClusterStore; readonly addresses: string } | undefined;
   members?: MemberTracker;
+  /** A watch fetches missing files only at its start, or it could never sync a deletion. */
+  hasSynced?: true;
   watch?: { readonly watcher: FolderWatcher; readonly incremental: IncrementalState };
   /** The rules of the last incremental round. They cache a result for each name, so a full round discards them. */
   rules?: IgnoreRules | undefined;
@@ -96,6 +99,10 @@ export function syncCommand(program: Command): void {
       '--deadline <duration>',
       'give up after this time, such as 500ms, 5s or 2m (default: wait)',
       parseDuration,
+    )
+    .option(
+      '--fetch-missing',
+      'download the files that were deleted here, instead of deleting them in the store',
     )
     .option('--limit <rate>', 'limit the transfer rate, such as 2MB/s', parseRate)
     .option('--trash-days <days>', 'keep replaced and deleted files for this many days', parseDays, 30)
@@ -298,6 +305,7 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       blockSize,
       host: hostname(),
       allowed: new Set(flags.allow),
+      fetchesMissing: flags.fetchMissing === true && job.hasSynced !== true,
       isDryRun: flags.dryRun === true,
       ...rules,
       smallFilesAtOnce: flags.limit === undefined ? undefined : TRANSFERS_AT_ONCE,
@@ -311,6 +319,7 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       isStopping: () => stopper.isStopping,
     };
     const result = await syncFolder(options, watch?.incremental);
+    job.hasSynced = true;
     job.rules = result.isIncremental && rules;
     if (result.isIncremental !== true) watch?.watcher.watchFiles(watch.incremental.linked);
     // A new store asks the servers what they support. That costs more than one change, and reveals a higher level.

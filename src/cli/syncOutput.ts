@@ -117,7 +117,7 @@ export function textReport(isVerbose: boolean, isDryRun: boolean): SyncReport {
     },
     safetyCheck: ({ kind, reason }) => {
       hideBar();
-      warn(`stopped: ${reason} (to sync nevertheless: --allow ${kind})`);
+      warn(`stopped: ${reason}${adviceFor({ kind, reason })} (to sync nevertheless: --allow ${kind})`);
     },
     result: ({ operations, left }) => {
       for (const { name, reason } of left)
@@ -190,4 +190,13 @@ function sizeText(bytes: number): string {
   let amount = bytes;
   while (amount >= 1_000 && unit < units.length - 1) [amount, unit] = [amount / 1_000, unit + 1];
   return `${unit === 0 ? amount : amount.toFixed(1)} ${units[unit] ?? ''}`;
+}
+
+/** Precedes the flag that overrides the check, which would spread a deletion. */
+function adviceFor({ kind, reason }: SafetyCheck): string {
+  if (kind === 'mass-deletion' && reason.endsWith('folder'))
+    return '; a revert with --delete-newer may be the cause, and log --prefix shows what has happened';
+  return kind === 'mass-deletion' || kind === 'empty-folder'
+    ? '; to get the files back: --fetch-missing'
+    : '';
 }

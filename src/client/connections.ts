@@ -3,7 +3,7 @@ import { HttpClient, HttpError } from '../wire/http/client.js';
 import { lineOf } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf, endpointOf, type Endpoint } from '../wire/net/connections.js';
 import { errorKindOf, errorTable, ServiceError, type FailureOutcome } from '../protocol/errors.js';
-import { HISTORY_LEVEL } from '../protocol/history.js';
+import { HISTORY_LEVEL, RETENTION_LEVEL } from '../protocol/history.js';
 import { REVISIONS_LEVEL, type Step } from '../protocol/records.js';
 import type { RequestId, JsonValue, KeyPage } from '../protocol/command.js';
 import {
@@ -27,6 +27,7 @@ import {
   type Failure,
   kindOfWord,
 } from './errors.js';
+import { warnOnce } from './ignoredArguments.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { timerMs } from './operation.js';
 import { jsonOf, type KeyPageQuery } from './values.js';
@@ -207,6 +208,10 @@ const HISTORY_PATHS = {
   '/leases/revoke': 'deleted',
 } as const;
 
+/** The same for release 0.5. */
+const RETENTION_PATHS = { '/history/activity': 'bursts', '/history/preview-forget': 'versions' } as const;
+const RETENTION_MEMBER = /keephistory has no member "keys_for_ms"|getchanges has no member "partial"/;
+
 /** How release 0.4 refuses the members that later releases have added to its calls. */
 const NEWER_MEMBER =
   /(?:getrecords has no member "at|getchanges has no member "(?:at|every_change)|on a file has no member "restore|on a key has no member "(?:lease|encoding|binary_name))"/;
@@ -218,6 +223,7 @@ const RESULT_MEMBERS = {
   '/feed': 'cursor',
   '/transactions': 'applied',
   ...HISTORY_PATHS,
+  ...RETENTION_PATHS,
 } as const;
 
 /** The HTTP connections for calls that use revisions, and for their sessions. */
@@ -243,6 +249,12 @@ export class RecordConnections implements Carrier<RecordCall, MessageAnswer> {
       if (!(error instanceof HttpError)) throw error;
       return { failure: denialOf(error) ?? lostCall(error) };
     }
+    if (page.status === 404 && path in RETENTION_PATHS)
+      return { failure: olderServer(server, path, RETENTION_LEVEL) };
+    if (page.status === 400 && RETENTION_MEMBER.test(page.text))
+      return {
+        failure: olderServer(server, 'a retention time for keys or partial reverts', RETENTION_LEVEL),
+      };
     if (page.status === 404)
       return { failure: olderServer(server, path, path in HISTORY_PATHS ? HISTORY_LEVEL : REVISIONS_LEVEL) };
     if (page.status === 400 && NEWER_MEMBER.test(page.text))
@@ -250,6 +262,7 @@ export class RecordConnections implements Carrier<RecordCall, MessageAnswer> {
     if (page.status !== 200 && page.status !== 201) return { failure: failedCall(page) };
     const result = parsed(page.text);
     if (!isObject(result) || !(RESULT_MEMBERS[path] in result)) throw unexpected(`a result of ${path}`);
+    if ('warning' in result) warnOnce(String(result['warning']));
     return { value: result as MessageAnswer };
   }
 

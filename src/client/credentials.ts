@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { ConfigError } from '../config/clusterFile.js';
-import { decodeText } from '../config/savedText.js';
+import { decodeText } from '../util/decodeText.js';
 import { messageOf } from '../util/errors.js';
 import { canBeToken, type Credentials } from '../wire/net/credentials.js';
 import { BEGIN, certificatesIn } from '../wire/net/pem.js';

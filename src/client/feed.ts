@@ -1,16 +1,6 @@
 // Follows a listing and its change feed, page by page.
-import type {
-  ChangePage,
-  FileRecord,
-  KeyRecord,
-  NamedRecord,
-  NameSpace,
-  RemovedRecord,
-} from '../protocol/records.js';
+import type { ChangePage, NamedRecord } from '../protocol/records.js';
 import { isCursorRefused } from './errors.js';
-
-/** A {@link FileRecord} in a page of files, a {@link KeyRecord} in a page of keys, or a {@link RemovedRecord} in either. */
-export type RecordOf<Of extends NameSpace> = (Of extends 'files' ? FileRecord : KeyRecord) | RemovedRecord;
 
 /**
  * What {@link MetadataClient.watch} yields. Apply the batches to a local copy, as in

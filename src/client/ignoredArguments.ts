@@ -3,12 +3,18 @@
 /** A program that passes data as options could otherwise cause new warnings without end. */
 const WARNINGS_MAX = 100;
 const warned = new Set<string>();
+let emit = (message: string): void => process.emitWarning(message, 'SurfStoreWarning');
 
 /** Emits a process warning, unless the same one has been emitted before. */
 export function warnOnce(message: string): void {
   if (warned.has(message) || warned.size >= WARNINGS_MAX) return;
   warned.add(message);
-  process.emitWarning(message, 'SurfStoreWarning');
+  emit(message);
+}
+
+/** For the command line, which prints warnings in its own format. */
+export function redirectWarnings(print: (message: string) => void): void {
+  emit = print;
 }
 
 /** The members of `OperationOptions`. */

@@ -38,7 +38,7 @@ export {
   type MetadataClientOptions,
   type TransactionOptions,
 } from './metadataClient.js';
-export type { RecordOf, WatchBatch } from './feed.js';
+export type { WatchBatch } from './feed.js';
 export type { Lease } from './lease.js';
 export type { Lock, LockOptions } from './lock.js';
 export {
@@ -71,12 +71,15 @@ export type {
   KeyStep,
   NamedRecord,
   NameSpace,
+  RecordOf,
   Records,
   RemovedRecord,
   Step,
   TransactionOutcome,
 } from '../protocol/records.js';
+export type { Activity, Burst, BurstKind } from '../protocol/activity.js';
 export type {
+  ForgetPreview,
   GrantedLease,
   HistorySettings,
   HistoryStatus,

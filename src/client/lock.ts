@@ -8,10 +8,11 @@ import {
   type KeyRecord,
   type KeyStep,
   type TransactionOutcome,
+  type RecordOf,
 } from '../protocol/records.js';
 import { disposable } from './cancellation.js';
 import { ClientError, conflict } from './errors.js';
-import { followPages, POLL_MS, type FollowedPage, type RecordOf } from './feed.js';
+import { followPages, POLL_MS, type FollowedPage } from './feed.js';
 import { LIMITS, warnOfArguments, warnOnce } from './ignoredArguments.js';
 import { KeepAlive, USABLE_SHARE } from './keepAlive.js';
 import type { OperationOptions } from './operation.js';

@@ -1,3 +1,4 @@
+import type { Activity } from '../protocol/activity.js';
 import type {
   GrantedLease,
   HistorySettings,
@@ -5,6 +6,7 @@ import type {
   LeasePage,
   Moment,
   VersionPage,
+  ForgetPreview,
 } from '../protocol/history.js';
 import type {
   ChangePage,
@@ -13,6 +15,7 @@ import type {
   Records,
   Step,
   TransactionOutcome,
+  RecordOf,
 } from '../protocol/records.js';
 import { setTimeout } from '../util/realTime.js';
 import { cancellable } from './cancellation.js';
@@ -26,14 +29,7 @@ import {
 } from './connections.js';
 import { credentialsOf } from './credentials.js';
 import { ClientError } from './errors.js';
-import {
-  batchesOf,
-  followPages,
-  POLL_MS,
-  type FollowedPage,
-  type RecordOf,
-  type WatchBatch,
-} from './feed.js';
+import { batchesOf, followPages, POLL_MS, type FollowedPage, type WatchBatch } from './feed.js';
 import { LIMITS, warnInMethods } from './ignoredArguments.js';
 import { CALLER, FOR_LOCK, HELD, RENEWALS } from './internals.js';
 import type { KeepAlive } from './keepAlive.js';
@@ -197,6 +193,15 @@ export class MetadataClient {
     query: ChangeQuery<Of> & OneName & HistoryQuery,
     options?: OperationOptions,
   ): Promise<ChangePage<RecordOf<Of>>>;
+  /**
+   * With `partial`, `at` may be a revision before the history, and the listing has the oldest known version of each name.
+   * Only a record whose revision is at most `at` was current then; the past of all other names is unknown.
+   */
+  getChanges<Of extends NameSpace>(
+    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+    query: ChangeQuery<Of> & OneName & HistoryQuery & { readonly partial?: boolean | undefined },
+    options?: OperationOptions,
+  ): Promise<ChangePage<RecordOf<Of>>>;
   async getChanges<Of extends NameSpace>(
     query: ChangeQuery<Of> & OneName & HistoryQuery,
     options: OperationOptions = {},
@@ -309,6 +314,24 @@ export class MetadataClient {
     options: OperationOptions = {},
   ): Promise<VersionPage<RecordOf<Of>>> {
     return read(this[CALLER], '/versions', requireObject(query, "{ of: 'files', name: 'a.txt' }"), options);
+  }
+
+  /** Summarizes the recent changes under a prefix, including deletions. `limit` is from 1 to 1,000 bursts, by default 30. */
+  async getActivity(
+    query: {
+      readonly of: NameSpace;
+      readonly prefix?: string | undefined;
+      readonly since?: Moment | undefined;
+      readonly limit?: number | undefined;
+    },
+    options: OperationOptions = {},
+  ): Promise<Activity> {
+    return read(this[CALLER], '/history/activity', requireObject(query, "{ of: 'keys' }"), options);
+  }
+
+  /** Counts the old versions that {@link SurfStoreClient.forgetDeleted} would discard. Needs the permission `operate`. */
+  async previewForget(olderThanMs: number, options: OperationOptions = {}): Promise<ForgetPreview> {
+    return read(this[CALLER], '/history/preview-forget', { seconds: Math.ceil(olderThanMs / 1000) }, options);
   }
 
   /** Reads the budget, the size and the oldest revision of the history of files, and of keys. */
@@ -426,6 +449,8 @@ warnInMethods('MetadataClient', MetadataClient.prototype, {
   deletePrefix: [2, [...LIMITS, 'all']],
   getHistory: [1, LIMITS],
   getVersions: [2, LIMITS],
+  getActivity: [2, LIMITS],
+  previewForget: [2, LIMITS],
   keepHistory: [2, LIMITS],
   compactHistory: [2, LIMITS],
   holdHistory: [2, LIMITS],

@@ -15,11 +15,12 @@
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { decodeText } from '../util/decodeText.js';
 import { shareAcrossBuilds } from '../util/errors.js';
 import { addressOf } from '../wire/net/connections.js';
 import { redactUrls } from '../wire/net/credentials.js';
 import { AddressError, parseAddress } from './address.js';
-import { decodeText, shown } from './savedText.js';
+import { shown } from './savedText.js';
 
 export { addressOf };
 

@@ -2,10 +2,10 @@ import { constants, createPrivateKey, type KeyObject, type X509Certificate } fro
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { domainToASCII } from 'node:url';
+import { decodeText } from '../util/decodeText.js';
 import { certificatesIn } from '../wire/net/pem.js';
 import { certificateErrorText, tryHandshake, WRONG_NAME } from '../wire/net/tlsClient.js';
 import { ConfigError } from './clusterFile.js';
-import { decodeText } from './savedText.js';
 import { WatchedFiles } from './watchedFiles.js';
 
 /** The contents of the directory of `--tls`. */

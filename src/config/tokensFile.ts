@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { statSync } from 'node:fs';
+import { decodeText } from '../util/decodeText.js';
 import { type Grant, isGranted, parseGrant } from '../util/grants.js';
 import { ConfigError } from './clusterFile.js';
-import { decodeText } from './savedText.js';
 import { WatchedFiles } from './watchedFiles.js';
 
 /** The levels of access. Each level includes those before it. */

@@ -4,6 +4,9 @@ import type { NamedRecord } from './records.js';
 /** The feature level of history, leases, binary values and the deletion of a prefix. */
 export const HISTORY_LEVEL = 3;
 
+/** The feature level of a retention time for keys, and of timestamps that survive a wrong clock. */
+export const RETENTION_LEVEL = 4;
+
 /** The budget that a new durable cluster has for the history of files, and again for that of keys. */
 export const HISTORY_BYTES = 16 * 1024 * 1024;
 export const HISTORY_BYTES_MAX = 1024 * 1024 * 1024;
@@ -27,6 +30,11 @@ export interface VersionPage<R extends NamedRecord = NamedRecord> {
   readonly oldest: number;
 }
 
+export interface VersionsAndRenames extends VersionPage {
+  /** The versions of a file that a transaction has moved here from another name, if there are any. */
+  readonly renames?: readonly { readonly revision: number; readonly from: string }[];
+}
+
 /** The history of files, or of keys. */
 export interface HistoryUsage {
   /** The budget; 0 if no history is kept. */
@@ -46,6 +54,15 @@ export interface HistoryStatus {
   readonly keys: HistoryUsage;
   /** The retention time: garbage collection keeps the versions of files for this long after they were replaced. */
   readonly files_for_ms: number;
+  /** The retention time of keys, if one is set: a compaction through the etcd API keeps their versions for this long. */
+  readonly keys_for_ms?: number;
+}
+
+/** The old versions of files that a purge of tombstones discards with them. */
+export interface ForgetPreview {
+  readonly versions: number;
+  /** Those of the versions that are within the retention time. */
+  readonly retained: number;
 }
 
 /** New settings for the history. An omitted setting keeps its value, and a budget of 0 discards that history. */
@@ -53,6 +70,8 @@ export interface HistorySettings {
   readonly files_bytes?: number | undefined;
   readonly keys_bytes?: number | undefined;
   readonly files_for_ms?: number | undefined;
+  /** Needs feature level 4. */
+  readonly keys_for_ms?: number | undefined;
 }
 
 /** A lease that was granted or renewed. */

@@ -61,6 +61,8 @@ export interface Records {
   readonly revision: number;
   readonly files: readonly (FileRecord | RemovedRecord)[];
   readonly keys: readonly (KeyRecord | RemovedRecord)[];
+  /** Present if `at` is a time, and the timestamps leave a doubt about the version of a selected name. */
+  readonly warning?: string;
 }
 
 /**
@@ -138,3 +140,6 @@ export function liveRecord(record: NamedRecord | undefined): FileRecord | KeyRec
   if (record === undefined || 'removed' in record) return undefined;
   return 'hashlist' in record && isTombstone(record.hashlist) ? undefined : record;
 }
+
+/** A {@link FileRecord} in a page of files, a {@link KeyRecord} in a page of keys, or a {@link RemovedRecord} in either. */
+export type RecordOf<Of extends NameSpace> = (Of extends 'files' ? FileRecord : KeyRecord) | RemovedRecord;

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { decodeText } from '../config/savedText.js';
+import { decodeText } from '../util/decodeText.js';
 
 /** The facts about a file that the client needs. Symbolic links are `other`: they are never followed. */
 export interface FileStat {

@@ -7,8 +7,8 @@ import { unescape } from 'node:querystring';
 import { setTimeout as sleep } from 'node:timers/promises';
 import lockfile from 'proper-lockfile';
 import { homeDirectory } from '../config/homePaths.js';
-import { decodeText } from '../config/savedText.js';
 import { OWN_FOLDER } from '../protocol/treeNames.js';
+import { decodeText } from '../util/decodeText.js';
 import { systemCodeOf, unlessRefused } from './fileSystem.js';
 
 /** Remembers, outside of the folder, which folder was synced at this place. */

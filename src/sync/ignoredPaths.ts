@@ -1,4 +1,5 @@
 import { attributesEntryOf, isAttributesEntry, directoryOf } from '../protocol/treeNames.js';
+import { fetchAgain } from './missingFiles.js';
 import type { Scan } from './scan.js';
 import type { SyncState } from './state.js';
 
@@ -20,10 +21,6 @@ export function followIgnoreRules(state: SyncState, scan: Scan, isIgnored: (path
     // A pending update may still add a record.
     if (skipped.has(name) || intents.has(path) || intents.has(entry)) continue;
     state.setIgnored(path, false);
-    if ((name === path ? scan.files : scan.folders).has(name)) continue;
-    state.rebase(path, undefined);
-    state.setAttributes(path, undefined);
-    // The attributes of its folder are read again, which brings back an empty subfolder.
-    state.rebase(entry, undefined);
+    if (!(name === path ? scan.files : scan.folders).has(name)) fetchAgain(state, path);
   }
 }

@@ -1,6 +1,6 @@
-import { decodeText } from '../config/savedText.js';
 import { contentIn, hashListOf } from '../protocol/hashLists.js';
 import { INDEX_FILE } from '../protocol/treeNames.js';
+import { decodeText } from '../util/decodeText.js';
 import { readBytes, reasonOf, replaceText, unlessRefused, type FileSystem } from './fileSystem.js';
 import type { LeftFile } from './names.js';
 import type { BaseFile } from './plan.js';

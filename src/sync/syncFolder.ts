@@ -3,6 +3,7 @@ import { problemOfName, OWN_FOLDER } from '../protocol/treeNames.js';
 import { pushAll } from '../util/arrays.js';
 import { AttributeSync } from './attributeSync.js';
 import type { SyncedView } from './attributeView.js';
+import { fetchMissing } from './missingFiles.js';
 import { checksBeforePlan, checksOnPlan, renamesIn, usableBase, type SafetyCheck } from './safetyChecks.js';
 import { baseOfCopy, isCopy } from './copiedFolder.js';
 import { reasonOf, systemCodeOf, unlessRefused } from './fileSystem.js';
@@ -194,6 +195,7 @@ class Sync {
     if (marker === undefined || header.prefix !== prefix || view.map.files.size === 0)
       await this.checkPrefix();
     const isCopied = marker !== undefined && (await isCopy(state, view.scan, last !== undefined));
+    if (this.options.fetchesMissing === true) fetchMissing(state, view.scan);
     const selection = this.select(view, state);
     const { trees } = selection;
     const failedChecks = checksBeforePlan(trees, {

@@ -23,6 +23,8 @@ export interface SyncOptions extends IgnoreRules {
   readonly host: string;
   /** The safety checks that the user has overridden. */
   readonly allowed: ReadonlySet<SafetyCheckKind>;
+  /** Downloads the files that the folder lacks, instead of deleting them in the store. */
+  readonly fetchesMissing?: boolean;
   /** Only the plan is made; nothing changes anywhere. */
   readonly isDryRun: boolean;
   /**

@@ -9,6 +9,7 @@ const layers = [
   ['util'],
   ['raft', 'wire'],
   ['protocol', 'config'],
+  ['revert'],
   ['node', 'client'],
   ['server', 'sync'],
   ['backup', 'certs', 'dashboard'],

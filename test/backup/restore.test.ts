@@ -146,7 +146,12 @@ describe('restoring a backup', () => {
     const { state } = await contentOf(first, path);
     const restored = JSON.parse(state.snapshot(Infinity).next().value ?? '') as unknown[];
     const epoch = { epoch: state.epoch.current };
-    const revisions = { first: firstRevision, offset: firstRevision - state.lastApplied, timelines: [] };
+    const revisions = {
+      first: firstRevision,
+      offset: firstRevision - state.lastApplied,
+      timelines: [],
+      restoredAt: firstRevision,
+    };
     expect(restored.filter((record) => !Object.hasOwn(record as object, 'results'))).to.have.deep.members([
       ...[{ level: 2 }, ['gone', 2, ['0'], 1798000000000], { forgotten: 3, version: 7 }],
       ...[epoch, { revisions }],

@@ -1,3 +1,4 @@
+import { mock } from 'node:test';
 import { expect } from 'chai';
 import { InvalidArgumentError } from 'commander';
 import { parseMoment } from '../../src/cli/moment.js';
@@ -13,9 +14,21 @@ describe('a moment on the command line', () => {
   ] as const)
     it(`may be ${text}`, () => expect(parseMoment(text)).to.equal(moment));
 
-  it('may be an age', () => {
-    const began = Date.now();
-    expect(new Date(parseMoment('2h')).getTime() + 7_200_000).to.be.within(began, Date.now());
+  for (const age of ['1.5h', '1h30m', '1h 30min ago', '90 minutes ago'])
+    it(`may be the age ${age}`, () => {
+      const began = Date.now();
+      expect(new Date(parseMoment(age)).getTime() + 5_400_000).to.be.within(began, Date.now());
+    });
+
+  it('may be a time of today or yesterday', () => {
+    mock.timers.enable({ apis: ['Date'], now: new Date(2020, 11, 1, 12) });
+    try {
+      expect(parseMoment('9:05')).to.equal(new Date(2020, 11, 1, 9, 5).toISOString());
+      expect(parseMoment('yesterday 15:00:30')).to.equal(new Date(2020, 10, 30, 15, 0, 30).toISOString());
+      expect(() => parseMoment('15:00')).to.throw('"yesterday 15:00"');
+    } finally {
+      mock.timers.reset();
+    }
   });
 
   for (const text of [

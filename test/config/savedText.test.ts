@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
-import { decodeText } from '../../src/config/savedText.js';
+import { decodeText } from '../../src/util/decodeText.js';
 
 describe('a text file that is not Unicode', () => {
   it('is read as Python reads Windows-1252; the five unassigned bytes keep their values', () => {

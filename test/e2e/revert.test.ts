@@ -110,6 +110,17 @@ describe('revert and undelete', function () {
     expect(tree()).to.deep.equal([a, b, c]);
   });
 
+  it('upload the blocks of a backup again if a garbage collection has overtaken them', async () => {
+    const collect = 'admin blocks gc --grace 0s';
+    await server.output(
+      `echo saved | surfstore put - app/epoch; admin backup save backups; surfstore rm app/epoch`,
+    );
+    await server.client.keepHistory({ files_bytes: 0 });
+    const { status, stderr } = await raced('surfstore revert app/epoch --from-backup backups', collect);
+    expect(status, stderr).to.equal(0);
+    expect(await server.output('surfstore cat app/epoch')).to.equal('saved\n');
+  });
+
   it('restore keys, except for those that expire and the id of the cluster', async () => {
     const { id } = await server.client.grantLease(600_000);
     const revision = await server.write(
@@ -126,8 +137,14 @@ describe('revert and undelete', function () {
       { key: 'new', value: 2 },
       { key: 'surfstore/cluster', value: ['new'] },
     );
-    const output = await server.output(`admin revert '' --prefix --keys --to ${revision} --delete-newer`);
+    const {
+      status,
+      stdout: output,
+      stderr,
+    } = await server.run(`admin revert '' --prefix --keys --to ${revision} --delete-newer`);
     expect(output).to.include('2 restored, 1 deleted, 3 skipped');
+    expect(stderr).to.include('"leased" did not expire then');
+    expect(status).to.equal(0);
     expect(await server.values('lock', 'leased', 'gone', 'new', 'surfstore/cluster')).to.deep.equal([
       undefined,
       2,

@@ -1,6 +1,6 @@
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { decodeText } from '../../../src/config/savedText.js';
+import { decodeText } from '../../../src/util/decodeText.js';
 import { createFolder } from '../../output/files.js';
 import { UsageError } from '../../flags.js';
 import type { GradingListener, GradingOptions } from '../gradingRun.js';

@@ -1,6 +1,6 @@
 import { readdirSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { decodeText } from '../../../src/config/savedText.js';
+import { decodeText } from '../../../src/util/decodeText.js';
 import { UsageError } from '../../flags.js';
 import { isLitter, within } from '../subject/submissionFolder.js';
 

@@ -1,6 +1,6 @@
 import { chmodSync, closeSync, openSync, readFileSync, readSync, statSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { decodeText } from '../../../src/config/savedText.js';
+import { decodeText } from '../../../src/util/decodeText.js';
 import { wordsOf } from './template.js';
 
 const HEAD_BYTES = 1_024;

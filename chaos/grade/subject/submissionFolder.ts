@@ -19,7 +19,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
-import { decodeText } from '../../../src/config/savedText.js';
+import { decodeText } from '../../../src/util/decodeText.js';
 import { giveToUser, type Confinement } from './confinement.js';
 
 const CHUNK_BYTES = 1_048_576;

@@ -194,7 +194,7 @@ export const blockMutations: readonly Mutation[] = [
     id: 'b19',
     title: 'blocks fill the disk to the last byte',
     source: ours,
-    edits: [{ file: directory, find: 'free - this.arriving >= reserve', replace: 'free >= this.arriving' }],
+    edits: [{ file: directory, find: 'free - unwrittenBytes >= reserve', replace: 'free >= unwrittenBytes' }],
   },
   {
     id: 'b20',

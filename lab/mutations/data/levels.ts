@@ -39,7 +39,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'only servers that have seen an older release keep a downgrade possible',
     levels,
-    'sender.isUpgrading === true || ',
+    'sender.isUpgrading === true ? 0 : ',
     '',
   ],
   [
@@ -150,9 +150,9 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     'core.lastIndex > 1) return;',
   ],
   [
-    'a new cluster begins at level 3 beside an older version',
+    'a new cluster begins at the highest level beside an older version',
     levels,
-    'this.isUpgrading ? MEMBERSHIP_LEVEL : this.supported',
+    'Math.min(Math.max(MEMBERSHIP_LEVEL, this.lowestSeen), this.supported)',
     'this.supported',
   ],
   ['a transaction enters the log below level 2', node, ' && needed > current)', ' && false)'],

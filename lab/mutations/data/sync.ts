@@ -2,6 +2,7 @@ import type { Mutation } from '../mutation.js';
 
 const plan = 'src/sync/plan.ts';
 const names = 'src/sync/names.ts';
+const treeNames = 'src/protocol/treeNames.ts';
 const brakes = 'src/sync/safetyChecks.ts';
 const upload = 'src/sync/upload.ts';
 const download = 'src/sync/download.ts';
@@ -96,14 +97,14 @@ export const syncMutations: readonly Mutation[] = [
   mutation(
     'y10',
     'a name may lead out of the folder',
-    names,
+    treeNames,
     "part === '' || part === '.' || part === '..'",
     "part === '' || part === '.'",
   ),
   mutation(
     'y11',
     'names that differ only in Unicode form overwrite each other',
-    plan,
+    treeNames,
     "name.normalize('NFC').toLowerCase().normalize('NFC')",
     'name.toLowerCase()',
   ),

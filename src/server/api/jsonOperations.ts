@@ -29,6 +29,7 @@ import {
   checkVersionQuery,
   checkSpace,
   checkLeaseId,
+  checkActivityQuery,
 } from '../service/revisionInput.js';
 import type { RecordService } from '../service/recordService.js';
 import type { Services } from '../service/services.js';
@@ -67,12 +68,17 @@ export function runOperation(
   if (request !== undefined && header !== undefined)
     throw new InputError('give the request id either as "request" or as Idempotency-Key, not as both');
   const deadline = new Deadline(checkTimeout(given['timeout_ms'] ?? TIMEOUT_MS));
-  return run(given, {
+  const context = {
     principal,
     caller,
     deadline,
     request: request === undefined ? header : requestIdFrom(request),
-  });
+  };
+  if (members.includes('request')) return run(given, context);
+  let warning: string | undefined;
+  return run(given, { ...context, warn: (text) => (warning = text) }).then((result) =>
+    warning === undefined ? result : { ...result, warning },
+  );
 }
 
 export function jsonOperations(
@@ -102,7 +108,18 @@ function revisionOperations(service: RecordService, names: ServerOptions['names'
       parameter: 'query',
       path: '/feed',
       needs: 'prefix read',
-      members: ['of', 'prefix', 'name', 'cursor', 'limit', 'wait_ms', 'at', 'every_change', 'binary_names'],
+      members: [
+        'of',
+        'prefix',
+        'name',
+        'cursor',
+        'limit',
+        'wait_ms',
+        'at',
+        'every_change',
+        'binary_names',
+        'partial',
+      ],
       example: '{"of": "keys", "prefix": "config/"}',
       help:
         'Takes {of, prefix or name, cursor, limit, wait_ms}, where of is "files" or "keys", and gives {records, revision, cursor, ' +
@@ -166,6 +183,27 @@ function historyOperations(service: HistoryService): JsonOperation[] {
       run: (given, context) => service.versions(checkVersionQuery(given), context),
     },
     {
+      name: 'getactivity',
+      parameter: 'query',
+      path: '/history/activity',
+      needs: 'prefix read',
+      members: ['of', 'prefix', 'since', 'limit'],
+      example: '{"of": "files", "prefix": "photos/"}',
+      help: 'Takes {of, prefix, since, limit}, and gives {bursts, more, oldest, truncated}: a summary of the recent changes, newest first.',
+      run: (given, context) => service.activity(checkActivityQuery(given), context),
+    },
+    {
+      name: 'previewforget',
+      parameter: 'query',
+      path: '/history/preview-forget',
+      needs: 'operate',
+      members: ['seconds'],
+      example: '{"seconds": 7776000}',
+      help: 'Takes {seconds}, and gives {versions, retained}: the old versions of files that forgetDeleted with this age would discard.',
+      run: ({ seconds }, context) =>
+        service.previewForget(1000 * checkRange('seconds', seconds, 0, 2 ** 31 - 1), context),
+    },
+    {
       name: 'gethistory',
       parameter: 'options',
       path: '/history',
@@ -180,17 +218,18 @@ function historyOperations(service: HistoryService): JsonOperation[] {
       parameter: 'settings',
       path: '/history/keep',
       needs: 'operate',
-      members: ['files_bytes', 'keys_bytes', 'files_for_ms', 'request'],
+      members: ['files_bytes', 'keys_bytes', 'files_for_ms', 'keys_for_ms', 'request'],
       example: '{"files_bytes": 16777216, "keys_bytes": 16777216}',
-      help: 'Takes {files_bytes, keys_bytes, files_for_ms, request}, changes the given settings, and answers as gethistory.',
+      help: 'Takes {files_bytes, keys_bytes, files_for_ms, keys_for_ms, request}, changes the given settings, and answers as gethistory.',
       run: (given, context) => {
         const settings = {
           files_bytes: numberIn(given, 'files_bytes', HISTORY_BYTES_MAX),
           keys_bytes: numberIn(given, 'keys_bytes', HISTORY_BYTES_MAX),
           files_for_ms: numberIn(given, 'files_for_ms', Number.MAX_SAFE_INTEGER),
+          keys_for_ms: numberIn(given, 'keys_for_ms', Number.MAX_SAFE_INTEGER),
         };
         if (Object.values(settings).every((value) => value === undefined))
-          throw new InputError('give at least one of files_bytes, keys_bytes and files_for_ms');
+          throw new InputError('give at least one of files_bytes, keys_bytes, files_for_ms and keys_for_ms');
         return service.keep(settings, context);
       },
     },

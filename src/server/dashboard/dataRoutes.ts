@@ -5,7 +5,7 @@ import { sendLongJson, answerError } from '../api/http/jsonCall.js';
 import type { BrowseService } from '../service/browseService.js';
 import type { RequestContext } from '../service/context.js';
 import type { FolderPage, Permissions } from '../service/browseTypes.js';
-import { checkSpace, checkVersionQuery } from '../service/revisionInput.js';
+import { checkSpace, checkVersionQuery, checkActivityQuery, optional } from '../service/revisionInput.js';
 
 type DataRoute = (
   query: ReadonlyMap<string, string>,
@@ -25,6 +25,15 @@ export class DataRoutes {
       'versions',
       (query, context) => this.service.versions(checkVersionQuery(Object.fromEntries(query)), context),
     ],
+    [
+      'activity',
+      (query, context) =>
+        this.service.activity(
+          checkActivityQuery({ ...Object.fromEntries(query), limit: optional(query.get('limit'), Number) }),
+          context,
+        ),
+    ],
+    ['leases', (query, context) => this.service.leases(query.get('filter') ?? '', context)],
     ['blocks', (query, context) => this.service.blocks(query.get('name') ?? '', context)],
     ['permissions', (_query, { principal }, call) => permissionsOf(principal, call)],
   ]);

@@ -31,11 +31,23 @@ export function alertConditionsOf(
     recentLeadersLost: elections.recent().filter(({ isHandedOver }) => !isHandedOver).length,
     clusterLevel: state.level.current,
     fencedPeers: levels.fencedPeers,
-    isRetentionUnmet: isRetentionUnmet(state),
+    isRetentionUnmet: isRetentionUnmet(state.files.history),
+    retentionAtRisk: (['files', 'keys'] as const).filter((of) => isRetentionAtRisk(state[of].history)),
   };
 }
 
-function isRetentionUnmet({ files: { history } }: Replica['state']): boolean {
+type History = Replica['state']['files' | 'keys']['history'];
+
+/** Once half of the budget is used, the rate of the newer half of the changes predicts how long the whole budget lasts. */
+function isRetentionAtRisk(history: History): boolean {
+  const { bytes, medianRevision = 0, retention } = history;
+  if (isRetentionUnmet(history)) return true;
+  if (2 * bytes <= retention.bytesMax) return false;
+  const halfMs = Math.max(0, Date.now() - (history.timeOf(medianRevision) ?? Infinity));
+  return (2 * halfMs * retention.bytesMax) / bytes < retention.forMs;
+}
+
+function isRetentionUnmet(history: History): boolean {
   const { compactedByBudget, forMs, compactionRevision } = history.retention;
   const nowMs = Date.now();
   return compactedByBudget && Math.max(0, nowMs - (history.timeOf(compactionRevision) ?? nowMs)) < forMs;

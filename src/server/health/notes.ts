@@ -224,10 +224,17 @@ export function warningsOf(
     ({ concerns }) => concerns?.isFetchingBlocks === false && concerns.blocksMissing > 0,
     (names) => `blocks that files need are missing on ${names}: run surfstore blocks verify`,
   );
-  if (up.some(({ concerns }) => concerns?.isRetentionUnmet === true))
-    warnings.push(
-      'the history of files is full, and discards versions before their retention time: raise its budget with surfstore history keep --files SIZE',
-    );
+  for (const of of ['files', 'keys'] as const) {
+    const advice = `raise its budget with surfstore history keep --${of} SIZE`;
+    if (of === 'files' && up.some(({ concerns }) => concerns?.isRetentionUnmet === true))
+      warnings.push(
+        `the history of files is full, and discards versions before their retention time: ${advice}`,
+      );
+    else if (up.some(({ concerns }) => concerns?.retentionAtRisk?.includes(of) === true))
+      warnings.push(
+        `at the recent rate of changes, the history of ${of} does not cover its retention time: ${advice}`,
+      );
+  }
   // A server's own list of elections goes back only to its start, so use the count shared between peers too.
   const unplanned = Math.max(
     recentUnplanned(elections, Math.max(...up.map(({ atMs }) => atMs))),

@@ -8,8 +8,8 @@ import {
   type ServerAddress,
 } from '../../config/clusterFile.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
-import { decodeText } from '../../config/savedText.js';
 import { WatchedFiles } from '../../config/watchedFiles.js';
+import { decodeText } from '../../util/decodeText.js';
 import type { Members } from '../peers/members.js';
 import type { PeerProbes } from '../peers/peerProbes.js';
 import { addressOf } from '../../wire/net/connections.js';

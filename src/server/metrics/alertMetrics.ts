@@ -42,6 +42,11 @@ const gauges: readonly (readonly [
     ({ isRetentionUnmet = false }) => Number(isRetentionUnmet),
   ],
   [
+    'history_retention_at_risk',
+    'Histories whose budget does not cover their retention time at the recent rate of changes',
+    ({ retentionAtRisk = [] }) => retentionAtRisk.length,
+  ],
+  [
     'tls_certificate_expiry_timestamp_seconds',
     'When the certificate of this server expires, in seconds since 1970',
     ({ certificateEndsAtMs }) => (certificateEndsAtMs ?? NaN) / 1000,

@@ -182,17 +182,20 @@ export interface PeerReport {
   readonly elections: readonly RecentElection[];
   /** See `SlowDisks`. */
   readonly slowWriteMs?: number | undefined;
+  /** The sender's time of day, if the cluster keeps a history: see `WallClock`. */
+  readonly timeMs?: number | undefined;
 }
 
 /** Invalid parts are dropped: monitoring must never stop replication. */
 function report(fields: Fields): Pick<Address, 'report'> {
   if (fields['report'] === undefined) return {};
   const membersOf = (value: unknown): Fields => Object(value) as Fields;
-  const { checksum, elections, slowWriteMs } = membersOf(fields['report']);
+  const { checksum, elections, slowWriteMs, timeMs } = membersOf(fields['report']);
   const { index, crc } = membersOf(checksum);
   return {
     report: {
       ...(isCount(slowWriteMs) && { slowWriteMs }),
+      ...(isCount(timeMs) && { timeMs }),
       checksum: isCount(index) && isId(crc) ? { index, crc } : undefined,
       elections: (Array.isArray(elections) ? elections : []).flatMap((election) => {
         const { term, agoMs, isHandedOver } = membersOf(election);

@@ -28,11 +28,13 @@ import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { DiskWatch } from '../storage/diskSpace.js';
 import type { StatusSource } from './statusSource.js';
 import type { StateAndStorage } from './storedState.js';
+import { WallClock } from './wallClock.js';
 
 /** This server's copy of the replicated state and the Raft node that maintains it. The services are built on this. */
 export interface Replica {
   readonly node: RaftNode<CommandResult>;
-  readonly levels: Pick<Levels, 'canDowngrade' | 'tooLow' | 'fencedPeers'>;
+  readonly levels: Pick<Levels, 'canDowngrade' | 'tooLow' | 'fencedPeers' | 'risesOnDemandTo'>;
+  readonly wallClock: Pick<WallClock, 'now'>;
   /** See {@link LevelledNode.raiseIfDue}. */
   readonly raiseIfDue: () => void;
   /** Forwards calls to the current leader. */
@@ -112,7 +114,8 @@ export function buildReplica(
   const raft = raftConfig(setup, stored);
   const levels = levelsOf(setup, raft, state);
   const checksums = new ChecksumComparison(state.results, log);
-  const reports = peerReportsOf(state, checksums, elections, slowDisks);
+  const wallClock = new WallClock();
+  const reports = peerReportsOf(state, checksums, elections, slowDisks, wallClock);
   const nodeOptions: RaftNodeOptions<CommandResult> = {
     raft,
     storage: stored.storage,
@@ -153,7 +156,7 @@ export function buildReplica(
     peers.guard.receiving(reports.receiving(node)),
   );
   return {
-    ...{ node, levels, router, state, receiver, trace, elections, checksums, disk },
+    ...{ node, levels, router, state, receiver, trace, elections, checksums, disk, wallClock },
     raiseIfDue: () => node.raiseIfDue(),
     salt: randomSessionDigits(),
     hooks: reportingHooks(node, (line) => log.info(line)),
@@ -163,21 +166,26 @@ export function buildReplica(
 }
 
 function peerReportsOf(
-  { results }: ServiceState,
+  { results, files, keys }: ServiceState,
   checksums: ChecksumComparison,
   elections: ElectionLog,
   slowDisks: SlowDisks,
+  wallClock: WallClock,
 ): PeerReports {
   return new PeerReports({
     own: () => {
       const { slowWriteMs } = slowDisks;
-      const report = { checksum: results.sums.at(-1), elections: elections.recent(), slowWriteMs };
-      return (report.checksum ?? report.elections[0] ?? slowWriteMs) === undefined ? undefined : report;
+      const timeMs = files.history.isKept || keys.history.isKept ? Date.now() : undefined;
+      const report = { checksum: results.sums.at(-1), elections: elections.recent(), slowWriteMs, timeMs };
+      return (report.checksum ?? report.elections[0] ?? slowWriteMs ?? timeMs) === undefined
+        ? undefined
+        : report;
     },
     heard: (peer, report) => {
       if (report.checksum !== undefined) checksums.compare(peer, report.checksum);
       elections.merge(report.elections);
       slowDisks.heard(peer, report.slowWriteMs);
+      if (report.timeMs !== undefined) wallClock.heard(peer, report.timeMs);
     },
   });
 }

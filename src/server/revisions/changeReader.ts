@@ -4,7 +4,7 @@ import { asNotDone, type RoutedResult } from '../../node/leaderRouter.js';
 import { type Caller, waitFor } from '../../node/pendingRequests.js';
 import { type CommandResult, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { HISTORY_LEVEL } from '../../protocol/history.js';
+import { HISTORY_LEVEL, RETENTION_LEVEL } from '../../protocol/history.js';
 import { REVISIONS_LEVEL, type ChangePage, type NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { InputError } from '../../protocol/inputError.js';
@@ -82,6 +82,11 @@ export class ChangeReader {
     const { state, log } = this.parts;
     await this.proposeAtLevel(REQUEST_HISTORY_LEVEL, HISTORY_LEVEL, limits);
     if (state.level.current < HISTORY_LEVEL) await log.linearizableRead(limits);
+  }
+
+  /** Raises the feature level for a retention time of keys, with a command that has no effect. */
+  reachRetentionLevel(limits: ReadLimits): Promise<void> {
+    return this.proposeAtLevel({ type: 'compactForEtcd', revision: 0, atMs: 0 }, RETENTION_LEVEL, limits);
   }
 
   /**

@@ -9,7 +9,7 @@ const ALL_KEYS: KeyRange = { key: '', end: '\0' };
 
 /** Whether the revision is before the beginning of the history, and nothing was compacted since. */
 export function precedesHistory({ keys: { history } }: ServiceState, revision: number): boolean {
-  const { compactionRevision, completeAfter } = history.retention;
+  const { compactionRevision, completeAfter } = history.etcdStart;
   return (
     history.isKept && revision > 0 && revision < compactionRevision && compactionRevision === completeAfter
   );
@@ -23,7 +23,7 @@ export function precedesHistory({ keys: { history } }: ServiceState, revision: n
  */
 export function* equivalentRevision(state: ServiceState, revision: number, range = ALL_KEYS): Sliced<number> {
   if (!precedesHistory(state, revision)) return revision;
-  const { compactionRevision } = state.keys.history.retention;
+  const { compactionRevision } = state.keys.history.etcdStart;
   // No client has seen a key at revision 1.
   if (revision > 1 && state.changes.keys.mayHaveRemovedBy(compactionRevision)) return revision;
   const { count } = yield* new KeyView(state, compactionRevision).read({

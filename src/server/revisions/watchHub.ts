@@ -162,7 +162,7 @@ export class WatchHub {
     const { bounds, idle } = group;
     if (next <= history.inMemoryAfter || !history.isKept) {
       this.remove(watcher);
-      sink.compacted(history.retention.compactionRevision);
+      sink.compacted(history.etcdStart.compactionRevision);
       return;
     }
     const { last } = this;

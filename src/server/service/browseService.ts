@@ -1,3 +1,5 @@
+import { setImmediate } from 'node:timers/promises';
+import type { Activity } from '../../protocol/activity.js';
 import { keysIn } from '../../protocol/blocks.js';
 import type { HashList, JsonValue } from '../../protocol/command.js';
 import type { NameSpace, NamedRecord } from '../../protocol/records.js';
@@ -6,15 +8,25 @@ import { inSlices } from '../../wire/slices/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { jsonPieces } from '../../wire/slices/writeJson.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
+import { type ActivityQuery, summarize } from '../revisions/activity.js';
 import type { ExpiryTimer } from '../revisions/expiry.js';
 import { recordOf } from '../stateMachine/changeFeed.js';
 import { isTombstone } from '../stateMachine/fileMetadata.js';
 import { type VersionQuery, versionPage } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
-import type { SortedKeys } from '../stateMachine/sortedKeys.js';
-import type { FolderPage, FolderEntry, StoredRecord, FileBlocks, VersionList } from './browseTypes.js';
+import { type SortedKeys, mergedNames } from '../stateMachine/sortedKeys.js';
+import type {
+  FolderPage,
+  FolderEntry,
+  StoredRecord,
+  FileBlocks,
+  VersionList,
+  Contender,
+  LeaseOverview,
+} from './browseTypes.js';
 import type { RequestContext } from './context.js';
 import { listFolder } from './folders.js';
+import { leaseOverview } from './leaseOverview.js';
 import { readablePrefixes, requireName } from './permissions.js';
 
 const VERSIONS_PER_PAGE = 20;
@@ -48,15 +60,25 @@ export class BrowseService {
     context: RequestContext,
   ): Promise<FolderPage> {
     const prefixes = readablePrefixes(context, of, query.prefix);
-    const { files } = this.parts.state;
+    const { files, keys } = this.parts.state;
+    const addsDeleted = of === 'keys' && query.showsDeleted;
+    if (addsDeleted) while (!keys.history.linkSome()) await setImmediate();
     const hidesDeleted = of === 'files' && !query.showsDeleted;
     const sorted = await this.sorted(of);
     const readable: Pick<SortedKeys, 'after'> = {
-      after: (_prefix, last) => sorted.within(prefixes, last, true),
+      after: (_prefix, last) =>
+        mergedNames(
+          sorted.within(prefixes, last, true),
+          addsDeleted ? keys.history.removedNames.within(prefixes, last, true) : [].values(),
+        ),
     };
     const { names, next } = listFolder(readable, {
       ...query,
-      isHidden: (name) => hidesDeleted && files.recordOf(name)?.deletion !== undefined,
+      // The removed names include those whose changes are compacted, but not yet freed.
+      isHidden: (name) =>
+        addsDeleted
+          ? keys.recordOf(name) === undefined && keys.history.changesOf(name).next().done === true
+          : hidesDeleted && files.recordOf(name)?.deletion !== undefined,
     });
     return { entries: await inSlices(this.entries(of, names)), next };
   }
@@ -91,7 +113,12 @@ export class BrowseService {
           ...this.expiryOf(name),
         });
         if (state.keys.bytesAt(name) > LARGE_BYTES) yield;
-      }
+      } else
+        entries.push({
+          name,
+          revision: state[of].history.changesOf(name).next().value?.revision ?? 0,
+          summary: summaryOf(record),
+        });
     }
     return entries;
   }
@@ -117,6 +144,28 @@ export class BrowseService {
       isDeleted: 'hashlist' in record ? isTombstone(record.hashlist) : 'removed' in record,
     }));
     return { isKept: true, versions, more: page.more };
+  }
+
+  /** Empty if no history is kept. The page asks for files and for keys, so a token that lacks one of them gets no error. */
+  async activity(query: ActivityQuery, context: RequestContext): Promise<Partial<Activity>> {
+    const { state } = this.parts;
+    const prefixes = readablePrefixes(context, query.of, '').flatMap((each) =>
+      query.prefix.startsWith(each) ? query.prefix : each.startsWith(query.prefix) ? each : [],
+    );
+    return state[query.of].history.isKept ? summarize(state, query, prefixes) : {};
+  }
+
+  async leases(filter: string, { principal }: RequestContext): Promise<LeaseOverview> {
+    const { state, leaseTimer } = this.parts;
+    const contenderOf = (key: string): Contender => {
+      const record = recordOf(state, 'keys', key);
+      // `surfstore lock` writes a list with the name of its holder, and other clients write nothing.
+      const summary = summaryOf(record).replace(/^null$|^\[?"([^"]*)"\]?$/, '$1');
+      return { key, summary, ...('lease' in record && { lease: record.lease }), ...this.expiryOf(key) };
+    };
+    return inSlices(
+      leaseOverview({ state, contenderOf, leftMsOf: (id) => leaseTimer.leftMsOf(id) }, filter, principal),
+    );
   }
 
   /** Omits the member for a permanent key, because `jsonPieces` cannot write undefined. */

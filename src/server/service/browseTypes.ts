@@ -73,3 +73,36 @@ export interface FileBlocks {
   /** Whether all servers share one block store, so that a stored block is available to all. */
   readonly isShared: boolean;
 }
+
+export interface LeaseEntry {
+  readonly id: string;
+  readonly ttlMs: number;
+  readonly expiresInMs: number;
+  readonly keyCount: number;
+  /** The first few. */
+  readonly keys: readonly string[];
+}
+
+/** The key of a client that holds a lock or waits for it. */
+export interface Contender {
+  readonly key: string;
+  /** The beginning of the value, which may name the client. */
+  readonly summary: string;
+  readonly lease?: string;
+  readonly expiresInMs?: number;
+}
+
+export interface LockEntry {
+  readonly name: string;
+  /** The holder, and then the first waiters in their order. */
+  readonly contenders: readonly Contender[];
+  /** The number of all contenders, in etcd's protocol. Absent for a key with a time to live, whose waiters write nothing. */
+  readonly queued?: number;
+}
+
+export interface LeaseOverview {
+  readonly leases: readonly LeaseEntry[];
+  readonly locks: readonly LockEntry[];
+  /** Whether a list is cut off. */
+  readonly more: boolean;
+}

@@ -21,6 +21,8 @@ export interface RequestContext extends WaitContext {
   readonly principal: Principal;
   /** With a request id, a write takes effect once however often it is sent. */
   readonly request?: RequestId | undefined;
+  /** Adds a warning to the answer of a read, if the transport can carry one. */
+  readonly warn?: (text: string) => void;
 }
 
 export const NEVER_HANGS_UP: Caller = { onHangUp: () => undefined };

@@ -36,6 +36,17 @@ export async function forgetDeleted(
   return files.forgotten.forgotten - before;
 }
 
+/** The revision of the last deletion that a purge would include, which takes the history up to there with it; or 0. */
+export function* lastDueDeletion(files: FileMetadata, ageMs: number): Sliced<number> {
+  const atMs = Date.now();
+  let last = 0;
+  for (const names of yield* dueNames(files, atMs - ageMs, atMs)) {
+    for (const name of names) last = Math.max(last, files.recordOf(name)?.revision ?? 0);
+    yield;
+  }
+  return last;
+}
+
 /**
  * The names of the files that were deleted by `deletedByMs`, in batches of one entry each.
  * @param undatedMs the time assumed for tombstones that have no timestamp

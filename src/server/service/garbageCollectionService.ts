@@ -5,7 +5,7 @@ import type { BlockUsage, SweepResult } from '../blocks/blockStore.js';
 import type { CollectedStore } from '../blocks/collectedStore.js';
 import { referencedBlocks } from '../blocks/referencedBlocks.js';
 import { type FileMetadata, isTombstone } from '../stateMachine/fileMetadata.js';
-import { PAGE_BYTES } from '../stateMachine/pastReads.js';
+import { PAGE_BYTES, versionsBefore } from '../stateMachine/pastReads.js';
 import type { Revisions } from '../stateMachine/revisions.js';
 import type { RequestContext } from './context.js';
 import { requireLevel } from './permissions.js';
@@ -68,6 +68,7 @@ export class GarbageCollectionService {
     private readonly own: CollectedStore,
     private readonly backfill: Pick<Backfill, 'missing'>,
     private readonly onCollected: (blocks: number, bytes: number) => void,
+    private readonly earliestNowMs = (): number => Date.now(),
   ) {}
 
   /** With a shared store, one server runs the whole collection in {@link sweep}. */
@@ -173,15 +174,11 @@ export class GarbageCollectionService {
     if (!state.files.history.isKept) return { keptFrom: 0, droppedVersions: 0 };
     await log.linearizableRead(context);
     this.requireEpoch(epoch);
-    const { history } = state.files;
-    const { forMs, hold } = history.retention;
-    const due = forMs === 0 ? state.revisions.current + 1 : (history.revisionAt(Date.now() - forMs) ?? 0);
-    const revision = Math.min(due, hold?.revision ?? due);
-    let droppedVersions = 0;
-    for (const change of history.changesFrom(0)) {
-      if (change.revision >= revision) break;
-      if (change.previous !== undefined && !isTombstone(change.previous.hashList)) droppedVersions += 1;
-    }
+    const revision = Math.min(
+      state.revisions.current + 1,
+      state.files.history.expiredBefore(this.earliestNowMs()),
+    );
+    const droppedVersions = versionsBefore(state.files.history, revision);
     if (collection === undefined) return { keptFrom: revision, droppedVersions };
     if (droppedVersions > 0) await log.proposeIdempotent({ type: 'compact', of: 'files', revision }, context);
     // The mark relies only on what the history really holds.

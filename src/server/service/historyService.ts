@@ -1,11 +1,21 @@
+import type { Activity } from '../../protocol/activity.js';
 import { ServiceError } from '../../protocol/errors.js';
-import type { VersionPage, HistoryStatus, HistorySettings, Moment } from '../../protocol/history.js';
+import type {
+  VersionsAndRenames,
+  HistoryStatus,
+  HistorySettings,
+  Moment,
+  ForgetPreview,
+} from '../../protocol/history.js';
 import { TooLargeError } from '../../protocol/inputError.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
+import type { Sliced } from '../../wire/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
-import type { ChangeQuery } from '../stateMachine/changeFeed.js';
+import { type ActivityQuery, summarize } from '../revisions/activity.js';
+import { type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
+import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
 import {
   type VersionQuery,
   versionPage,
@@ -14,11 +24,15 @@ import {
   requireReadable,
   bytesForRevert,
   notKept,
+  renamedFrom,
+  versionsBefore,
 } from '../stateMachine/pastReads.js';
 import type { RequestContext } from './context.js';
-import { requireName, requireAnyPrefix, requireLevel } from './permissions.js';
+import { lastDueDeletion } from './forgetting.js';
+import { requireName, requireAnyPrefix, requireLevel, permits, readablePrefixes } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import type { RecordService } from './recordService.js';
+import { warnOfDoubtfulTime } from './timeWarnings.js';
 
 /** How long a hold lasts. A revert that takes longer renews its hold. */
 const HOLD_MS = 5 * 60 * 1000;
@@ -26,15 +40,52 @@ const HOLD_MS = 5 * 60 * 1000;
 /** The versions of files and keys, and the settings of their history, on any server. */
 export class HistoryService {
   constructor(
-    private readonly replica: Pick<Replica, 'state'>,
-    private readonly records: Pick<RecordService, 'requireHistoryLevel'>,
+    private readonly replica: Pick<Replica, 'state' | 'wallClock'>,
+    private readonly records: Pick<RecordService, 'requireHistoryLevel' | 'requireRetentionLevel'>,
     private readonly log: ReplicatedLog,
   ) {}
 
-  async versions(query: VersionQuery, context: RequestContext): Promise<VersionPage> {
+  async versions(query: VersionQuery, context: RequestContext): Promise<VersionsAndRenames> {
     requireName(context, 'read', query.of, query.name);
     await this.log.linearizableRead(context);
-    return versionPage(this.replica.state, query);
+    const page = versionPage(this.replica.state, query);
+    const renames = query.of === 'files' ? await inSlices(this.renamesIn(page, context)) : [];
+    return renames.length === 0 ? page : { ...page, renames };
+  }
+
+  private *renamesIn(
+    { versions }: VersionsAndRenames,
+    { principal }: RequestContext,
+  ): Sliced<NonNullable<VersionsAndRenames['renames']>> {
+    const renames = [];
+    for (const version of versions) {
+      const from = 'hashlist' in version ? renamedFrom(this.replica.state, version) : undefined;
+      if (from !== undefined && permits(principal, 'read', 'files', from))
+        renames.push({ revision: version.revision, from });
+      yield;
+    }
+    return renames;
+  }
+
+  /** A limited token gets the changes under its own prefixes. */
+  async activity(query: ActivityQuery, context: RequestContext): Promise<Activity> {
+    requireAnyPrefix(context, 'read', query.of);
+    const prefixes = readablePrefixes(context, query.of, query.prefix);
+    await this.log.linearizableRead(context);
+    return summarize(this.replica.state, query, prefixes, context.warn);
+  }
+
+  /** What the history would lose if the tombstones of at least this age were purged now. */
+  async previewForget(ageMs: number, context: RequestContext): Promise<ForgetPreview> {
+    requireLevel(context, 'operate');
+    await this.log.linearizableRead(context);
+    const { state, wallClock } = this.replica;
+    const revision = (await inSlices(lastDueDeletion(state.files, ageMs))) + 1;
+    const { history } = state.files;
+    const expired =
+      history.retention.forMs === 0 ? revision : history.expiredBefore(wallClock.now().earliestMs);
+    const versions = versionsBefore(history, revision);
+    return { versions, retained: versions - versionsBefore(history, Math.min(revision, expired)) };
   }
 
   async status(context: RequestContext): Promise<HistoryStatus> {
@@ -43,10 +94,14 @@ export class HistoryService {
     return historyStatusOf(this.replica.state);
   }
 
-  async keep(settings: HistorySettings, context: RequestContext): Promise<HistoryStatus> {
+  async keep({ keys_for_ms, ...settings }: HistorySettings, context: RequestContext): Promise<HistoryStatus> {
     requireLevel(context, 'operate');
     await this.records.requireHistoryLevel(context);
-    await this.log.propose({ type: 'keepHistory', ...settings }, context);
+    if (keys_for_ms === undefined) await this.log.propose({ type: 'keepHistory', ...settings }, context);
+    else {
+      await this.records.requireRetentionLevel(context);
+      await this.log.propose({ type: 'retainHistory', ...settings, keys_for_ms }, context);
+    }
     return this.statusAfterWrite(context);
   }
 
@@ -63,7 +118,7 @@ export class HistoryService {
       if (at === undefined) return state.revisions.current + 1;
       return typeof at === 'number'
         ? revisionOfMoment(state, [of], at)
-        : (state[of].history.revisionAt(Date.parse(at)) ?? 0);
+        : revisionSurelyBefore(state[of].history.dates, Date.parse(at));
     };
     const commands = spaces
       .filter((of) => state[of].history.isKept)
@@ -86,25 +141,21 @@ export class HistoryService {
     await this.log.linearizableRead(context);
     const revision = revisionOfMoment(state, [of], at);
     requireReadable(state, of, revision);
+    const isSelected = selectorOf({ prefix, isExact });
     const { bytesMax, hold } = state[of].history.retention;
     // A revert that is resumed has passed this check, and its own writes must not count twice.
     const bytes =
-      hold?.revision === revision
-        ? 0
-        : await inSlices(
-            bytesForRevert(state, of, revision, (name) =>
-              isExact ? name === prefix : name.startsWith(prefix),
-            ),
-          );
+      hold?.revision === revision ? 0 : await inSlices(bytesForRevert(state, of, revision, isSelected));
     if (bytes > 2 * bytesMax)
       throw new TooLargeError(
         `this revert needs ${bytes} bytes of history, more than twice the budget; nothing was changed; first run: surfstore history keep --${of} ${Math.ceil(bytes / 1024 / 1024)}MiB`,
       );
     const { result } = await this.log.proposeIdempotent(
-      { type: 'holdHistory', of, revision, untilMs: Date.now() + HOLD_MS },
+      { type: 'holdHistory', of, revision, untilMs: this.replica.wallClock.now().latestMs + HOLD_MS },
       context,
     );
     if (result !== 'applied') throw notKept(state, of, `revision ${revision}`);
+    await warnOfDoubtfulTime(state, of, isSelected, at, context);
     return { revision, for_ms: HOLD_MS };
   }
 

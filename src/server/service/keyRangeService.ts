@@ -51,7 +51,7 @@ export class KeyRangeService {
   private enabling: Promise<void> | undefined;
 
   constructor(
-    private readonly replica: Pick<Replica, 'state' | 'node'>,
+    private readonly replica: Pick<Replica, 'state' | 'node' | 'wallClock'>,
     private readonly services: RangeParts,
   ) {}
 
@@ -139,17 +139,22 @@ export class KeyRangeService {
     }
   }
 
-  /** Discards the versions that were replaced before a revision. */
+  /** Discards the versions that were replaced before a revision. Those within the retention time are only hidden. */
   async compact(revision: number, context: RequestContext): Promise<void> {
     requireName(context, 'write', 'keys', '');
     const { state } = this.replica;
     await this.services.log.linearizableRead(context);
     const obstacle =
-      revision <= state.keys.history.retention.compactionRevision
+      revision <= state.keys.history.etcdStart.compactionRevision
         ? 'compacted'
         : obstacleToRead(state.keys, revision);
     if (obstacle !== undefined) throw new ObstacleError(obstacle);
-    await this.services.log.proposeIdempotent({ type: 'compact', of: 'keys', revision }, context);
+    await this.services.log.proposeIdempotent(
+      state.keys.history.retention.forMs === 0
+        ? { type: 'compact', of: 'keys', revision }
+        : { type: 'compactForEtcd', revision, atMs: this.replica.wallClock.now().earliestMs },
+      context,
+    );
     await this.catchUp(context);
   }
 

@@ -6,7 +6,7 @@ import { systemClock, systemDefer } from '../../node/clock.js';
 import { Deadline } from '../../node/deadline.js';
 import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { type Moment, REMOVED_KEYS_MAX, HISTORY_LEVEL } from '../../protocol/history.js';
+import { type Moment, REMOVED_KEYS_MAX, HISTORY_LEVEL, RETENTION_LEVEL } from '../../protocol/history.js';
 import { TooLargeError } from '../../protocol/inputError.js';
 import type { ChangePage, Records, Step, TransactionOutcome, NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
@@ -14,7 +14,7 @@ import type { Replica } from '../replica/replica.js';
 import { ChangeReader } from '../revisions/changeReader.js';
 import { ChangeWaiters } from '../revisions/changeWaiters.js';
 import { ExpiryTimer } from '../revisions/expiry.js';
-import { recordOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
+import { recordOf, type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
 import { revisionOfMoment, versionAt } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { needsHistoryLevel } from '../stateMachine/transactionSteps.js';
@@ -24,6 +24,7 @@ import type { RequestContext } from './context.js';
 import { type KeyValueService, leasesIn } from './keyValueService.js';
 import { requireAnyPrefix, requireName, permits, requireLease } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
+import { warnOfDoubtfulTime } from './timeWarnings.js';
 
 /** The size of the records in one answer of `getrecords`. A single record may be larger. */
 const RECORDS_BYTES_MAX = 16 * 1024 * 1024;
@@ -73,7 +74,12 @@ export class RecordService {
   /** The next page of a listing or change feed. With nothing to report, waits up to `waitMs` for a change. */
   getChanges(query: ChangeQuery, waitMs: number, context: RequestContext): Promise<ChangePage> {
     requireName(context, 'read', query.of, query.prefix);
-    return this.reader.page(query, waitMs, context);
+    const page = this.reader.page(query, waitMs, context);
+    if (query.at === undefined || query.cursor !== undefined) return page;
+    return page.then(async (first) => {
+      await warnOfDoubtfulTime(this.state, query.of, selectorOf(query), query.at, context);
+      return first;
+    });
   }
 
   /** Runs a transaction whose steps are valid. */
@@ -115,6 +121,11 @@ export class RecordService {
     if (this.state.level.current < HISTORY_LEVEL) await this.reader.reachHistoryLevel(context);
   }
 
+  /** Must precede the command that sets a retention time for keys. */
+  async requireRetentionLevel(context: RequestContext): Promise<void> {
+    if (this.state.level.current < RETENTION_LEVEL) await this.reader.reachRetentionLevel(context);
+  }
+
   /** The revision of an existing key in this server's state; undefined below feature level 2. */
   revisionOfKey(key: string, context: RequestContext): number | undefined {
     requireName(context, 'read', 'keys', key);
@@ -122,11 +133,11 @@ export class RecordService {
     return revisions.isEnabled ? revisions.of(keys.recordOf(key) ?? {}) : undefined;
   }
 
-  private pastRecords(
+  private async pastRecords(
     names: Readonly<Record<NameSpace, readonly string[]>>,
     at: Moment,
     context: RequestContext,
-  ): Records {
+  ): Promise<Records> {
     const { state } = this;
     const spaces = ['files', 'keys'] as const;
     const revision = revisionOfMoment(
@@ -134,6 +145,10 @@ export class RecordService {
       spaces.filter((of) => names[of].length > 0),
       at,
     );
+    for (const of of spaces.filter((each) => names[each].length > 0)) {
+      const selected = new Set(names[of]);
+      await warnOfDoubtfulTime(state, of, (name) => selected.has(name), at, context);
+    }
     const [files = [], keys = []] = spaces.map((of) =>
       names[of].map((name) => versionAt(state, of, name, revision)),
     );

@@ -1,10 +1,12 @@
 // Validates the arguments of the calls on records, history and leases, in their JSON form.
 import { isUtf8 } from 'node:buffer';
 import type { ServerOptions } from '../../config/options.js';
+import { BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { type Moment, isLeaseId } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { STEPS_MAX, TTL_MS_MAX, TTL_MS_MIN, type Step, type NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
+import type { ActivityQuery } from '../revisions/activity.js';
 import type { ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { VersionQuery } from '../stateMachine/pastReads.js';
 import { isRevision } from '../stateMachine/revisions.js';
@@ -63,6 +65,7 @@ export function checkChangeQuery({
   at,
   every_change,
   binary_names,
+  partial,
 }: Members): ChangeQuery {
   const cursor = given ?? undefined;
   if (cursor !== undefined && (typeof cursor !== 'string' || cursor.length > CURSOR_CHARS_MAX))
@@ -71,6 +74,7 @@ export function checkChangeQuery({
     of: checkSpace(of),
     at: optional(at, checkMoment),
     isEveryChange: checkFlag('every_change', every_change),
+    isPartial: checkFlag('partial', partial),
     withBinary: checkFlag('binary_names', binary_names),
     prefix: checkBound('prefix', prefix ?? ''),
     cursor,
@@ -79,6 +83,16 @@ export function checkChangeQuery({
   if (name === null) return query;
   if (query.prefix !== '') throw new InputError('give either "prefix" or "name", not both');
   return { ...query, prefix: checkOneName(name), isExact: true };
+}
+
+/** The query of `getactivity`; null counts as omitted. @throws InputError */
+export function checkActivityQuery({ of, prefix, since, limit }: Members): ActivityQuery {
+  return {
+    of: checkSpace(of),
+    prefix: checkBound('prefix', prefix ?? ''),
+    since: optional(since, checkMoment),
+    limit: checkRange('limit', limit ?? BURSTS, 1, BURSTS_MAX),
+  };
 }
 
 function checkFlag(name: string, given: unknown): boolean {

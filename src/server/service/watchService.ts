@@ -80,7 +80,7 @@ export class WatchService {
    */
   watch(range: KeyRange, from: number, sink: WatchSink, context: RequestContext): RangeWatcher | number {
     requireRange(context, 'read', range);
-    const { compactionRevision, completeAfter } = this.replica.state.keys.history.retention;
+    const { compactionRevision, completeAfter } = this.replica.state.keys.history.etcdStart;
     if (from < compactionRevision && from <= completeAfter) return compactionRevision;
     return this.watchers.add(range, Math.max(from, completeAfter + 1), sink);
   }

@@ -8,9 +8,10 @@ import {
   revisionOfMoment,
   requireReadable,
   everyChangeAfter,
-  versionAt,
   type Version,
   PAGE_BYTES,
+  nearestVersion,
+  requirePartlyReadable,
 } from './pastReads.js';
 import type { ServiceState } from './serviceState.js';
 import { mergedNames } from './sortedKeys.js';
@@ -34,6 +35,8 @@ export interface ChangeQuery {
   readonly at?: Moment | undefined;
   /** Lists the names at one revision, and then reports every change, instead of only the newest state of each name. */
   readonly isEveryChange?: boolean | undefined;
+  /** Accepts a revision before the history, and then lists the oldest known version of each name. */
+  readonly isPartial?: boolean | undefined;
   /** Includes the keys whose names are not valid UTF-8. */
   readonly withBinary?: boolean | undefined;
   /**
@@ -41,6 +44,13 @@ export interface ChangeQuery {
    * change therefore does not need the history up to there, which other names may have displaced in the meantime.
    */
   readonly unchangedUntil?: number;
+}
+
+export function selectorOf({
+  prefix,
+  isExact,
+}: Pick<ChangeQuery, 'prefix' | 'isExact'>): (name: string) => boolean {
+  return (name) => (isExact === true ? name === prefix : name.startsWith(prefix));
 }
 
 /** The current record of a name. A name that does not exist has revision 0. */
@@ -94,7 +104,8 @@ function historyPage(
       : Math.max(cursor.since, query.unchangedUntil ?? 0);
   const isListing = cursor === undefined || cursor.after !== undefined;
   const { isKept, retention } = state[of].history;
-  if (isListing || !isKept || since < retention.completeAfter) requireReadable(state, of, since);
+  if (query.isPartial === true && !isEveryChange) requirePartlyReadable(state, of, since);
+  else if (isListing || !isKept || since < retention.completeAfter) requireReadable(state, of, since);
   const page = new PageBuilder(state, query);
   const after = isListing ? page.addPastNames(since, cursor?.after) : undefined;
   // The listing ends on a page of its own, so that the reader can tell it from the changes.
@@ -191,7 +202,7 @@ class PageBuilder {
     let [last, skipped] = [after, 0];
     for (const name of names) {
       if (!this.fits(1) || skipped === SKIPPED_MAX) return last;
-      const version = versionAt(state, of, name, revision);
+      const version = nearestVersion(state, of, name, revision);
       if (version.exists) this.addVersion(version);
       else skipped += 1;
       last = name;

@@ -102,7 +102,7 @@ export class TxnPlan {
 /** @param revision 0 for the present */
 export function obstacleToRead({ history }: KeyValue, revision: number): TxnObstacle | undefined {
   if (revision > history.lastRevision) return 'future';
-  return revision !== 0 && revision < history.retention.compactionRevision ? 'compacted' : undefined;
+  return revision !== 0 && revision < history.etcdStart.compactionRevision ? 'compacted' : undefined;
 }
 
 /** The bytes of a value. */

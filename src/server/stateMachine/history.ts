@@ -1,6 +1,7 @@
 import type { ByteString } from '../../protocol/binaryNames.js';
 import type { NamedChange } from '../../protocol/records.js';
 import type { Revised } from './changeIndex.js';
+import { type DateMark, revisionSurelyBefore } from './historyDates.js';
 import type { Revisions } from './revisions.js';
 import { bytesOfRecord } from './sizes.js';
 import { SortedKeys, workOf } from './sortedKeys.js';
@@ -31,19 +32,18 @@ export interface Change<Stored> extends NamedChange {
   later: Change<Stored> | undefined;
 }
 
-/** The changes up to this revision were made by this time of the leader's clock, in milliseconds since 1970. */
-export type DateMark = readonly [revision: number, atMs: number];
-
 /** The replicated state of a history besides its changes and dates. */
 export interface Retention {
   /** The budget; 0 while no history is kept. */
   readonly bytesMax: number;
-  /** How long garbage collection keeps a replaced version. */
+  /** The retention time: how long garbage collection, or a compaction by a client of etcd, keeps a replaced version. */
   readonly forMs: number;
   /** The compaction revision. All changes from this revision on are kept. */
   readonly compactionRevision: number;
   /** All changes after this revision are kept. It is lower than `compactionRevision` if nothing has changed in between. */
   readonly completeAfter: number;
+  /** The compaction revision that a client of etcd has set while a retention time kept the versions before it. */
+  readonly etcdCompaction?: number;
   /** Whether the budget, and not a command, has last raised the compaction revision. */
   readonly compactedByBudget: boolean;
   readonly needsTimestamp: boolean;
@@ -106,6 +106,19 @@ export class History<Stored extends Revised> {
 
   get retention(): Retention {
     return this.state;
+  }
+
+  /** The beginning of the history as the etcd API shows it. */
+  get etcdStart(): Pick<Retention, 'compactionRevision' | 'completeAfter'> {
+    const { etcdCompaction = 0, compactionRevision, completeAfter } = this.state;
+    if (etcdCompaction <= compactionRevision) return this.state;
+    const hidden = this.queue[this.positionOf(etcdCompaction) - 1]?.revision ?? 0;
+    return { compactionRevision: etcdCompaction, completeAfter: Math.max(completeAfter, hidden) };
+  }
+
+  /** The revision that divides the changes into an older and a newer half. */
+  get medianRevision(): number | undefined {
+    return this.queue[this.head + (this.size >> 1)]?.revision;
   }
 
   get isKept(): boolean {
@@ -234,6 +247,23 @@ export class History<Stored extends Revised> {
     state.needsTimestamp = this.isKept && (state.needsTimestamp || this.timeOf(revision) === undefined);
   }
 
+  /** Hides the versions before a revision from the etcd API, and keeps them for all other readers. */
+  compactForEtcd(revision: number): void {
+    this.state.etcdCompaction = Math.max(
+      this.state.etcdCompaction ?? 0,
+      Math.min(revision, this.lastRevision),
+    );
+  }
+
+  /** The revision before which neither the retention time nor a revert needs any version. */
+  expiredBefore(nowMs: number): number {
+    const { forMs, hold } = this.state;
+    return Math.min(
+      forMs === 0 ? Infinity : revisionSurelyBefore(this.dates, nowMs - forMs),
+      hold?.revision ?? Infinity,
+    );
+  }
+
   /** Concurrent holds merge into one that covers them all. False if the revision cannot be read any more. */
   hold(revision: number, untilMs: number): boolean {
     const { state } = this;
@@ -248,16 +278,19 @@ export class History<Stored extends Revised> {
     return this.state.needsTimestamp || (this.state.hold?.untilMs ?? Infinity) <= nowMs;
   }
 
-  date(revision: number, atMs: number): void {
+  /** @param seen from feature level 4 on: the changes after this revision were made after this time */
+  date(revision: number, atMs: number, seen?: readonly [revision: number, atMs: number]): void {
     const { state, marks } = this;
     if (state.hold !== null && state.hold.untilMs <= atMs) state.hold = null;
     if (!state.needsTimestamp) return;
     state.needsTimestamp = false;
     const outdated = this.firstMarkFrom(state.compactionRevision);
-    // The dates stay sorted when a clock is set back, and a clock that was far ahead does no lasting harm.
-    while ((marks.at(-1)?.[1] ?? -Infinity) > atMs) marks.pop();
+    // Below feature level 4, a clock that was set back replaces the later dates.
+    if (seen === undefined) while ((marks.at(-1)?.[1] ?? -Infinity) > atMs) marks.pop();
     if (2 * outdated > marks.length) marks.splice(0, outdated);
-    marks.push([revision, atMs]);
+    const [first] = this.changesFrom((marks.at(-1)?.[0] ?? 0) + 1);
+    if (seen === undefined) marks.push([revision, atMs]);
+    else marks.push([revision, atMs, (first?.revision ?? revision) > seen[0] ? seen[1] : 0]);
   }
 
   /** The time by which this revision was written, if it is known. */
@@ -265,13 +298,6 @@ export class History<Stored extends Revised> {
     return revision < this.state.compactionRevision
       ? undefined
       : this.marks[this.firstMarkFrom(revision)]?.[1];
-  }
-
-  /** The newest readable revision that is known to have been written by this time. */
-  revisionAt(timeMs: number): number | undefined {
-    const { marks } = this;
-    const revision = marks[firstOf(marks.length, (at) => (marks[at]?.[1] ?? 0) > timeMs) - 1]?.[0];
-    return revision !== undefined && revision >= this.state.compactionRevision ? revision : undefined;
   }
 
   /** The record of a name at a revision. Below the compaction revision, this is the oldest record that is known. */

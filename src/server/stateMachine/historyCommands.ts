@@ -1,5 +1,5 @@
 // The commands that control how much history is kept.
-import { HISTORY_LEVEL, type HistorySettings } from '../../protocol/history.js';
+import { HISTORY_LEVEL, type HistorySettings, RETENTION_LEVEL } from '../../protocol/history.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
 import { isRevision } from './revisions.js';
@@ -11,8 +11,8 @@ function isSpace(of: unknown): boolean {
   return of === 'files' || of === 'keys';
 }
 
-/** Sets the budgets and the retention time. */
-interface KeepHistory extends HistorySettings, Deduplicated {
+/** Sets the budgets and the retention time of files. */
+interface KeepHistory extends Omit<HistorySettings, 'keys_for_ms'>, Deduplicated {
   readonly type: 'keepHistory';
 }
 
@@ -32,6 +32,31 @@ const keepHistory: Definition<KeepHistory> = {
     files.history.keep(revisions.current, settings.files_bytes, settings.files_for_ms);
     keys.history.keep(revisions.current, settings.keys_bytes);
     if (settings.keys_bytes !== undefined) keys.history.markChosen();
+    return 'applied';
+  },
+  forwarded: nothingToValidate,
+};
+
+/** Like {@link KeepHistory}, and also sets the retention time of keys, which a server below this level would ignore. */
+interface RetainHistory extends Omit<KeepHistory, 'type'> {
+  readonly type: 'retainHistory';
+  readonly keys_for_ms: number;
+}
+
+const retainHistory: Definition<RetainHistory> = {
+  ...common,
+  type: 'retainHistory',
+  needsLevel: RETENTION_LEVEL,
+  write: ({ type, keys_for_ms, ...others }) => ({
+    ...keepHistory.write({ ...others, type: 'keepHistory' }),
+    type,
+    keys_for_ms,
+  }),
+  isValid: (members) => keepHistory.isValid(members) && isRevision(members['keys_for_ms']),
+  label: () => 'history',
+  apply: (state, command, index) => {
+    keepHistory.apply(state, { ...command, type: 'keepHistory' }, index);
+    state.keys.history.keep(state.revisions.current, undefined, command.keys_for_ms);
     return 'applied';
   },
   forwarded: nothingToValidate,
@@ -78,6 +103,29 @@ const compact: Definition<Compact> = {
   forwarded: nothingToValidate,
 };
 
+/** Moves the compaction revision of the etcd API, and discards only the versions whose retention time has passed by `atMs`. */
+interface CompactForEtcd {
+  readonly type: 'compactForEtcd';
+  readonly revision: number;
+  readonly atMs: number;
+  readonly request?: never;
+}
+
+const compactForEtcd: Definition<CompactForEtcd> = {
+  ...common,
+  type: 'compactForEtcd',
+  needsLevel: RETENTION_LEVEL,
+  write: ({ type, revision, atMs }) => ({ type, revision, atMs }),
+  isValid: ({ request, revision, atMs }) => request === undefined && isRevision(revision) && isRevision(atMs),
+  label: () => 'compact keys',
+  apply: ({ keys: { history } }, { revision, atMs }) => {
+    history.compactForEtcd(revision);
+    history.compact(Math.min(revision, history.lastRevision, history.expiredBefore(atMs)));
+    return 'applied';
+  },
+  forwarded: nothingToValidate,
+};
+
 /** Keeps the writes of a revert from evicting the revision that it reads. Refused if that revision is compacted. */
 interface HoldHistory {
   readonly type: 'holdHistory';
@@ -118,4 +166,34 @@ const dateHistory: Definition<DateHistory> = {
   },
 };
 
-export const historyCommands = [keepHistory, offerHistory, compact, holdHistory, dateHistory] as const;
+/** Like {@link DateHistory}, but changes no earlier date. The changes after revision `seen` were made after `seenAtMs`. */
+interface DateChanges extends Omit<DateHistory, 'type'> {
+  readonly type: 'dateChanges';
+  readonly seen: number;
+  readonly seenAtMs: number;
+}
+
+const dateChanges: Definition<DateChanges> = {
+  ...common,
+  type: 'dateChanges',
+  needsLevel: RETENTION_LEVEL,
+  write: ({ type, atMs, seen, seenAtMs }) => ({ type, atMs, seen, seenAtMs }),
+  isValid: ({ request, atMs, seen, seenAtMs }) =>
+    request === undefined && [atMs, seen, seenAtMs].every(isRevision),
+  label: () => 'time',
+  apply: ({ files, keys, revisions }, { atMs, seen, seenAtMs }) => {
+    for (const { history } of [files, keys]) history.date(revisions.current, atMs, [seen, seenAtMs]);
+    return 'applied';
+  },
+};
+
+export const historyCommands = [
+  keepHistory,
+  retainHistory,
+  offerHistory,
+  compact,
+  compactForEtcd,
+  holdHistory,
+  dateHistory,
+  dateChanges,
+] as const;

@@ -1,14 +1,15 @@
 // A history in a snapshot: its retention, its dates and its changes, oldest first, after the current records.
 import type { NameSpace } from '../../protocol/records.js';
 import type { Revised } from './changeIndex.js';
-import { History, type DateMark, type Versioned, type Retention } from './history.js';
+import { History, type Versioned, type Retention } from './history.js';
+import type { DateMark } from './historyDates.js';
 import { isRevision } from './revisions.js';
 import { SnapshotError } from './stateMachine.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 
 /** A {@link Retention} as snapshots and backups spell it. */
-interface StoredRetention extends Pick<Retention, 'bytesMax' | 'forMs' | 'hold'> {
+interface StoredRetention extends Pick<Retention, 'bytesMax' | 'forMs' | 'hold' | 'etcdCompaction'> {
   readonly compacted: number;
   readonly horizon: number;
   readonly isFull: boolean;
@@ -86,7 +87,7 @@ export class HistoryLoader<Stored extends Revised> {
 }
 
 function isDate(value: unknown): value is DateMark {
-  return Array.isArray(value) && value.length === 2 && value.every(isRevision);
+  return Array.isArray(value) && [2, 3].includes(value.length) && value.every(isRevision);
 }
 
 function storedFormOf(retention: Retention): StoredRetention {
@@ -99,6 +100,7 @@ function storedFormOf(retention: Retention): StoredRetention {
     isUndated: retention.needsTimestamp,
     hold: retention.hold,
     ...(retention.budgetSetByOperator === true && { isChosen: true }),
+    ...(retention.etcdCompaction !== undefined && { etcdCompaction: retention.etcdCompaction }),
   };
 }
 
@@ -112,17 +114,27 @@ function retentionOf(stored: StoredRetention): Retention {
     needsTimestamp: stored.isUndated,
     hold: stored.hold,
     ...(stored.isChosen === true && { budgetSetByOperator: true }),
+    ...(stored.etcdCompaction !== undefined && { etcdCompaction: stored.etcdCompaction }),
   };
 }
 
 function isRetention(value: unknown): value is StoredRetention {
-  const { bytesMax, forMs, compacted, horizon, isFull, isUndated, hold } = (value ??
-    {}) as Partial<StoredRetention>;
+  const {
+    bytesMax,
+    forMs,
+    compacted,
+    horizon,
+    isFull,
+    isUndated,
+    hold,
+    etcdCompaction = 0,
+  } = (value ?? {}) as Partial<StoredRetention>;
   const numbers = [
     bytesMax,
     forMs,
     compacted,
     horizon,
+    etcdCompaction,
     ...(hold === null ? [] : [hold?.revision, hold?.untilMs]),
   ];
   return numbers.every(isRevision) && typeof isFull === 'boolean' && typeof isUndated === 'boolean';

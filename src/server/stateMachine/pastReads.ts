@@ -1,13 +1,17 @@
 // Reads of the history: the records at a past revision, the versions of a name, and the feed of every change.
 import { ServiceError } from '../../protocol/errors.js';
+import { isTombstone } from '../../protocol/hashLists.js';
 import type { HistoryStatus, HistoryUsage, Moment, VersionPage } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
-import type { NameSpace, NamedRecord, NamedChange } from '../../protocol/records.js';
+import type { NameSpace, NamedRecord, NamedChange, FileRecord } from '../../protocol/records.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import type { Revised } from './changeIndex.js';
 import type { History } from './history.js';
+import { revisionAt } from './historyDates.js';
 import type { Revisions } from './revisions.js';
 import type { ServiceState } from './serviceState.js';
+
+const FROM_BACKUP = 'revert --from-backup restores from a backup';
 
 /** A read needs more history than is kept. The message says what can be read. */
 export function notKept(state: ServiceState, of: NameSpace, what: string): ServiceError {
@@ -15,21 +19,23 @@ export function notKept(state: ServiceState, of: NameSpace, what: string): Servi
   if (!history.isKept)
     return new ServiceError(
       'compacted',
-      `this cluster keeps no history of ${of}; turn it on for future changes with: surfstore history keep --${of} 16MiB`,
+      `this cluster keeps no history of ${of}; ${FROM_BACKUP}; turn the history on for future changes with: surfstore history keep --${of} 16MiB`,
     );
   const { oldest, oldest_time: time } = usageOf(state, of);
   return new ServiceError(
     'compacted',
-    `${what} is not in the history of ${of}; the oldest revision available is ${oldest}${time === undefined ? '' : `, and the oldest time ${time}`}`,
+    `${what} is not in the history of ${of}; the oldest revision available is ${oldest}${time === undefined ? '' : `, and the oldest time ${time}`}; ${FROM_BACKUP}`,
   );
 }
 
 export function historyStatusOf(state: ServiceState): HistoryStatus {
+  const { forMs: keysForMs } = state.keys.history.retention;
   return {
     revision: state.revisions.current,
     files: usageOf(state, 'files'),
     keys: usageOf(state, 'keys'),
     files_for_ms: state.files.history.retention.forMs,
+    ...(keysForMs > 0 && { keys_for_ms: keysForMs }),
   };
 }
 
@@ -58,7 +64,7 @@ export function revisionOfMoment(state: ServiceState, spaces: readonly NameSpace
   return Math.max(
     0,
     ...spaces.map((of) => {
-      const revision = state[of].history.revisionAt(Date.parse(moment));
+      const revision = revisionAt(state[of].history.dates, Date.parse(moment));
       if (revision === undefined) throw notKept(state, of, moment);
       return revision;
     }),
@@ -69,6 +75,15 @@ export function revisionOfMoment(state: ServiceState, spaces: readonly NameSpace
 export function requireReadable(state: ServiceState, of: NameSpace, revision: number): void {
   const { isKept, retention } = state[of].history;
   if (!isKept || revision < retention.compactionRevision) throw notKept(state, of, `revision ${revision}`);
+}
+
+/**
+ * Like {@link requireReadable}, for a reader that accepts the oldest known version of a name. If that version was
+ * written by this revision, it was current then, because it was replaced only after the compaction revision, or never.
+ */
+export function requirePartlyReadable(state: ServiceState, of: NameSpace, revision: number): void {
+  if (!state[of].history.isKept || revision < state.revisions.restoredAt)
+    requireReadable(state, of, revision);
 }
 
 /** A stored version, with its size. Building the record copies a list, so a page first checks the size. */
@@ -110,7 +125,38 @@ function versionOf(
 export function versionAt(state: ServiceState, of: NameSpace, name: string, revision: number): Version {
   const { history } = tableOf(state, of);
   if (!history.knows(name, revision, state.revisions)) throw notKept(state, of, `revision ${revision}`);
-  return versionOf(state, of, name, history.at(name, revision));
+  return nearestVersion(state, of, name, revision);
+}
+
+/** The version at a revision or, before the history, the oldest version that is known. */
+export function nearestVersion(state: ServiceState, of: NameSpace, name: string, revision: number): Version {
+  return versionOf(state, of, name, tableOf(state, of).history.at(name, revision));
+}
+
+/** The file that the transaction of this revision has deleted while it wrote the same content to `name`. */
+export function renamedFrom(
+  { files: { history } }: ServiceState,
+  { name, revision, hashlist }: FileRecord,
+): string | undefined {
+  if (isTombstone(hashlist)) return undefined;
+  let content: string | undefined;
+  for (const change of history.changesFrom(revision)) {
+    if (change.revision > revision) break;
+    if (change.name === name || !isTombstone(history.writtenBy(change)?.hashList)) continue;
+    if (JSON.stringify(change.previous?.hashList) === (content ??= JSON.stringify(hashlist)))
+      return change.name;
+  }
+  return undefined;
+}
+
+/** The old versions of files, without tombstones, that a compaction at this revision discards. */
+export function versionsBefore(history: ServiceState['files']['history'], revision: number): number {
+  let count = 0;
+  for (const change of history.changesFrom(0)) {
+    if (change.revision >= revision) break;
+    if (change.previous !== undefined && !isTombstone(change.previous.hashList)) count += 1;
+  }
+  return count;
 }
 
 /** Every change after a revision, in order, with the version that it wrote. */
@@ -188,4 +234,4 @@ export function* bytesForRevert(
   return bytes;
 }
 
-const CHANGES_PER_SLICE = 1_000;
+export const CHANGES_PER_SLICE = 1_000;

@@ -20,6 +20,8 @@ interface Numbering {
   readonly first: number;
   /** The difference between a revision and its log index. It never decreases. */
   readonly offset: number;
+  /** The first revision after the last restore of the cluster. Releases up to 0.5 did not record it. */
+  readonly restoredAt?: number;
   /** Oldest first. Only the last timeline can be open. */
   readonly timelines: readonly Timeline[];
 }
@@ -50,6 +52,11 @@ export class Revisions implements StatePart<RevisionsRecord> {
   /** The revision of the entry that is being applied, or else of the last applied entry. */
   get current(): number {
     return this.index() + (this.numbering?.offset ?? 0);
+  }
+
+  /** The revisions before this one belong to a lost cluster, whose last changes may be unknown. */
+  get restoredAt(): number {
+    return this.numbering?.restoredAt ?? this.numbering?.offset ?? 0;
   }
 
   /** The term of the last entry that this process has applied. */
@@ -93,7 +100,12 @@ export class Revisions implements StatePart<RevisionsRecord> {
   enable(atLeast?: number): void {
     if (this.numbering !== undefined && atLeast === undefined) return;
     const offset = Math.max(this.numbering?.offset ?? 0, (atLeast ?? 0) - this.index());
-    this.numbering = { first: this.numbering?.first ?? this.index() + offset, offset, timelines: [] };
+    this.numbering = {
+      first: this.numbering?.first ?? this.index() + offset,
+      offset,
+      timelines: [],
+      ...(atLeast !== undefined && { restoredAt: this.index() + offset }),
+    };
   }
 
   /** Opens a timeline, unless one is open already. @param atLeast as for {@link enable} */

@@ -2,9 +2,9 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, open, readdir, readFile, readlink, rename, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { decodeText } from '../../config/savedText.js';
 import type { ConfigurationRecord } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
+import { decodeText } from '../../util/decodeText.js';
 import { codeOf } from '../../util/errors.js';
 import {
   ACKNOWLEDGED,

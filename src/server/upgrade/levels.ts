@@ -32,10 +32,8 @@ export class Levels {
   private readonly peers: PeerLevels;
   private readonly startedMs: number;
   private readonly excluded = new Set<NodeId>();
-  /** Whether this server, or a peer that it has heard from, has seen an older version in the cluster. */
-  private isUpgrading = false;
-  /** Whether that version may be below the level of revisions. */
-  private mayLackRevisions = false;
+  /** The lowest level that a peer has reported; 0 once a peer has seen an older version, whose level it does not name. */
+  private lowestSeen = Infinity;
 
   constructor(private readonly options: LevelOptions) {
     const { raft, supported = LEVEL, silenceMs, nowMs } = options;
@@ -58,15 +56,19 @@ export class Levels {
     return this.current === 0 && !this.risesOnDemand;
   }
 
+  /** Whether this server, or a peer that it has heard from, has seen an older version in the cluster. */
+  private get isUpgrading(): boolean {
+    return this.lowestSeen < this.supported;
+  }
+
   /** Whether the first command that needs a level may raise it: there is no directory or older version to go back to. */
   private get risesOnDemand(): boolean {
     return !this.options.raft.hasDirectory && !this.isUpgrading;
   }
 
-  /** Release 0.4 enables revisions on demand too, so an upgrade from it must not make their first use wait. */
+  /** Older releases raise their levels on demand too, so an upgrade must not make the first use of those levels wait. */
   risesOnDemandTo(level: number): boolean {
-    if (level > REVISIONS_LEVEL) return this.risesOnDemand;
-    return !this.options.raft.hasDirectory && !this.mayLackRevisions;
+    return !this.options.raft.hasDirectory && this.lowestSeen >= level;
   }
 
   /** On a leader: the peers whose responses are ignored because their version is below the cluster's feature level. */
@@ -107,7 +109,7 @@ export class Levels {
    */
   initialIn({ configuration }: Pick<CoreStatus, 'configuration'>): number | undefined {
     if (configuration.index === 0 || this.current >= MEMBERSHIP_LEVEL) return undefined;
-    return this.isUpgrading ? MEMBERSHIP_LEVEL : this.supported;
+    return Math.min(Math.max(MEMBERSHIP_LEVEL, this.lowestSeen), this.supported);
   }
 
   follow({ members }: Configuration): void {
@@ -143,16 +145,14 @@ export class Levels {
   marked<M extends Message>(message: M): M {
     const { sender } = message;
     if (sender === undefined || !this.isUpgrading || this.current >= this.supported) return message;
-    // The mark names no level, so it would stop the recipient from enabling revisions.
-    if (this.current < REVISIONS_LEVEL && this.risesOnDemandTo(REVISIONS_LEVEL)) return message;
+    // The mark names no level, so it would stop the recipient from raising any level on demand.
+    if (this.risesOnDemandTo(Math.max(REVISIONS_LEVEL, this.current + 1))) return message;
     return { ...message, sender: { ...sender, isUpgrading: true } };
   }
 
   heard({ sender }: Message): void {
     if (sender === undefined) return;
-    const isBelow = (level: number): boolean => sender.isUpgrading === true || (sender.level ?? 0) < level;
-    if (isBelow(this.supported)) this.isUpgrading = true;
-    if (isBelow(REVISIONS_LEVEL)) this.mayLackRevisions = true;
+    this.lowestSeen = Math.min(this.lowestSeen, sender.isUpgrading === true ? 0 : (sender.level ?? 0));
   }
 
   /**

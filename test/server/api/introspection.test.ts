@@ -33,6 +33,8 @@ describe('api: introspection', () => {
       'surfstore.getchanges': [['struct', 'struct']],
       'surfstore.transact': [['struct', 'struct']],
       'surfstore.deleteprefix': [['struct', 'struct']],
+      'surfstore.getactivity': [['struct', 'struct']],
+      'surfstore.previewforget': [['struct', 'struct']],
       'surfstore.getversions': [['struct', 'struct']],
       'surfstore.gethistory': [['struct', 'struct']],
       'surfstore.keephistory': [['struct', 'struct']],

@@ -20,6 +20,7 @@ import { RaftNode } from '../../../src/node/raftNode.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { RefusalReason, RequestMessage, ResponseMessage } from '../../../src/raft/types.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
+import { WallClock } from '../../../src/server/replica/wallClock.js';
 import { buildServices } from '../../../src/server/service/services.js';
 import type { FileMetadata } from '../../../src/server/stateMachine/fileMetadata.js';
 import { StateLimit } from '../../../src/node/stateLimit.js';
@@ -125,6 +126,7 @@ export function replicaOf(
     router: new LeaderRouter(node, { propose: notHere, readIndex: notHere }, systemClock, limits),
     receiver: { answer: (message) => answerPeer(node, message, undefined, state) },
     elections: new ElectionLog(),
+    wallClock: new WallClock(),
     onChange: () => undefined,
     levels: new Levels({
       ...{ raft: { id: 0, servers: [0], hasDirectory: false }, level: state.level },

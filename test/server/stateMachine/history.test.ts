@@ -44,6 +44,15 @@ describe('a listing of the past', () => {
     expect(() => recordAt(999)).to.throw(/^compacted/);
   });
 
+  it('is partial before the compaction revision if the reader accepts that, but never before a restore', () => {
+    const state = stateWithHistory(10_000, put('a', 1), put('b', 1), put('a', 2), put('b', 2));
+    apply(state, { type: 'compact', of: 'keys', revision: 6 });
+    const query = { ...keys, at: 4, isPartial: true };
+    expect(allPages(state, query).records.map(({ revision }) => revision)).to.deep.equal([5, 4]);
+    apply(state, { type: 'beginTimeline', id: 'restored', atLeast: 9 });
+    expect(() => allPages(copyOf(state), query)).to.throw(/^compacted/);
+  });
+
   it('says how to turn history on, and refuses a revision in the future', () => {
     expect(() => changePage(stateWithHistory(0), { ...keys, at: 1 })).to.throw('history keep --keys');
     expect(() => changePage(stateWithHistory(1), { ...keys, at: 3 })).to.throw('does not exist yet');

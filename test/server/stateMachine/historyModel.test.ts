@@ -21,13 +21,18 @@ const level3Command = fc
     back: fc.nat(12),
     choice: fc.noBias(fc.nat(999)),
   })
-  .map(({ of, name, id, bytes, back, choice }) => ({ revisions, leases }: ServiceState): Command => {
+  .map(({ of, name, id, bytes, back, choice }) => ({ revisions, leases, level }: ServiceState): Command => {
     const revision = Math.max(0, revisions.current + 2 - back);
     const commands: Command[] = [
       { type: 'keepHistory', [`${of}_bytes`]: bytes, files_for_ms: back },
       { type: 'compact', of, revision },
       { type: 'holdHistory', of, revision, untilMs: revision + 20 },
-      { type: 'dateHistory', atMs: revision },
+      level.current < 4
+        ? { type: 'dateHistory', atMs: revision }
+        : { type: 'dateChanges', atMs: revision, seen: revision, seenAtMs: back },
+      level.current < 3 ? put(name, []) : { type: 'raiseLevel', level: 4 },
+      { type: 'retainHistory', [`${of}_bytes`]: bytes, keys_for_ms: back },
+      { type: 'compactForEtcd', revision, atMs: revisions.current },
       { type: 'kvDeletePrefix', prefix: name.slice(0, back) },
       { type: 'grantLease', id, ttlMs: 1_000 },
       { type: 'grantLease', id, ttlMs: 2_000 },

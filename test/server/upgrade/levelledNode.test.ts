@@ -144,7 +144,7 @@ describe('a new durable cluster', () => {
     ['with all servers', [3, 3]],
     ['with one server down', [3]],
   ] as const)
-    it(`begins at level 3 ${title}`, async () => {
+    it(`begins at level 3 beside release 0.5, ${title}`, async () => {
       expect(await outcomeOf(encodePut('k', 1), { peers, hasDirectory: true })).to.deep.equal([
         'applied',
         ['members', 'level 3', 'k=1'],
@@ -228,6 +228,16 @@ describe('a command that needs level 3', () => {
     const leader = await Leader.elected({ peers: [3] });
     expect(await leader.outcomeOf(grant)).to.deep.equal(['applied', ['no-op', 'level 3', 'lease']]);
     expect(leader.budgets).to.deep.equal([0, 0]);
+  });
+
+  it('works in memory beside release 0.5, unlike a command of level 4', async () => {
+    const leader = await Leader.elected({ peers: [3, LEVEL] });
+    expect((await leader.outcomeOf(encodeCommand({ type: 'keepHistory', keys_bytes: 1 })))[0]).to.equal(
+      'applied',
+    );
+    expect((await leader.outcomeOf(encodeCommand({ type: 'retainHistory', keys_for_ms: 1 })))[0]).to.include(
+      'needs feature level 4',
+    );
   });
 
   it('is rejected in memory beside release 0.4, and writes nothing', async () => {
@@ -322,7 +332,10 @@ describe('a request that opens its own session', () => {
 
   it('is applied in a new cluster in memory, which stays at level 0', async () => {
     for (const command of [byServer, byClient])
-      expect(await outcomeOf(command, { peers: [3, 3] })).to.deep.equal(['applied', ['no-op', 'k=1']]);
+      expect(await outcomeOf(command, { peers: [LEVEL, LEVEL] })).to.deep.equal([
+        'applied',
+        ['no-op', 'k=1'],
+      ]);
   });
 
   it('is refused beside a version of level 0, which would refuse it too', async () => {

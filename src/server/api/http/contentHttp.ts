@@ -205,6 +205,7 @@ function targetOf(call: HttpCall, principal: Principal, root: string, parameters
       caller: call,
       deadline: new Deadline(timeoutIn(query)),
       request: isRead ? undefined : requestIdOf(call),
+      warn: (text) => addHeaders(call.reply, { 'SurfStore-Warning': text }),
     },
   };
 }

@@ -42,7 +42,7 @@ function* memberOf(name: string, value: ParsedValue): Sliced<unknown> {
   if (name === 'value') return yield* valueIn(value);
   if (value === null) return value;
   // A long retention time exceeds the integers of XML-RPC.
-  if (name === 'files_for_ms' && typeof value === 'string' && /^\d+$/.test(value)) return Number(value);
+  if (name.endsWith('_for_ms') && typeof value === 'string' && /^\d+$/.test(value)) return Number(value);
   if (name === 'hashlist') return hashListFromXml(value);
   if (name === 'file' || name === 'prefix') return nameText(name, value);
   if (name === 'key' || name === 'name') return anyName(name, value);
@@ -76,7 +76,7 @@ function* valueIn(given: ParsedValue): Sliced<unknown> {
 
 /** A result, or its member of this name. Numbers that may exceed 32 bits become decimal strings. */
 function xmlOf(value: unknown, name = ''): XmlRpcValue {
-  if (name === 'revision' || name === 'oldest' || name === 'files_for_ms') return String(value);
+  if (['revision', 'oldest', 'before'].includes(name) || name.endsWith('_for_ms')) return String(value);
   if (typeof value === 'string') return nameToXml(value);
   if (typeof value !== 'object' || value === null) return value as XmlRpcValue;
   if (!Array.isArray(value))

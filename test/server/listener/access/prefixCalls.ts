@@ -49,6 +49,7 @@ const operations: [string, string, (name: string) => Json[]][] = [
   ['deleteprefix', '/delete-prefix', (prefix) => [{ prefix }]],
 ];
 const operationsWithoutName: [string, string, Record<string, Json>][] = [
+  ['getactivity', '/history/activity', { of: 'keys' }],
   ['gethistory', '/history', {}],
   ['getleases', '/leases', {}],
   ['grantlease', '/leases/grant', { ttl_ms: 600_000 }],
@@ -175,6 +176,10 @@ export const otherCalls: Record<string, Request[]> = {
       [`POST ${path}`, [post(path, argument)]],
     ]),
   ),
+  'GET /ui/activity': spaces.flatMap((of) =>
+    [...prefixes, 'app-b/'].map((prefix): Request => [`GET /ui/activity?of=${of}&prefix=${prefix}`]),
+  ),
+  'GET /ui/leases': [['GET /ui/leases'], ['GET /ui/leases?filter=app-b/']],
   'system.methodHelp': [rpc('system.methodHelp', 'ping')],
   'system.methodSignature': [rpc('system.methodSignature', 'ping')],
   'surfstore.putblock': [['POST /RPC2', serializeMethodCall('putblock', [Buffer.from(block)])]],

@@ -1,6 +1,7 @@
 import { mock } from 'node:test';
 import { expect } from 'chai';
-import { Reverter } from '../../src/cli/revert/reverter.js';
+import { revertStore } from '../../src/cli/revertStore.js';
+import { Reverter } from '../../src/revert/reverter.js';
 import type { MetadataClient } from '../../src/client/index.js';
 
 const HOLD_MS = 60_000;
@@ -27,7 +28,11 @@ describe('a revert that takes longer than its hold', () => {
     } as unknown as MetadataClient;
     const scope = { of: 'keys', name: 'app/', isPrefix: true, deletesNewer: false } as const;
     const time = '2026-01-01T00:00:00Z';
-    const reverter = new Reverter(client, undefined as never, scope, false);
+    const reverter = new Reverter(
+      revertStore(client, undefined as never),
+      { ...scope, isDryRun: false },
+      undefined as never,
+    );
 
     expect(await reverter.revert(time).catch((error: unknown) => error)).to.equal(failure);
     mock.timers.tick(HOLD_MS);

@@ -1,24 +1,23 @@
 // Reverts the permissions, times and empty folders that `sync --tree` records in one entry per folder.
-import { ClientError, type MetadataClient, type NamedRecord } from '../../client/index.js';
 import {
-  type Attributes,
-  isEqual,
-  noAttributes,
   type AttributeLines,
+  type Attributes,
   blocksOfEntry,
   formatLines,
+  isEqual,
+  noAttributes,
   type ParsedLines,
   parseLines,
   TEXT_BYTES_MAX,
-} from '../../protocol/attributeLines.js';
-import { liveRecord } from '../../protocol/records.js';
-import { attributesEntryOf, isAttributesEntry, directoryOf } from '../../protocol/treeNames.js';
-import { forEachOf } from '../../util/concurrency.js';
-import { CommandError, EXIT, warn } from '../command.js';
-import type { FileContents } from '../fileContents.js';
-import { versionsOf } from '../records.js';
+} from '../protocol/attributeLines.js';
+import { versionsOf } from '../protocol/pagedReads.js';
+import { liveRecord, type NamedRecord } from '../protocol/records.js';
+import { attributesEntryOf, directoryOf, isAttributesEntry } from '../protocol/treeNames.js';
+import { forEachOf } from '../util/concurrency.js';
+import { messageOf } from '../util/errors.js';
 import { type Comparison, covers, namesIn, type Plan } from './plan.js';
 import { CONCURRENT_WRITE, type Report } from './report.js';
+import { bytesOf, type Past, RevertError, type RevertStore } from './store.js';
 
 const FOLDERS_AT_ONCE = 16;
 /** How often an entry is written again because a sync client has replaced it. */
@@ -38,15 +37,18 @@ interface Edit {
  * cannot evict anything that the revert still needs, although the hold does not account for them.
  */
 export class AttributeRevert {
+  /** Whether `sync --tree` has recorded any of the folders. */
+  isSynced = false;
+  /** The subfolders that the examined entries list after the revert. */
+  readonly folders = new Set<string>();
   private readonly edits = new Map<string, readonly Edit[]>();
   /** For each folder, the files of the scope that it had at the target revision, and the subfolders that lead to such files. */
   private readonly pastPaths = new Map<string, Set<string>>();
 
   constructor(
-    private readonly client: MetadataClient,
-    private readonly contents: FileContents,
+    private readonly store: RevertStore,
     private readonly comparison: Comparison,
-    private readonly steps: Plan['steps'],
+    private readonly files: Plan,
     private readonly report: Report,
   ) {}
 
@@ -71,37 +73,36 @@ export class AttributeRevert {
 
   /** Reports the edits, except for those that belong to the step of a file. */
   reportEdits(edits = [...this.edits.values()].flat()): void {
-    for (const { path } of edits) if (!this.steps.has(path)) this.report.add('attributes', path);
+    for (const { path } of edits) if (!this.files.steps.has(path)) this.report.add('attributes', path);
   }
 
   async write(): Promise<void> {
     await this.forEachFolder(this.edits, async (directory, edits) => {
       for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts += 1)
         if (await this.tryWrite(attributesEntryOf(directory), edits)) return;
-      throw new CommandError(CONCURRENT_WRITE);
+      throw new RevertError(CONCURRENT_WRITE);
     });
   }
 
   private async editsIn(directory: string, paths: readonly string[]): Promise<Edit[]> {
-    const { comparison, client } = this;
+    const { comparison } = this;
     const { past, present } = comparison;
     const name = attributesEntryOf(directory);
     const isListed = covers(comparison, name);
     const current = isListed ? present.records.get(name) : await this.currentEntry(name);
     const isNewer = (record: NamedRecord | undefined): boolean => (record?.revision ?? 0) > past.revision;
-    const changed = new Set(paths.filter((path) => isNewer(present.records.get(path))));
-    if (versionOf(current) === 0 || (!isNewer(current) && changed.size === 0 && !comparison.deletesNewer))
-      return [];
-    const [old] = isListed
-      ? [past.records.get(name)]
-      : (await client.getVersions({ of: 'files', name, before: past.revision + 1, limit: 1 })).versions;
+    const old = isListed ? past.records.get(name) : await past.file(name);
+    if (versionOf(current) + versionOf(old) === 0) return [];
+    this.isSynced = true;
+    const hasChanged = isNewer(current) || paths.some((path) => isNewer(present.records.get(path)));
+    if (!hasChanged && !comparison.deletesNewer && past.backup === undefined) return [];
     const now = (await this.read(current)).lines;
-    const then = new Map((await this.read(old)).lines);
-    const needed = paths.filter((path) => (path.endsWith('/') ? !now.has(path) : changed.has(path)));
-    await this.addLateLines(name, needed, then);
+    const then = new Map((await this.read(old, past)).lines);
+    if (past.backup === undefined) await this.addLateLines(name, paths, then);
     return [...new Set([...then.keys(), ...now.keys()])].flatMap((path) => {
       const from = now.get(path) ?? noAttributes;
       const to = this.lineFor(path, then, from);
+      if (path.endsWith('/') && to.mode !== undefined) this.folders.add(path);
       return from.mode === to.mode && isEqual(from.time, to.time) ? [] : [{ path, from, to }];
     });
   }
@@ -115,7 +116,7 @@ export class AttributeRevert {
     const missing = new Set(paths.filter((path) => !this.describesPast(path, lines.get(path))));
     if (missing.size === 0) return;
     const later: NamedRecord[] = [];
-    for await (const version of versionsOf(this.client, 'files', name)) {
+    for await (const version of versionsOf(this.store.client, 'files', name)) {
       if (version.revision <= this.comparison.past.revision) break;
       if (later.unshift(version) > LATER_VERSIONS_MAX) later.pop();
     }
@@ -139,7 +140,11 @@ export class AttributeRevert {
     // Outside the scope, only a deleted parent folder gets its line back.
     if (!covers(comparison, path)) return existed && now.mode === undefined ? (then ?? now) : now;
     if (path.endsWith('/') && then !== undefined) return then;
-    if (!existed) return comparison.deletesNewer ? noAttributes : now;
+    if (this.files.skipped.has(path) || this.files.refused.has(path)) return now;
+    if (!existed) {
+      const isKnown = comparison.past.unknown === undefined || this.files.steps.has(path);
+      return comparison.deletesNewer && isKnown ? noAttributes : now;
+    }
     const [pastVersion, version] = [versionOf(comparison.past.records.get(path)), this.versionAfter(path)];
     const mode = then?.mode ?? now.mode;
     if (then?.time?.version === pastVersion) return { mode, time: { ms: then.time.ms, version } };
@@ -148,7 +153,7 @@ export class AttributeRevert {
   }
 
   private versionAfter(path: string): number {
-    return versionOf(this.comparison.present.records.get(path)) + (this.steps.has(path) ? 1 : 0);
+    return versionOf(this.comparison.present.records.get(path)) + (this.files.steps.has(path) ? 1 : 0);
   }
 
   /** False if another client has replaced the entry in the meantime. */
@@ -161,9 +166,11 @@ export class AttributeRevert {
         report.fail(edit.path, CONCURRENT_WRITE);
     const applicable = edits.filter(({ path }) => !report.hasFailed(path));
     const text = formatLines(new Map([...lines, ...applicable.map(({ path, to }) => [path, to] as const)]));
-    const blocks = blocksOfEntry(Buffer.from(text + ignored.map((line) => `${line}\n`).join('')));
+    const blocks = blocksOfEntry(
+      new TextEncoder().encode(text + ignored.map((line) => `${line}\n`).join('')),
+    );
     const isWritten =
-      text === formatLines(lines) || (await this.contents.writeVersion(name, versionOf(record) + 1, blocks));
+      text === formatLines(lines) || (await this.store.writeVersion(name, versionOf(record) + 1, blocks));
     if (isWritten) this.reportEdits(applicable);
     return isWritten;
   }
@@ -175,19 +182,19 @@ export class AttributeRevert {
   }
 
   private async currentEntry(name: string): Promise<NamedRecord | undefined> {
-    return (await this.client.getRecords({ files: [name] })).files[0];
+    return (await this.store.client.getRecords({ files: [name] })).files[0];
   }
 
-  private async read(record: NamedRecord | undefined): Promise<ParsedLines> {
-    if (record === undefined || !('hashlist' in record)) return { lines: new Map(), ignored: [] };
-    const blocks: Uint8Array[] = [];
-    let bytes = 0;
-    for await (const block of this.contents.readList(record.name, record.hashlist) ?? []) {
-      if ((bytes += block.length) > TEXT_BYTES_MAX)
-        throw new CommandError('it is too large for the attributes of a folder');
-      blocks.push(block);
-    }
-    return parseLines(Buffer.concat(blocks).toString(), directoryOf(record.name));
+  private async read(
+    record: NamedRecord | undefined,
+    source: Pick<Past, 'read'> = this.store,
+  ): Promise<ParsedLines> {
+    const file = liveRecord(record);
+    if (file === undefined || !('hashlist' in file)) return { lines: new Map(), ignored: [] };
+    return parseLines(
+      new TextDecoder().decode(await bytesOf(source.read(file), TEXT_BYTES_MAX)),
+      directoryOf(file.name),
+    );
   }
 
   /** An entry that is unreadable, or outside the prefix of the token, does not stop the revert of the others. */
@@ -198,12 +205,11 @@ export class AttributeRevert {
     return forEachOf(folders, FOLDERS_AT_ONCE, ([directory, item]) =>
       action(directory, item).catch((error: unknown) => {
         const name = attributesEntryOf(directory);
-        if (error instanceof CommandError && error.exitCode === EXIT.failure)
-          this.report.fail(name, error.message);
-        else if (!(error instanceof ClientError) || error.code !== 'denied' || covers(this.comparison, name))
-          throw error;
-        else if ([...(this.pastPaths.get(directory) ?? [])].some((path) => this.steps.has(path)))
-          warn(
+        const kind = this.store.kindOf(error);
+        if (error instanceof RevertError || kind === 'ofFile') this.report.fail(name, messageOf(error));
+        else if (kind !== 'denied' || covers(this.comparison, name)) throw error;
+        else if ([...(this.pastPaths.get(directory) ?? [])].some((path) => this.files.steps.has(path)))
+          this.report.listener.warning(
             `the token does not cover ${JSON.stringify(name)}, so permissions and times in that folder are not reverted`,
           );
       }),

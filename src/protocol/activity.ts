@@ -1,0 +1,82 @@
+// The summary of recent changes, in its JSON form and in words. The dashboard imports this module too.
+import { escapedName } from './binaryNames.js';
+import { type NameSpace, NOUNS } from './records.js';
+
+/** The default and the highest number of bursts in one answer. */
+export const BURSTS = 30;
+export const BURSTS_MAX = 1_000;
+
+/**
+ * What the changes of a burst have done. The last three kinds keep routine writes apart from the others: the permissions
+ * and times that sync records, names that change several times a minute, and keys with a lease or a time to live.
+ */
+export type BurstKind = 'created' | 'overwritten' | 'deleted' | 'attributes' | 'frequent' | 'expiring';
+
+/** Changes of one kind that followed each other closely. Bursts of different kinds may overlap. */
+export interface Burst {
+  readonly kind: BurstKind;
+  /** The revision before the first change. A revert to it undoes the burst. */
+  readonly before: number;
+  /** The revision of the last change. */
+  readonly revision: number;
+  /** The timestamps of the first and the last change, in ISO 8601. A change has none for about a second. */
+  readonly first_time?: string;
+  readonly last_time?: string;
+  readonly changes: number;
+  /** The longest prefix of all names that ends with a slash; it may be empty. */
+  readonly folder: string;
+  /** Up to five different names. */
+  readonly names: readonly string[];
+}
+
+/** The newest bursts under a prefix, in descending order of `before`. */
+export interface Activity {
+  readonly bursts: readonly Burst[];
+  /** Whether the limit has left out older bursts. */
+  readonly more: boolean;
+  /** The oldest revision at which every name can be read. */
+  readonly oldest: number;
+  /** Whether the list ends where the history has discarded changes, so that a burst may have begun earlier. */
+  readonly truncated: boolean;
+}
+
+/** Such as `4,812 files overwritten under photos/`. */
+export function burstText(of: NameSpace, { kind, changes, folder, names }: Burst): string {
+  const [count, place] = [
+    changes.toLocaleString('en-US'),
+    folder === '' ? '' : ` under ${escapedName(folder)}`,
+  ];
+  const only = names.length === 1 ? escapedName(names.join()) : undefined;
+  const times = changes === 1 ? '1 change' : `${count} changes`;
+  if (kind === 'attributes') return `permissions or times recorded${place}`;
+  if (kind === 'frequent') return `${times} of ${only ?? `frequently changed ${of}${place}`}`;
+  if (kind === 'expiring')
+    return `${times} of ${only === undefined ? `expiring keys${place}` : `the expiring key ${only}`}`;
+  return only === undefined ? `${count} ${NOUNS[of]}s ${kind}${place}` : `${only} ${kind}`;
+}
+
+/** Notices that a prefix such as `app` covers both the folder `app/` and a sibling such as `app-old/`. */
+export class SiblingCheck {
+  private hasFolder = false;
+  private sibling: string | undefined;
+
+  constructor(private readonly prefix: string) {}
+
+  /** @param name begins with the prefix */
+  add(name: string): void {
+    const next = name[this.prefix.length];
+    if (next === '/') this.hasFolder = true;
+    else if (next !== undefined) this.sibling ??= name;
+  }
+
+  get warning(): string | undefined {
+    const { prefix, hasFolder, sibling } = this;
+    if (!hasFolder || sibling === undefined || prefix === '' || prefix.endsWith('/')) return undefined;
+    const [given, other, folder] = [
+      JSON.stringify(prefix),
+      JSON.stringify(sibling),
+      JSON.stringify(`${prefix}/`),
+    ];
+    return `the prefix ${given} also covers ${other}; for the folder alone, write ${folder}`;
+  }
+}

@@ -1,0 +1,71 @@
+// Reads that take several pages.
+import type { Moment, VersionsAndRenames } from './history.js';
+import type { ChangePage, NamedRecord, NameSpace, RecordOf } from './records.js';
+
+interface ListingQuery<Of extends NameSpace> {
+  readonly of: Of;
+  readonly prefix?: string;
+  readonly name?: string;
+  readonly at: Moment | undefined;
+  readonly partial?: boolean;
+}
+
+/** The library's `MetadataClient`, or its counterpart in the dashboard. */
+export interface RecordReader {
+  getChanges<Of extends NameSpace>(
+    query: ListingQuery<Of> & {
+      readonly binaryNames: boolean;
+      readonly cursor: string | undefined;
+      readonly limit: number;
+    },
+  ): Promise<ChangePage<RecordOf<Of>>>;
+  getVersions(query: {
+    readonly of: NameSpace;
+    readonly name: string;
+    readonly before: number | undefined;
+    readonly limit?: number;
+  }): Promise<VersionsAndRenames>;
+}
+
+const PAGE_RECORDS = 10_000;
+
+/** Records by name, as of one revision. */
+export interface Listing<R = NamedRecord> {
+  readonly records: ReadonlyMap<string, R>;
+  readonly revision: number;
+}
+
+/** The records under a prefix, including the tombstones of files and the keys with binary names. */
+export async function listRecords<Of extends NameSpace>(
+  client: RecordReader,
+  query: ListingQuery<Of>,
+): Promise<Listing<RecordOf<Of>>> {
+  const records = new Map<string, RecordOf<Of>>();
+  for (let cursor: string | undefined; ;) {
+    const page = await client.getChanges({ ...query, binaryNames: true, cursor, limit: PAGE_RECORDS });
+    for (const record of page.records)
+      if ('removed' in record) records.delete(record.name);
+      else records.set(record.name, record);
+    if (!page.more) return { records, revision: page.revision };
+    ({ cursor } = page);
+  }
+}
+
+export type Version = NamedRecord & { readonly time?: string; readonly renamed_from?: string };
+
+/** The versions of a name, newest first. */
+export async function* versionsOf(
+  client: RecordReader,
+  of: NameSpace,
+  name: string,
+): AsyncGenerator<Version, void> {
+  for (let before: number | undefined; ;) {
+    const { versions, more, renames } = await client.getVersions({ of, name, before });
+    for (const version of versions) {
+      const rename = renames?.find(({ revision }) => revision === version.revision);
+      yield rename === undefined ? version : { ...version, renamed_from: rename.from };
+    }
+    if (!more) return;
+    before = versions.at(-1)?.revision;
+  }
+}

@@ -1,0 +1,83 @@
+// Reads the past of a revert from the history, and keeps it readable meanwhile.
+import type { Moment } from '../protocol/history.js';
+import { type Listing, listRecords } from '../protocol/pagedReads.js';
+import type { Scope } from './plan.js';
+import type { Past, RevertStore } from './store.js';
+
+const RENEWALS_PER_HOLD = 3;
+/** Under load, a full history loses its oldest revisions before a hold on them is committed. */
+const HOLD_MARGINS = [0, 64, 4_096];
+
+export class HistorySource {
+  private renewal: ReturnType<typeof setInterval> | undefined;
+
+  constructor(
+    private readonly store: RevertStore,
+    private readonly scope: Scope,
+  ) {}
+
+  /** Keeps the writes of the revert from evicting their source, until {@link release}. Returns the moment's revision. */
+  async hold(at: Moment): Promise<number> {
+    const { client } = this.store;
+    const { revision, for_ms: forMs } = await client.holdHistory({ ...this.query, at });
+    // A failed renewal matters only if a version is then evicted, which the step for that version reports.
+    const renew = (): void => void client.holdHistory({ ...this.query, at: revision }).catch(() => undefined);
+    this.renewal = setInterval(renew, forMs / RENEWALS_PER_HOLD);
+    return revision;
+  }
+
+  /** Holds as much of the history as possible. */
+  async holdRest(): Promise<void> {
+    for (const margin of HOLD_MARGINS) {
+      const status = await this.store.client.getHistory();
+      try {
+        await this.hold(Math.min(status.revision, status[this.scope.of].oldest + margin));
+        return;
+      } catch (error) {
+        if (this.store.kindOf(error) !== 'compacted' || margin === HOLD_MARGINS.at(-1)) throw error;
+      }
+    }
+  }
+
+  release(): void {
+    clearInterval(this.renewal);
+  }
+
+  /** The scope at a moment, or else now. */
+  async list(at: Moment | undefined): Promise<Listing> {
+    const { client } = this.store;
+    const { of, name, isPrefix } = this.scope;
+    if (isPrefix) return listRecords(client, { of, prefix: name, at });
+    const { revision, files, keys } = await client.getRecords({ [of]: [name], at });
+    const found = [...files, ...keys].filter((record) => !('removed' in record));
+    return { revision, records: new Map(found.map((record) => [name, record])) };
+  }
+
+  pastOf(listing: Listing): Past {
+    const { store } = this;
+    return {
+      ...listing,
+      title: `revision ${listing.revision}`,
+      read: (file) => store.read(file),
+      file: async (name) =>
+        (await store.client.getVersions({ of: 'files', name, before: listing.revision + 1, limit: 1 }))
+          .versions[0],
+    };
+  }
+
+  /** For a revision before the history: the versions that were provably current then. A missing name proves nothing. */
+  async partialPast(at: number, present: Listing): Promise<Past> {
+    const oldest = await listRecords(this.store.client, { ...this.query, at, partial: true });
+    const records = new Map([...oldest.records].filter(([, { revision }]) => revision <= at));
+    const names = [...oldest.records.keys(), ...present.records.keys()];
+    return {
+      ...this.pastOf({ records, revision: at }),
+      unknown: new Set(names.filter((name) => !records.has(name))),
+    };
+  }
+
+  private get query(): Pick<Scope, 'of'> & ({ prefix: string } | { name: string }) {
+    const { of, name, isPrefix } = this.scope;
+    return { of, ...(isPrefix ? { prefix: name } : { name }) };
+  }
+}

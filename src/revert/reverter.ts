@@ -1,0 +1,213 @@
+import { SiblingCheck } from '../protocol/activity.js';
+import type { Moment } from '../protocol/history.js';
+import { type Listing, versionsOf } from '../protocol/pagedReads.js';
+import { liveRecord, type NamedRecord, NOUNS } from '../protocol/records.js';
+import { DELETIONS_FREE } from '../protocol/treeNames.js';
+import { messageOf } from '../util/errors.js';
+import { counted } from '../util/format.js';
+import { AttributeRevert } from './attributes.js';
+import { HistorySource } from './historySource.js';
+import { isIgnoreFile, respectIgnoreRules } from './ignoreFiles.js';
+import { obstaclesToSync } from './obstacles.js';
+import { type Comparison, namesIn, type Plan, planRevert, refuse, type Scope } from './plan.js';
+import { Report, type RevertListener } from './report.js';
+import { reportSteps, StepWriter } from './steps.js';
+import { type Past, RevertError, type RevertStore } from './store.js';
+
+export interface RevertRequest extends Scope {
+  readonly isDryRun: boolean;
+  /** Restores what is left if the target lies before the history. */
+  readonly allowsPartial?: boolean;
+  /** The revision of a dry run that the user has reviewed. The names that have changed since are left alone. */
+  readonly from?: number;
+}
+
+/** Thrown when the scope has no name, either now or at the target. */
+export class NothingFoundError extends RevertError {}
+
+/**
+ * One run of `revert` or `undelete`. Both write past versions again as new ones, so they can be reverted too. Each
+ * method fails with a RevertError, or with an error of the store.
+ */
+export class Reverter {
+  readonly report: Report;
+  private readonly history: HistorySource;
+
+  constructor(
+    private readonly store: RevertStore,
+    private readonly request: RevertRequest,
+    listener: RevertListener,
+  ) {
+    this.report = new Report(listener);
+    this.history = new HistorySource(store, request);
+  }
+
+  async revert(to: Moment): Promise<void> {
+    try {
+      const comparison = await this.compare(to).catch((error: unknown) => {
+        if (this.store.kindOf(error) !== 'compacted') throw error;
+        if (typeof to === 'number') return this.comparePartly(to, error);
+        throw new RevertError(
+          `${messageOf(error)}. If log --prefix still shows a part of the damage, revert to its revision with --partial`,
+        );
+      });
+      await this.apply(comparison);
+    } finally {
+      this.history.release();
+    }
+  }
+
+  /** Needs no history. */
+  async revertToBackup(past: Past): Promise<void> {
+    await this.apply({ ...this.request, past, present: await this.history.list(undefined) });
+  }
+
+  /** Reverts a name to the moment before its deletion. */
+  async undelete(): Promise<void> {
+    const { of, name } = this.request;
+    const listing = (record: NamedRecord, revision: number): Listing => ({
+      records: new Map('removed' in record ? [] : [[name, record]]),
+      revision,
+    });
+    let present: Listing | undefined;
+    let deletedAt = 0;
+    for await (const version of versionsOf(this.store.client, of, name)) {
+      if (liveRecord(version) !== undefined) {
+        if (present === undefined)
+          throw new RevertError(
+            `${JSON.stringify(name)} is not deleted; for an earlier version, use ${of === 'keys' ? 'kv ' : ''}log and revert`,
+          );
+        return this.apply({
+          ...this.request,
+          past: this.history.pastOf(listing(version, deletedAt - 1)),
+          present,
+        });
+      }
+      present ??= listing(version, version.revision);
+      deletedAt = version.revision;
+    }
+    if (present === undefined)
+      throw new NothingFoundError(
+        `the history has no ${NOUNS[of]} ${JSON.stringify(name)}; for a folder use revert --prefix`,
+      );
+    throw new RevertError(
+      `the content of ${JSON.stringify(name)} is no longer in the history; revert --from-backup restores it from a backup`,
+    );
+  }
+
+  private async compare(to: Moment): Promise<Comparison> {
+    const { request, history } = this;
+    const at = request.isDryRun
+      ? to
+      : await history.hold(to).catch((error: unknown) => {
+          // The oldest version of a name may be below the compaction revision. A single step needs no hold.
+          if (this.store.kindOf(error) === 'compacted' && !request.isPrefix && typeof to === 'number')
+            return to;
+          throw error;
+        });
+    const present = await this.listPresent();
+    return { ...request, present, past: history.pastOf(await history.list(at)) };
+  }
+
+  /** @param compacted the error of the attempt to read the whole past */
+  private async comparePartly(to: number, compacted: unknown): Promise<Comparison> {
+    const { request, history } = this;
+    const compare = async (): Promise<Comparison> => {
+      const present = await this.listPresent();
+      return { ...request, present, past: await history.partialPast(to, present) };
+    };
+    history.release();
+    if (request.allowsPartial === true) {
+      if (!request.isDryRun) await history.holdRest();
+      return compare();
+    }
+    const plan = await compare().then(planRevert, () => undefined);
+    const saved = [...(plan?.steps.values() ?? [])].filter((step) => step.delete !== true).length;
+    if (plan === undefined || saved === 0) throw compacted;
+    throw new RevertError(
+      `${messageOf(compacted)}. Nothing was changed. With --partial, the history can still restore ` +
+        `${counted(saved, NOUNS[request.of])}, and the past of ${plan.refused.size} more is unknown`,
+    );
+  }
+
+  /** A listing at a fixed revision ends however fast others write, and all their later writes count as concurrent. */
+  private async listPresent(): Promise<Listing> {
+    return this.history.list(this.request.from ?? (await this.store.client.getHistory()).revision);
+  }
+
+  private async apply(comparison: Comparison): Promise<void> {
+    const { store, report } = this;
+    const { of, past, present } = comparison;
+    const plan = await this.plan(comparison);
+    const attributes = new AttributeRevert(store, comparison, plan, report);
+    if (of === 'files') await attributes.plan();
+    if (namesIn(comparison).length === 0 && !attributes.hasEdits && past.unknown === undefined)
+      throw nothingFound(comparison);
+    const obstacles = attributes.isSynced
+      ? await obstaclesToSync(store, comparison, plan, attributes.folders)
+      : [];
+
+    report.listener.planned({
+      from: present.revision,
+      to: past.revision,
+      title: past.title,
+      steps: plan.steps.size,
+    });
+    [report.nowExpiring, report.isPartial] = [plan.nowExpiring, past.unknown !== undefined];
+    for (const name of plan.newer) report.add('keep', name);
+    for (const [name, reason] of plan.skipped) report.add('skip', name, reason);
+    for (const [name, reason] of plan.refused) report.fail(name, reason);
+    // A folder that gets the rules first keeps its own copy of a file that they ignore, and that the revert deletes.
+    const steps = [...plan.steps]
+      .sort(([a], [b]) => Number(isIgnoreFile(b)) - Number(isIgnoreFile(a)))
+      .map(([, step]) => step);
+    if (this.request.isDryRun) {
+      reportSteps(steps, report);
+      attributes.reportEdits();
+    } else {
+      await new StepWriter(store, past, report).write(steps);
+      await attributes.write();
+    }
+    for (const [name, other] of obstacles)
+      report.fail(
+        name,
+        `synced folders cannot get it while the newer ${JSON.stringify(other)} is in the way; move that away, or add --delete-newer`,
+      );
+    for (const warning of plan.warnings) report.listener.warning(warning);
+  }
+
+  private async plan(comparison: Comparison): Promise<Plan> {
+    const { of, name, isPrefix, past } = comparison;
+    const plan = planRevert(comparison);
+    const obstacle =
+      plan.newer.length > 0
+        ? `it did not exist at ${past.title}; --delete-newer deletes it`
+        : plan.skipped.get(name);
+    const remedy = plan.nowExpiring.length > 0 ? '; if it is not a lock, add --overwrite-expiring' : '';
+    if (!isPrefix && obstacle !== undefined)
+      throw new RevertError(`${JSON.stringify(name)} was not reverted: ${obstacle}${remedy}`);
+    const siblings = new SiblingCheck(name);
+    for (const each of namesIn(comparison)) siblings.add(each);
+    if (siblings.warning !== undefined) this.report.listener.warning(siblings.warning);
+    if (of === 'keys') return plan;
+    if (isPrefix) await respectIgnoreRules(this.store, comparison, plan);
+    const files = [...past.records.values()]
+      .filter((record) => 'hashlist' in record)
+      .filter((file) => plan.steps.has(file.name));
+    for (const file of (await past.backup?.incomplete(files)) ?? [])
+      refuse(plan, file, 'some of its blocks are missing, both in the cluster and in the backup');
+    const deletions = [...plan.steps.values()].filter((step) => step.delete === true).length;
+    if (deletions > DELETIONS_FREE)
+      plan.warnings.push(
+        `this revert deletes ${deletions} files; a synced folder that loses more than half of its files stops, and then needs one run of sync with --allow mass-deletion`,
+      );
+    return plan;
+  }
+}
+
+function nothingFound({ of, name, isPrefix, past }: Comparison): RevertError {
+  return new NothingFoundError(
+    `there is no ${NOUNS[of]} ${isPrefix ? 'that begins with ' : ''}${JSON.stringify(name)}, now or at ${past.title}` +
+      (isPrefix ? '' : '; for a folder or prefix, add --prefix'),
+  );
+}

@@ -1,0 +1,87 @@
+// What a revert needs of its surroundings. This folder also runs in the dashboard, so it uses no API of Node.js.
+import type { HistoryStatus, Moment } from '../protocol/history.js';
+import type { Listing, RecordReader } from '../protocol/pagedReads.js';
+import type {
+  FileRecord,
+  NamedRecord,
+  NameSpace,
+  Records,
+  Step,
+  TransactionOutcome,
+} from '../protocol/records.js';
+
+/** A revert, or the revert of one name, is not possible. The message says why, and what to do. */
+export class RevertError extends Error {
+  override readonly name = 'RevertError';
+}
+
+type Blocks = AsyncIterable<Uint8Array>;
+
+/** The calls of the library's `MetadataClient` that a revert makes. */
+interface RevertClient extends RecordReader {
+  getRecords(
+    names: Partial<Record<NameSpace, readonly string[]>> & { readonly at?: Moment | undefined },
+  ): Promise<Records>;
+  getHistory(): Promise<HistoryStatus>;
+  holdHistory(query: {
+    readonly of: NameSpace;
+    readonly prefix?: string;
+    readonly name?: string;
+    readonly at: Moment;
+  }): Promise<{ readonly revision: number; readonly for_ms: number }>;
+  transact(
+    steps: readonly Step[],
+    options: { readonly epoch: number | undefined },
+  ): Promise<TransactionOutcome>;
+}
+
+/** The running cluster. */
+export interface RevertStore {
+  readonly client: RevertClient;
+  read(file: FileRecord): Blocks;
+  /** Writes exactly this version, which is a deletion if there are no blocks. False if another client was faster. */
+  writeVersion(name: string, version: number, blocks: readonly Uint8Array[]): Promise<boolean>;
+  /** Names the errors that a revert handles. `ofFile` concerns only one file, as a missing block does. */
+  kindOf(error: unknown): 'compacted' | 'denied' | 'tooLarge' | 'epochMoved' | 'ofFile' | undefined;
+}
+
+/** The state to which a revert returns: a revision of the history, or a backup. The listing is that of the scope. */
+export interface Past extends Listing {
+  /** Such as `revision 120`. */
+  readonly title: string;
+  /** If the history has lost a part of this state: the names whose past is unknown, which the listing omits. */
+  readonly unknown?: ReadonlySet<string>;
+  /** A file outside the scope. */
+  file(name: string): Promise<NamedRecord | undefined>;
+  read(file: FileRecord): Blocks;
+  /** Only for a backup, whose revisions and blocks the cluster need not have. */
+  readonly backup?: {
+    /** The files that have a block which is neither in the cluster nor in the backup. */
+    incomplete(files: readonly FileRecord[]): Promise<string[]>;
+    /** Stores the blocks of these steps that the cluster lacks, and returns the epoch of garbage collection. */
+    upload(steps: readonly Step[]): Promise<number | undefined>;
+  };
+}
+
+/** The content of one of sync's own files. @throws RevertError if the file is larger than `bytesMax` */
+export async function bytesOf(blocks: Blocks, bytesMax: number): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  let size = 0;
+  for await (const block of blocks) {
+    if ((size += block.length) > bytesMax) throw new RevertError(`it has more than ${bytesMax} bytes`);
+    parts.push(block);
+  }
+  const bytes = new Uint8Array(size);
+  for (const part of parts.reverse()) bytes.set(part, (size -= part.length));
+  return bytes;
+}
+
+/** The current record of a file outside the scope; undefined if the token does not cover the file. */
+export async function fileIfPermitted(store: RevertStore, name: string): Promise<NamedRecord | undefined> {
+  try {
+    return (await store.client.getRecords({ files: [name] })).files[0];
+  } catch (error) {
+    if (store.kindOf(error) === 'denied') return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,46 @@
+import { RETENTION_LEVEL } from '../../protocol/history.js';
+import type { Command } from '../stateMachine/commandTable.js';
+import type { Replica } from './replica.js';
+
+/**
+ * Returns the function with which a leader timestamps the new changes of the history. Each entry also says when the
+ * leader last saw none of those changes. An election, a restart or a stall between a write and its timestamp so shows
+ * as a long interval, and not as a wrong time.
+ */
+export function historyDater(replica: Replica, propose: (command: Command) => Promise<unknown>): () => void {
+  const { node, state, levels, wallClock } = replica;
+  /** No change after this revision had been acknowledged by this time. */
+  let seen = { term: 0, revision: 0, atMs: 0 };
+  let isPending = false;
+  const followTerm = (): void => {
+    if (!node.isLeader) return;
+    const { term, lastIndex } = node.status.core;
+    // The entries of earlier leaders may have any age.
+    const revision = state.revisions.current - state.lastApplied + lastIndex;
+    if (term !== seen.term) seen = { term, revision, atMs: wallClock.now().earliestMs };
+  };
+  replica.onChange(followTerm);
+  followTerm();
+  return () => {
+    const { earliestMs, latestMs: atMs } = wallClock.now();
+    if (!node.isLeader || isPending) return;
+    const next = { ...seen, revision: Math.max(seen.revision, state.revisions.current), atMs: earliestMs };
+    if (!state.files.history.needsDate(atMs) && !state.keys.history.needsDate(atMs)) {
+      seen = next;
+      return;
+    }
+    const hasIntervals = state.level.current >= RETENTION_LEVEL || levels.risesOnDemandTo(RETENTION_LEVEL);
+    isPending = true;
+    void propose(
+      hasIntervals
+        ? { type: 'dateChanges', atMs, seen: seen.revision, seenAtMs: seen.atMs }
+        : { type: 'dateHistory', atMs },
+    )
+      .then(
+        () => (seen = seen.term === next.term ? next : seen),
+        // The changes get a later time.
+        () => undefined,
+      )
+      .finally(() => (isPending = false));
+  };
+}

@@ -1,0 +1,56 @@
+// A read at a time selects a revision by the timestamps of the history. The caller learns when they leave a doubt.
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Moment } from '../../protocol/history.js';
+import type { NameSpace } from '../../protocol/records.js';
+import { inSlices } from '../../wire/slices/inSlices.js';
+import type { Sliced } from '../../wire/slices/sliced.js';
+import { DATE_EVERY_MS, doubtfulRanges } from '../stateMachine/historyDates.js';
+import { CHANGES_PER_SLICE } from '../stateMachine/pastReads.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
+import type { RequestContext } from './context.js';
+
+const POLL_MS = 50;
+
+/** Warns if one of the selected names has a change that may belong on the other side of the time. */
+export async function warnOfDoubtfulTime(
+  state: ServiceState,
+  of: NameSpace,
+  isSelected: (name: string) => boolean,
+  at: Moment | undefined,
+  { deadline, warn }: RequestContext,
+): Promise<void> {
+  if (typeof at !== 'string' || warn === undefined) return;
+  const { current } = state.revisions;
+  const find = (): Sliced<number | undefined> =>
+    doubtfulChange(state[of].history, isSelected, Date.parse(at), current);
+  let revision = await inSlices(find());
+  const isUndated = (): boolean => revision !== undefined && state[of].history.timeOf(revision) === undefined;
+  if (isUndated()) {
+    // The next timestamp usually shows that the change is recent.
+    const waitMs = Math.min(2 * DATE_EVERY_MS, (deadline?.leftMs ?? Infinity) / 2);
+    for (let waitedMs = POLL_MS; waitedMs <= waitMs && isUndated(); waitedMs += POLL_MS) await sleep(POLL_MS);
+    revision = await inSlices(find());
+  }
+  if (revision !== undefined)
+    warn(
+      `the timestamps do not show whether the change of revision ${revision} was made before or after ${at}; ` +
+        'to be exact, give a revision instead of a time',
+    );
+}
+
+/** The newest such change up to the revision `last`. */
+function* doubtfulChange(
+  history: ServiceState[NameSpace]['history'],
+  isSelected: (name: string) => boolean,
+  timeMs: number,
+  last: number,
+): Sliced<number | undefined> {
+  const ranges = doubtfulRanges([...history.dates, [Infinity, Infinity, 0]], timeMs).reverse();
+  const changes = history.frozen((ranges[0]?.after ?? last) + 1).reverse();
+  for (const [at, { name, revision }] of changes.entries()) {
+    if (at % CHANGES_PER_SLICE === CHANGES_PER_SLICE - 1) yield;
+    while (revision <= (ranges.at(-1)?.after ?? 0)) ranges.pop();
+    if (revision <= Math.min(last, ranges.at(-1)?.until ?? 0) && isSelected(name)) return revision;
+  }
+  return undefined;
+}
