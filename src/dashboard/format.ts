@@ -43,3 +43,8 @@ export function clockTime(atMs: number): string {
 export function seconds(ms: number, digits = 2): string {
   return `${(ms / 1000).toFixed(digits)} s`;
 }
+
+/** A lease id as etcdctl prints it. */
+export function hexLease(id: string): string {
+  return BigInt(id).toString(16).padStart(16, '0');
+}

@@ -3,24 +3,28 @@ import 'uplot/dist/uPlot.min.css';
 import { grantText } from '../util/grants.js';
 import { Charts, Figures } from './charts.js';
 import { DataBrowser } from './data/dataBrowser.js';
-import { place, type Place } from './data/place.js';
+import { LeasesPage } from './data/leasesPage.js';
+import { place, type Place, page } from './data/place.js';
 import { Faults } from './faults.js';
 import { clockTime, duration } from './format.js';
+import { HistoryPage } from './history/historyPage.js';
 import { isLimited, loadPermissions, permissions } from './permissions.js';
 import { Ring } from './ring.js';
 import { ServerTable, HealthBanner } from './serverTable.js';
 import { follow, sample, stream } from './store.js';
 import './style.css';
 import './data/style.css';
+import './history/style.css';
 
 /** A limited token has no page for the cluster, and begins with the files or keys that its first permission names. */
 function shownPlace(): Place | null {
-  const of = isLimited.value ? permissions.value?.grants?.[0]?.of : undefined;
+  const of = isLimited.value && page.value === null ? permissions.value?.grants?.[0]?.of : undefined;
   return place.value ?? (of === undefined ? null : { of, view: 'folder', path: '' });
 }
 
 function App(): JSX.Element {
   const shown = shownPlace();
+  const { id, filter = '' } = page.value ?? {};
   return (
     <>
       <header>
@@ -34,7 +38,9 @@ function App(): JSX.Element {
       <main>
         {isLimited.value ? <Limits /> : <HealthBanner />}
         {shown !== null && <DataBrowser place={shown} />}
-        {shown === null && sample.value !== null && (
+        {id === 'history' && <HistoryPage key={filter} initialFilter={filter} />}
+        {id === 'leases' && <LeasesPage key={filter} initialFilter={filter} />}
+        {shown === null && id === undefined && sample.value !== null && (
           <>
             <div class="top">
               <Ring />
@@ -56,12 +62,21 @@ function App(): JSX.Element {
   );
 }
 
-const tabs = { cluster: 'Cluster', files: 'Files', keys: 'Keys' } as const;
+const tabs = {
+  cluster: 'Cluster',
+  files: 'Files',
+  keys: 'Keys',
+  history: 'History',
+  leases: 'Leases and locks',
+} as const;
 
 function Tabs(): JSX.Element {
-  const current = shownPlace()?.of ?? 'cluster';
+  const current = page.value?.id ?? shownPlace()?.of ?? 'cluster';
   const offered = Object.entries(tabs).filter(
-    ([id]) => !isLimited.value || permissions.value?.grants?.some(({ of }) => of === id),
+    ([id]) =>
+      !isLimited.value ||
+      id === 'history' ||
+      permissions.value?.grants?.some(({ of }) => of === (id === 'leases' ? 'keys' : id)),
   );
   return (
     <nav class="tabs" aria-label="Sections">

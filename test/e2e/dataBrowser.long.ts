@@ -294,7 +294,12 @@ describe('the data browser of the dashboard', function () {
     await open('', tab);
     await tab.locator('.listing').waitFor();
     expect(await tab.locator('.listing tbody th').allTextContents()).to.deep.equal(['app-a/', 'shared/']);
-    expect(await tab.locator('.tabs a').allTextContents()).to.deep.equal(['Files', 'Keys']);
+    expect(await tab.locator('.tabs a').allTextContents()).to.deep.equal([
+      'Files',
+      'Keys',
+      'History',
+      'Leases and locks',
+    ]);
     expect(await axeProblems(tab)).to.deep.equal([]);
     await follow('app-a/');
     await write({ key: 'app-a/live', value: 1 });
@@ -422,6 +427,80 @@ describe('the data browser of the dashboard', function () {
         expect(await send('GET', root + name)).to.equal('first draft');
         await tab.context().close();
       });
+
+  const MARKUP = '<img src=x onerror=alert(1)>';
+
+  it('restores a deleted prefix in three clicks, within the prefixes of the token, and undoes that', async () => {
+    const names = [MARKUP, 'b', 'c'].map((name) => `app-a/<b>db/${name}`);
+    await write(...[...names, 'hidden/a'].map((key) => ({ key, value: 1 })));
+    await write(...[...names, 'hidden/a'].map((key) => ({ key, delete: true as const })));
+    const tab = await openAs(LIMITED);
+    await open('', tab);
+    await tab.getByRole('link', { name: 'History' }).click();
+    const choice = button(/^Plan a revert: \d keys deleted/, tab).first();
+    await choice.waitFor();
+    expect(await axeProblems(tab)).to.deep.equal([]);
+    await choice.click();
+    await sees(MARKUP, tab);
+    expect(await axeProblems(tab)).to.deep.equal([]);
+    // The plan that the user has reviewed does not include this write.
+    await write({ key: 'app-a/<b>db/c', value: 2 });
+    await button('Revert', tab).click();
+    await sees('Result: 2 restored, 1 not possible', tab);
+    expect(await stored('keys', 'app-a/<b>db/b')).to.include({ value: 1 });
+    expect(await stored('keys', 'app-a/<b>db/c')).to.include({ value: 2 });
+    expect(await tab.locator('main').innerHTML()).not.to.match(/hidden\/|<img/);
+    await button('Undo this revert', tab).click();
+    await button('Revert', tab).click();
+    await sees('Result: 0 restored, 3 deleted', tab);
+    await tab.context().close();
+  });
+
+  it('compares two versions of a text, shows its size, and undoes its deletion', async () => {
+    for (const text of ['same\nold\n', `same\n${MARKUP}\n`])
+      await send('PUT', '/files/compared', Buffer.from(text));
+    await open('files?name=compared');
+    await sees('Content (34 B)');
+    for (const at of [0, 1]) await page.getByRole('checkbox', { name: 'Compare revision' }).nth(at).check();
+    expect([await page.locator('del').textContent(), await page.locator('ins').textContent()]).to.deep.equal([
+      '-old',
+      `+${MARKUP}`,
+    ]);
+    for (const name of ['Delete', 'Delete file', 'Undo']) await button(name).click();
+    await sees('Restored compared.');
+    expect(await send('GET', '/files/compared')).to.include(MARKUP);
+  });
+
+  it('lists deleted keys on request', async () => {
+    await write({ key: 'listed/a', value: 1 }, { key: 'listed/b', value: 1 });
+    await write({ key: 'listed/a', delete: true });
+    await open('keys?folder=listed/');
+    await page.getByLabel('Show deleted').check();
+    await lists('a', 'b');
+    await page.getByLabel('Show deleted').uncheck();
+    await lists('b');
+  });
+
+  it('shows the holder and the waiters of each lock, but not to a token for other prefixes', async () => {
+    const grant = async () =>
+      (JSON.parse(await send('POST', '/leases/grant', { ttl_ms: 600_000 })) as { id: string }).id;
+    const [waiter, holder] = [await grant(), await grant()];
+    for (const lease of [holder, waiter])
+      await write({ key: `queue/${BigInt(lease).toString(16)}`, value: '', lease });
+    await write({ key: 'app-a/lock', value: [MARKUP], ttl_ms: 600_000 });
+    await open('leases');
+    await sees(MARKUP);
+    const cells = await page.getByRole('row', { name: 'etcd lock' }).getByRole('cell').allTextContents();
+    expect(cells.map((text) => /lease (\d+) expires in/.exec(text)?.[1])).to.deep.equal([holder, waiter]);
+    expect(await axeProblems(page)).to.deep.equal([]);
+    const tab = await openAs(LIMITED);
+    await open('leases', tab);
+    await sees(MARKUP, tab);
+    expect(await tab.locator('main').textContent())
+      .not.to.include('queue')
+      .and.not.include(holder);
+    await tab.context().close();
+  });
 
   it('shows a binary name escaped, and edits and deletes its key', async () => {
     const key = 'bytes/\udcfe/a\udcff';

@@ -1,6 +1,16 @@
 import type { NamedRecord, NameSpace, Records, Step, TransactionOutcome } from '../../protocol/records.js';
 import { request } from '../request.js';
 
+/** The server has answered with an error. */
+export class CallError extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
 /** Like {@link request}, but throws the server's explanation unless the response is a success. */
 export async function call(path: string, options?: RequestInit): Promise<Response> {
   const reply = await request(path, options).catch(() => {
@@ -9,7 +19,7 @@ export async function call(path: string, options?: RequestInit): Promise<Respons
   if (reply.ok) return reply;
   // The error page of a proxy is HTML.
   const isText = reply.headers.get('Content-Type')?.startsWith('text/plain') === true;
-  throw new Error(isText ? (await reply.text()).trim() : `HTTP status ${reply.status}`);
+  throw new CallError(reply.status, isText ? (await reply.text()).trim() : `HTTP status ${reply.status}`);
 }
 
 export async function postJson<Result>(path: string, body: object): Promise<Result> {

@@ -1,11 +1,10 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { FileRecord, NamedRecord, NameSpace } from '../../protocol/records.js';
+import { type FileRecord, type NamedRecord, type NameSpace, NOUNS } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
 import { bytes } from '../format.js';
-import { blocksOf, exists, readText, TEXT_BYTES_MAX } from './fileContent.js';
+import { blocksOf, exists, readText, TEXT_BYTES_MAX, sizeText } from './fileContent.js';
 import { Problem, TextBox } from './parts.js';
-import { nouns } from './place.js';
 
 /** The whole value of a key, or the text of a file. */
 export function Content({
@@ -16,7 +15,7 @@ export function Content({
   readonly record: NamedRecord;
 }): JSX.Element {
   const json = useMemo(() => 'value' in record && JSON.stringify(record.value, null, 2), [record]);
-  if ('removed' in record) return <p class="empty">{`There is no ${nouns[of]} with this name.`}</p>;
+  if ('removed' in record) return <p class="empty">{`There is no ${NOUNS[of]} with this name.`}</p>;
   if ('hashlist' in record) return <FileContent key={record.version} record={record} />;
   const isText = typeof record.value === 'string';
   return (
@@ -30,7 +29,9 @@ export function Content({
 function FileContent({ record }: { readonly record: FileRecord }): JSX.Element {
   const [hashes] = useState(() => blocksOf(record.hashlist));
   const [read, setRead] = useState<{ readonly text?: string | null; readonly problem?: string }>({});
+  const [size, setSize] = useState<string>();
   useEffect(() => {
+    if (hashes !== null) sizeText(hashes).then(setSize, () => undefined);
     if (hashes !== null)
       readText(hashes).then(
         (text) => setRead({ text }),
@@ -52,7 +53,7 @@ function FileContent({ record }: { readonly record: FileRecord }): JSX.Element {
   const { text, problem } = read;
   return (
     <>
-      <h3>Content</h3>
+      <h3>{size === undefined ? 'Content' : `Content (${size})`}</h3>
       <Problem text={problem && `Cannot show the content: ${problem}`} />
       {text === undefined && problem === undefined && <p class="muted">Loading…</p>}
       {text === null && (

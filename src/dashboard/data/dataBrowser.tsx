@@ -1,14 +1,17 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect } from 'preact/hooks';
 import { escapedName } from '../../protocol/binaryNames.js';
+import { NOUNS } from '../../protocol/records.js';
 import { isLimited, loadPermissions, permissions, writablePath } from '../permissions.js';
-import { health, ownSample, stream } from '../store.js';
+import { stream } from '../store.js';
 import { draftAt, emptyDraft } from './drafts.js';
 import { Editor } from './editor.js';
 import { FolderView } from './folderView.js';
-import { focusTitle } from './parts.js';
-import { folderOf, hrefOf, notice, nouns, type Place } from './place.js';
+import { useAction } from './hooks.js';
+import { focusTitle, StaleWarning, Problem } from './parts.js';
+import { folderOf, hrefOf, notice, type Place, goTo } from './place.js';
 import { RecordView } from './recordView.js';
+import { restoreName } from './reverts.js';
 
 const titles = { files: 'Files', keys: 'Keys' } as const;
 
@@ -19,6 +22,8 @@ export function DataBrowser({ place }: { readonly place: Place }): JSX.Element {
   const writable = writablePath(of, path);
   const mayWrite = permissions.value && (view === 'folder' ? writable !== undefined : writable === path);
   useEffect(() => void loadPermissions(), [stream.value.kind, isLimited.value && href]);
+  const { text, deleted } = notice.value?.href === href ? notice.value : {};
+  const undoing = useAction();
   const draft = draftAt(place) ?? (view === 'new' ? emptyDraft(of, path) : undefined);
   useLayoutEffect(() => {
     scrollTo(0, 0);
@@ -37,12 +42,22 @@ export function DataBrowser({ place }: { readonly place: Place }): JSX.Element {
           <a
             class="button primary"
             href={hrefOf({ of, view: 'new', path: writable ?? path })}
-          >{`New ${nouns[of]}`}</a>
+          >{`New ${NOUNS[of]}`}</a>
         )}
       </div>
       <p class="notice" role="status">
-        {notice.value?.href === href && notice.value.text}
+        {text}
+        {deleted !== undefined && (
+          <button
+            type="button"
+            aria-disabled={undoing.isRunning}
+            onClick={() => undoing.run('Cannot undo', () => undelete(deleted))}
+          >
+            Undo
+          </button>
+        )}
       </p>
+      <Problem text={deleted && undoing.problem} />
       <StaleWarning />
       {view === 'folder' && <FolderView key={href} place={place} />}
       {view === 'name' && draft === undefined && (
@@ -53,6 +68,11 @@ export function DataBrowser({ place }: { readonly place: Place }): JSX.Element {
       )}
     </section>
   );
+}
+
+async function undelete(place: Place): Promise<void> {
+  await restoreName(place);
+  goTo(place, `Restored ${escapedName(place.path)}.`);
 }
 
 function Breadcrumbs({ place: { of, view, path } }: { readonly place: Place }): JSX.Element {
@@ -70,19 +90,7 @@ function Breadcrumbs({ place: { of, view, path } }: { readonly place: Place }): 
         );
       })}
       {view === 'name' && <bdi class="name">{escapedName(path.slice(folder.length))}</bdi>}
-      {view === 'new' && <span>{` New ${nouns[of]}`}</span>}
+      {view === 'new' && <span>{` New ${NOUNS[of]}`}</span>}
     </h2>
-  );
-}
-
-/** The browser reads the state of its own server, which does not advance while that server is cut off. */
-function StaleWarning(): JSX.Element | null {
-  const own = ownSample.value;
-  // The health banner already reports a lost stream.
-  if (own === null || stream.value.kind !== 'open') return null;
-  const hasLeader = own.role === 'leader' ? own.hasQuorum : own.role === 'follower' && own.leader !== null;
-  const isCurrent = own.lifecycle === 'running' && hasLeader && health.value.level !== 'down';
-  return isCurrent ? null : (
-    <p class="warning">{`Server ${own.id} is not in contact with a majority. Its data may be out of date, and changes may fail.`}</p>
   );
 }

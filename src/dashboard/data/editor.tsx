@@ -1,13 +1,13 @@
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { NamedRecord, NameSpace } from '../../protocol/records.js';
+import { type NamedRecord, type NameSpace, NOUNS } from '../../protocol/records.js';
 import { readRecord } from './calls.js';
 import { Content } from './content.js';
 import { draftAt, setDraft, writeDraft, type Draft } from './drafts.js';
 import { exists } from './fileContent.js';
 import { useAction } from './hooks.js';
 import { focusOnMount, focusTitle, Problem } from './parts.js';
-import { folderOf, goTo, hrefOf, nouns, type Place } from './place.js';
+import { folderOf, goTo, hrefOf, type Place } from './place.js';
 
 const formats = { keys: ['json', 'text'], files: ['upload', 'text'] } as const;
 const formatNames = { json: 'JSON', text: 'Text', upload: 'Upload' } as const;
@@ -167,7 +167,7 @@ function Conflict({
   readonly isNew: boolean;
   readonly overwrite: () => void;
 }): JSX.Element {
-  const noun = nouns[of];
+  const noun = NOUNS[of];
   const changed = isNew
     ? `A ${noun} with this name already exists`
     : `This ${noun} has changed since you began to edit it`;

@@ -61,7 +61,15 @@ export async function readText(hashes: readonly string[]): Promise<string | null
   return text;
 }
 
-async function readBlock(hashes: readonly string[], at: number): Promise<Uint8Array<ArrayBuffer>> {
+/** The store records no sizes. Beyond two blocks, this assumes that all blocks but the last are as large as the first. */
+export async function sizeText(hashes: readonly string[]): Promise<string> {
+  const sizeAt = async (at: number): Promise<number> => (await readBlock(hashes, at)).length;
+  const full = hashes.length - 1;
+  const size = (full > 0 ? full * (await sizeAt(0)) : 0) + (full < 0 ? 0 : await sizeAt(full));
+  return full > 1 ? `about ${bytes(size)}` : bytes(size);
+}
+
+export async function readBlock(hashes: readonly string[], at: number): Promise<Uint8Array<ArrayBuffer>> {
   const hash = hashes[at] ?? '';
   try {
     const block = new Uint8Array(await (await call(`../blocks/${hash}`)).arrayBuffer());

@@ -1,12 +1,13 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { writeQuery, escapedName } from '../../protocol/binaryNames.js';
+import { NOUNS } from '../../protocol/records.js';
 import type { FolderEntry, FolderPage } from '../../server/service/browseTypes.js';
 import { whole } from '../format.js';
 import { ownSample } from '../store.js';
 import { useLive } from './hooks.js';
-import { Countdown, Problem } from './parts.js';
-import { hrefOf, nouns, type Place } from './place.js';
+import { Countdown, Problem, FilterField } from './parts.js';
+import { hrefOf, type Place } from './place.js';
 
 /** A first listing of more names than this takes long enough to explain. */
 const MANY_NAMES = 50_000;
@@ -39,27 +40,19 @@ export function FolderView({ place }: { readonly place: Place }): JSX.Element {
   return (
     <>
       <div class="toolbar">
-        <input
-          type="search"
-          placeholder="Filter by prefix"
-          aria-label="Filter by prefix"
-          maxLength={1_000}
-          autocapitalize="off"
+        <FilterField
+          label="Filter by prefix"
           value={filter}
-          onInput={({ currentTarget }) =>
-            (selection.value = { href, filter: currentTarget.value, pages: [] })
-          }
+          onInput={(text) => (selection.value = { href, filter: text, pages: [] })}
         />
-        {of === 'files' && (
-          <label>
-            <input
-              type="checkbox"
-              checked={showsDeleted.value}
-              onChange={({ currentTarget }) => (showsDeleted.value = currentTarget.checked)}
-            />
-            Show deleted
-          </label>
-        )}
+        <label>
+          <input
+            type="checkbox"
+            checked={showsDeleted.value}
+            onChange={({ currentTarget }) => (showsDeleted.value = currentTarget.checked)}
+          />
+          Show deleted
+        </label>
       </div>
       {(pages.length > 0 || next !== null) && (
         <nav class="pager" aria-label="Pages">
@@ -80,9 +73,9 @@ export function FolderView({ place }: { readonly place: Place }): JSX.Element {
       {page === undefined && problem === undefined && <Loading place={place} />}
       {page?.entries.length === 0 && (
         <p class="empty" role="status">
-          {next !== null && 'This page has only deleted files. More pages follow.'}
+          {next !== null && `This page has only deleted ${of}. More pages follow.`}
           {next === null &&
-            (filter === '' ? `No ${of} here.` : `No ${nouns[of]} here begins with this prefix.`)}
+            (filter === '' ? `No ${of} here.` : `No ${NOUNS[of]} here begins with this prefix.`)}
         </p>
       )}
       {page !== undefined && page.entries.length > 0 && (

@@ -26,8 +26,9 @@ interface Live<Value> {
 /**
  * Reads JSON from the server, and again whenever the server has applied new entries. The stream of samples reports
  * that, so no tab holds a connection of its own for a long poll.
+ * @param pauseMs the shortest time between two reads
  */
-export function useLive<Value>(path: string): Live<Value> {
+export function useLive<Value>(path: string, pauseMs = 0): Live<Value> {
   const [live, setLive] = useState<Live<Value>>({});
   useEffect(() => {
     const controller = new AbortController();
@@ -41,7 +42,10 @@ export function useLive<Value>(path: string): Live<Value> {
           const text = await (await call(path, { signal })).text();
           signal.throwIfAborted();
           setLive({ path, value: JSON.parse(text) as Value, atMs: performance.now() });
-          await Promise.all([isLimited.value ? sleep(POLL_MS) : changed, sleep(text.length / CHARS_PER_MS)]);
+          await Promise.all([
+            isLimited.value ? sleep(POLL_MS) : changed,
+            sleep(pauseMs + text.length / CHARS_PER_MS),
+          ]);
         } catch (error) {
           if (controller.signal.aborted) return;
           setLive((before) => ({ ...before, problem: messageOf(error) }));

@@ -1,7 +1,7 @@
 // Small components that several views of the data browser use.
 import type { JSX } from 'preact';
 import { duration } from '../format.js';
-import { sample } from '../store.js';
+import { sample, health, ownSample, stream } from '../store.js';
 
 export function Problem({ text }: { readonly text: string | null | undefined }): JSX.Element | null {
   return text === null || text === undefined ? null : (
@@ -43,4 +43,64 @@ export function focusOnMount(element: HTMLElement | null): void {
 /** For when the focused element disappears. */
 export function focusTitle(): void {
   document.getElementById('data-title')?.focus({ preventScroll: true });
+}
+
+export function FilterField({
+  label,
+  value,
+  onInput,
+}: {
+  readonly label: string;
+  readonly value: string;
+  readonly onInput: (text: string) => void;
+}): JSX.Element {
+  return (
+    <input
+      type="search"
+      placeholder={label}
+      aria-label={label}
+      maxLength={1_000}
+      autocapitalize="off"
+      value={value}
+      onInput={({ currentTarget }) => onInput(currentTarget.value)}
+    />
+  );
+}
+
+interface TableProps {
+  readonly label: string;
+  readonly columns: readonly string[];
+  /** Shown instead of a table without rows. */
+  readonly empty: string | undefined;
+  readonly children: JSX.Element[] | undefined;
+}
+
+export function Table({ label, columns, empty, children = [] }: TableProps): JSX.Element | null {
+  if (children.length === 0) return empty === undefined ? null : <p class="muted">{empty}</p>;
+  return (
+    <table class="versions wrapping" aria-label={label}>
+      <thead>
+        <tr>
+          {columns.map((title) => (
+            <th key={title} scope="col">
+              {title}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>{children}</tbody>
+    </table>
+  );
+}
+
+/** The browser reads the state of its own server, which does not advance while that server is cut off. */
+export function StaleWarning(): JSX.Element | null {
+  const own = ownSample.value;
+  // The health banner already reports a lost stream.
+  if (own === null || stream.value.kind !== 'open') return null;
+  const hasLeader = own.role === 'leader' ? own.hasQuorum : own.role === 'follower' && own.leader !== null;
+  const isCurrent = own.lifecycle === 'running' && hasLeader && health.value.level !== 'down';
+  return isCurrent ? null : (
+    <p class="warning">{`Server ${own.id} is not in contact with a majority. Its data may be out of date, and changes may fail.`}</p>
+  );
 }

@@ -10,16 +10,22 @@ export interface Place {
   readonly path: string;
 }
 
-export const nouns = { files: 'file', keys: 'key' } as const;
-
 /** The place in the URL's fragment, so that links and the browser's history work; null for the cluster's page. */
 export const place = signal(placeIn(location.hash));
 
-/** The confirmation of the last write, and the link of the place that shows it. */
-export const notice = signal<{ readonly href: string; readonly text: string } | null>(null);
+/** A page beside the data browser, with the initial text of its filter. */
+export const page = signal(pageIn(location.hash));
+
+/** The confirmation of the last write, the link of the place that shows it, and the name that it can undelete. */
+export const notice = signal<{
+  readonly href: string;
+  readonly text: string;
+  readonly deleted: Place | undefined;
+} | null>(null);
 
 addEventListener('hashchange', () => {
   place.value = placeIn(location.hash);
+  page.value = pageIn(location.hash);
   if (place.value === null || notice.value?.href !== hrefOf(place.value)) notice.value = null;
 });
 
@@ -29,13 +35,22 @@ export function hrefOf({ of, view, path }: Place): string {
 }
 
 /** Goes to a place after a write, and confirms the write there. */
-export function goTo(next: Place, text: string): void {
-  notice.value = { href: hrefOf(next), text };
+export function goTo(next: Place, text: string, deleted?: Place): void {
+  notice.value = { href: hrefOf(next), text, deleted };
   location.hash = hrefOf(next);
 }
 
 export function folderOf(name: string): string {
   return name.slice(0, name.lastIndexOf('/') + 1);
+}
+
+export function leaseHref(id: string): string {
+  return `#leases?${writeQuery({ filter: id })}`;
+}
+
+function pageIn(fragment: string): { readonly id: string; readonly filter: string } | null {
+  const [, id, query = ''] = /^#(history|leases)(?:\?(.*))?$/.exec(fragment) ?? [];
+  return id === undefined ? null : { id, filter: readQuery(query).get('filter') ?? '' };
 }
 
 function placeIn(fragment: string): Place | null {

@@ -2,9 +2,9 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { writeQuery, stepOnKey, escapedName } from '../../protocol/binaryNames.js';
 import { itemsOf } from '../../protocol/hashLists.js';
-import type { NamedRecord } from '../../protocol/records.js';
+import { type NamedRecord, NOUNS } from '../../protocol/records.js';
 import type { StoredRecord } from '../../server/service/browseTypes.js';
-import { duration, whole } from '../format.js';
+import { duration, whole, hexLease } from '../format.js';
 import { BlockLocations } from './blockLocations.js';
 import { readRecord, transact } from './calls.js';
 import { Content } from './content.js';
@@ -12,7 +12,8 @@ import { draftOf, setDraft } from './drafts.js';
 import { blocksOf, exists, readContent, saveAs } from './fileContent.js';
 import { useAction, useLive } from './hooks.js';
 import { Countdown, focusOnMount, focusTitle, Problem } from './parts.js';
-import { folderOf, goTo, notice, nouns, type Place } from './place.js';
+import { folderOf, goTo, notice, type Place, leaseHref } from './place.js';
+import { revertStore } from './reverts.js';
 import { Versions } from './versions.js';
 
 /** One file or key, with the buttons that act on it. */
@@ -29,7 +30,7 @@ export function RecordView({
     return problem === undefined ? (
       <p class="empty">Loading…</p>
     ) : (
-      <Problem text={`Cannot read the ${nouns[of]}: ${problem}`} />
+      <Problem text={`Cannot read the ${NOUNS[of]}: ${problem}`} />
     );
   const { record } = stored;
   return (
@@ -58,8 +59,8 @@ function Facts({
   if ('ttl_ms' in record) facts.push(['Time to live', duration(record.ttl_ms)]);
   if ('lease' in record)
     facts.push(
-      ['Lease', record.lease],
-      ['Lease in etcdctl', BigInt(record.lease).toString(16).padStart(16, '0')],
+      ['Lease', <a href={leaseHref(record.lease)}>{record.lease}</a>],
+      ['Lease in etcdctl', hexLease(record.lease)],
     );
   if (expiresInMs !== undefined) facts.push(['Expires', <Countdown expiresInMs={expiresInMs} atMs={atMs} />]);
   return (
@@ -105,8 +106,14 @@ function Actions({
     const named = of === 'files' ? { file: name } : stepOnKey(name);
     const { applied } = await transact({ ...named, ifRevision, delete: true }).finally(stopAsking);
     if (!applied)
-      throw new Error(`another client has changed this ${nouns[of]}. Review it before you delete it`);
-    goTo({ of, view: 'folder', path: folderOf(name) }, `Deleted ${escapedName(name)}.`);
+      throw new Error(`another client has changed this ${NOUNS[of]}. Review it before you delete it`);
+    const history = await revertStore.client.getHistory().catch(() => undefined);
+    const canUndo = history?.[of].bytes_max !== 0 && !('lease' in record || 'ttl_ms' in record);
+    goTo(
+      { of, view: 'folder', path: folderOf(name) },
+      `Deleted ${escapedName(name)}.`,
+      canUndo ? place : undefined,
+    );
   };
   const download = async (blocks: readonly string[]): Promise<void> => {
     saveAs(name, await readContent(blocks, setProgress).finally(() => setProgress(null)));
@@ -120,14 +127,14 @@ function Actions({
         aria-labelledby="confirm"
         onKeyDown={({ key }) => key === 'Escape' && stopAsking()}
       >
-        <span id="confirm">{`Delete this ${nouns[of]}? Only the history, if it is kept, can undo this.`}</span>
+        <span id="confirm">{`Delete this ${NOUNS[of]}? Only the history, if it is kept, can undo this.`}</span>
         <button
           type="button"
           class="asking"
           aria-disabled={isRunning}
           onClick={() => run('Cannot delete', () => remove(confirming))}
         >
-          {`Delete ${nouns[of]}`}
+          {`Delete ${NOUNS[of]}`}
         </button>
         <button type="button" ref={focusOnMount} onClick={stopAsking}>
           Cancel

@@ -1,13 +1,15 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { writeQuery, stepOnKey } from '../../protocol/binaryNames.js';
+import { writeQuery } from '../../protocol/binaryNames.js';
 import type { KeyRecord, NamedRecord } from '../../protocol/records.js';
 import type { VersionEntry, VersionList } from '../../server/service/browseTypes.js';
-import { readRecord, transact } from './calls.js';
+import { readRecord } from './calls.js';
+import { Comparison } from './comparison.js';
 import { blocksOf, exists, readContent, saveAs } from './fileContent.js';
 import { useAction, useLive } from './hooks.js';
 import { Problem } from './parts.js';
-import { goTo, nouns, type Place } from './place.js';
+import { goTo, type Place } from './place.js';
+import { restoreName } from './reverts.js';
 
 interface Props {
   readonly place: Place;
@@ -15,10 +17,17 @@ interface Props {
   readonly mayWrite: boolean;
 }
 
-/** The versions of a file or key, newest first, each of which can be downloaded and restored. */
+/** The versions of a file or key, newest first, each of which can be downloaded, restored, and compared with another. */
 export function Versions({ place, record, mayWrite }: Props): JSX.Element | null {
   const { of, path: name } = place;
   const [before, setBefore] = useState<number>();
+  const [compared, setCompared] = useState<readonly number[]>([]);
+  const toggle = (revision: number): void =>
+    setCompared(
+      compared.includes(revision)
+        ? compared.filter((each) => each !== revision)
+        : [...compared.slice(-1), revision],
+    );
   const query = writeQuery({ of, name, before: before?.toString() });
   const { value: list } = useLive<VersionList>(`versions?${query}`);
   const { isRunning, problem, run } = useAction();
@@ -30,12 +39,14 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
   if (list.versions.length === 0 && before === undefined) return null;
   const lastLive =
     before === undefined && !exists(record) ? list.versions.find(({ isDeleted }) => !isDeleted) : undefined;
+  // The record of a deleted key has no revision, but its last version has.
+  const current = record.revision || (before === undefined ? (list.versions[0]?.revision ?? 0) : 0);
   const button = (verb: string, { revision }: VersionEntry, work: typeof restore): JSX.Element => (
     <button
       type="button"
       aria-label={`${verb} revision ${revision}`}
       aria-disabled={isRunning}
-      onClick={() => run(`Cannot ${verb.toLowerCase()}`, () => work(place, revision, record))}
+      onClick={() => run(`Cannot ${verb.toLowerCase()}`, () => work(place, revision, current))}
     >
       {verb}
     </button>
@@ -48,11 +59,13 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
         <table class="versions" aria-labelledby="versions-title">
           <thead>
             <tr>
-              {['Revision', 'Time', of === 'files' ? 'Hash list' : 'Value', 'Actions'].map((title) => (
-                <th key={title} scope="col">
-                  {title}
-                </th>
-              ))}
+              {['Revision', 'Time', of === 'files' ? 'Hash list' : 'Value', 'Compare', 'Actions'].map(
+                (title) => (
+                  <th key={title} scope="col">
+                    {title}
+                  </th>
+                ),
+              )}
             </tr>
           </thead>
           <tbody>
@@ -61,6 +74,16 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
                 <th scope="row">{version.revision}</th>
                 <td>{version.time === undefined ? '–' : new Date(version.time).toLocaleString()}</td>
                 <td class="summary">{version.summary}</td>
+                <td>
+                  {!version.isDeleted && (
+                    <input
+                      type="checkbox"
+                      aria-label={`Compare revision ${version.revision}`}
+                      checked={compared.includes(version.revision)}
+                      onChange={() => toggle(version.revision)}
+                    />
+                  )}
+                </td>
                 <td>
                   {!version.isDeleted && button('Download', version, download)}
                   {mayWrite &&
@@ -85,23 +108,22 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
           </button>
         )}
       </div>
+      {compared.length === 1 && <p class="muted">Select a second version to compare.</p>}
+      {compared.length === 2 && (
+        <Comparison
+          key={compared.join()}
+          place={place}
+          older={Math.min(...compared)}
+          newer={Math.max(...compared)}
+        />
+      )}
     </>
   );
 }
 
-async function restore(place: Place, revision: number, current: NamedRecord): Promise<void> {
-  const { of, path: name } = place;
-  const old = await readRecord(of, name, revision);
-  if ([old, current].some((each) => 'lease' in each || 'ttl_ms' in each))
-    throw new Error('this key has or had a lease or a time to live, so restoring it could break a lock');
-  const step =
-    'value' in old
-      ? { ...stepOnKey(name), value: old.value, ...(old.encoding && { encoding: old.encoding }) }
-      : { file: name, restore: revision };
-  const outcome = await transact({ ...step, ifRevision: current.revision });
-  if (!outcome.applied)
-    throw new Error(`another client has changed this ${nouns[of]}. Review it, and try again`);
-  goTo(place, `Restored revision ${revision} as revision ${outcome.revision}.`);
+async function restore(place: Place, revision: number, current: number): Promise<void> {
+  await restoreName(place, revision, current);
+  goTo(place, `Restored revision ${revision}.`);
 }
 
 async function download({ of, path: name }: Place, revision: number): Promise<void> {

@@ -1,0 +1,63 @@
+// Connects the planner of reverts, which the command line uses too, to the HTTP API.
+import { hashListOf } from '../../protocol/hashLists.js';
+import type { TransactionOutcome } from '../../protocol/records.js';
+import { Reverter } from '../../revert/reverter.js';
+import { RevertError, type RevertStore } from '../../revert/store.js';
+import { CallError, postJson } from './calls.js';
+import { blocksOf, readBlock, storeContent } from './fileContent.js';
+import type { Place } from './place.js';
+
+export const revertStore: RevertStore = {
+  client: {
+    getChanges: ({ binaryNames, ...query }) => postJson('../feed', { ...query, binary_names: binaryNames }),
+    getVersions: (query) => postJson('../versions', query),
+    getRecords: (names) => postJson('../records', names),
+    getHistory: () => postJson('../history', {}),
+    holdHistory: (query) => postJson('../history/hold', query),
+    transact: (steps, { epoch }) => postJson('../transactions', { steps, epoch }),
+  },
+  async *read({ hashlist }) {
+    const hashes = blocksOf(hashlist);
+    if (hashes === null) throw new RevertError('its hash list names no blocks');
+    for (const at of hashes.keys()) yield await readBlock(hashes, at);
+  },
+  async writeVersion(file, version, blocks) {
+    const { hashlist, epoch } =
+      blocks.length === 0
+        ? { hashlist: hashListOf(null), epoch: undefined }
+        : await storeContent(new Blob(blocks.map((block) => block.slice())), () => undefined);
+    return (
+      await postJson<TransactionOutcome>('../transactions', { steps: [{ file, version, hashlist }], epoch })
+    ).applied;
+  },
+  kindOf(error) {
+    if (error instanceof Error && error.cause instanceof CallError && error.cause.status === 404)
+      return 'ofFile';
+    if (!(error instanceof CallError)) return undefined;
+    if (error.message.startsWith('compacted: ')) return 'compacted';
+    if (error.status === 403) return 'denied';
+    return error.status === 413 ? 'tooLarge' : undefined;
+  },
+};
+
+/**
+ * Restores one name to a revision, or else to its last version before a deletion.
+ * @param from the revision that the name must still have; 0 if the name does not exist
+ * @throws Error with the reason if it was not restored
+ */
+export async function restoreName({ of, path: name }: Place, to?: number, from = 0): Promise<void> {
+  const failures: string[] = [];
+  const ignore = (): void => undefined;
+  const reverter = new Reverter(
+    revertStore,
+    { of, name, isPrefix: false, deletesNewer: false, isDryRun: false, ...(from > 0 && { from }) },
+    {
+      planned: ignore,
+      action: ignore,
+      warning: ignore,
+      failure: (_name, reason) => void failures.push(reason),
+    },
+  );
+  await (to === undefined ? reverter.undelete() : reverter.revert(to));
+  if (failures.length > 0) throw new Error(failures.join('; '));
+}
