@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { temporaryFile, temporaryFolder } from '../cluster/cluster.js';
+import { temporaryFile, temporaryFolder, stopEverything } from '../cluster/cluster.js';
 import { freePorts } from '../cluster/ports.js';
 import { Program } from '../cluster/program.js';
 import { newToken } from '../cluster/secrets.js';
@@ -30,6 +30,7 @@ class ApiServer {
   constructor(
     { urls, secrets }: Store,
     private readonly port: number,
+    flags: readonly string[],
   ) {
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const key = temporaryFile('accounts.key', String(privateKey.export({ type: 'sec1', format: 'pem' })));
@@ -43,6 +44,7 @@ class ApiServer {
       ...[`--service-account-key-file=${key}`, `--service-account-signing-key-file=${key}`],
       `--service-account-issuer=https://127.0.0.1:${port}`,
       ...['--watch-cache-sizes=secrets#0', `--event-ttl=${EVENT_TTL_MS}ms`],
+      ...flags,
     ]);
   }
 
@@ -94,12 +96,12 @@ class ApiServer {
   }
 }
 
-export async function startApiServer(): Promise<{ api: ApiServer; store: Store }> {
+export async function startApiServer(...flags: readonly string[]): Promise<{ api: ApiServer; store: Store }> {
   console.log(await run('kube-apiserver', '--version'));
   const store = await Store.start({ durable: true, tokens: ['cert:write kube'] });
   await store.secrets.certs('--client', 'kube');
   const [port = 0] = await freePorts(1);
-  const api = new ApiServer(store, port);
+  const api = new ApiServer(store, port, flags);
   const { tookMs } = await timed(() => api.waitFor('/readyz'));
   console.log(`ready after ${Math.round(tookMs / 1_000)} s`);
   await api.waitFor(NAMESPACE);
@@ -117,6 +119,34 @@ export async function checkKubernetes(): Promise<void> {
   await expiringEvent(api);
   await compaction(api, store);
   await killedLeader(api, store);
+  await stopEverything();
+  await undoneDeletion();
+}
+
+/** With a retention time, a deletion can be reverted although kube-apiserver has compacted the history since. */
+async function undoneDeletion(): Promise<void> {
+  const { api, store } = await startApiServer('--etcd-compaction-interval=10s');
+  await store.surfstore('history', 'keep', '--for', '1h');
+  for (const name of 'ab') await api.create('configmaps', name);
+  const watcher = api.watch('configmaps', await api.expect(200, 'GET', 'configmaps'));
+  await api.expect(200, 'DELETE', 'configmaps');
+  const log = await store.surfstore('kv', 'log', '/registry/', '--prefix');
+  const [, before = '', prefix = ''] = /(\d+) .* 2 keys deleted under (\S+)/.exec(log) ?? assert.fail(log);
+  // Each compaction goes up to the revision of the previous one, so the second passes the deletion.
+  await whileRunning(watcher, 'two compactions', async () => {
+    await sleep(POLL_MS);
+    return (await store.etcdctl('get', prefix, `--rev=${before}`).catch(String)).includes(
+      'has been compacted',
+    );
+  });
+  console.log(`${log}\n${await store.surfstore('revert', prefix, '--prefix', '--keys', '--to', before)}`);
+  await expectEvents(watcher, ['DELETED a', 'DELETED b', 'ADDED a', 'ADDED b']);
+  const { items } = await api.expect(200, 'GET', 'configmaps');
+  assert.deepEqual(
+    items?.map(({ metadata }) => metadata.name),
+    ['a', 'b'],
+  );
+  console.log('deleted ConfigMaps return after two compactions, also in a running watch');
 }
 
 async function expectEvents(watcher: Program, expected: readonly string[]): Promise<void> {

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
+import { redirectWarnings } from '../../src/client/ignoredArguments.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { runBatch } from './batch.js';
 import { matrix, randomPlan, transientFaults } from './combinations.js';
@@ -9,6 +10,9 @@ import { defaultPlan, expectations, flagsOf, type Plan } from './plan.js';
 import { runAndExit } from './report.js';
 import { scenarios, type Scenario } from './scenarios.js';
 import { workloads } from './workloads/index.js';
+
+// The workloads check the warnings in their answers.
+redirectWarnings(() => undefined);
 
 interface Flags extends Partial<Plan> {
   readonly seed: number;

@@ -61,6 +61,10 @@ export const scenarios = {
     about: 'no transaction runs twice while its connection cancels streams',
     run: { workloads: ['etcd'], transactions: 10_000, inMemory: true },
   },
+  undo: {
+    about: 'reverts and reads of the past, while clocks jump, servers fail and blocks are collected',
+    run: { workloads: ['undo'], faults: ['clock-jump', 'kill', 'collection', 'pause'], rounds: 2 },
+  },
   locks: {
     about: '`surfstore lock` from four shells, while holders and servers fail',
     run: { workloads: ['locks'], faults: ['partition', 'kill'], seconds: 120 },
@@ -91,6 +95,10 @@ export const scenarios = {
   'wiped-majority': {
     about: 'after two of three disks are lost, no client sees both histories',
     run: 'field wiped-majority',
+  },
+  reverts: {
+    about: 'randomly damaged trees are found in the log, and reverted',
+    run: 'field reverts --seeds 30',
   },
   crowd: { about: 'bursts of TLS handshakes do not depose the leader', run: 'field crowd --rounds 2' },
   languages: {

@@ -19,11 +19,12 @@ const WRITES = 10;
 export const featureLevel: Fault = {
   planNeeds: { workloads: ['files', 'appends'] },
   prepare(bed) {
-    const { faults, during, secure, servers, workloads } = bed.plan;
+    const { faults, during, secure, servers, workloads, from } = bed.plan;
     if (faults.length + during.length > 1 || secure || servers < 3)
       return 'it needs three or more plain servers, and no other fault';
-    if (workloads.some((name) => name !== 'files' && name !== 'appends'))
-      return 'only the workloads files and appends run on all releases';
+    const supported = ['files', 'appends', ...(from === undefined ? ['undo'] : [])];
+    if (workloads.some((name) => !supported.includes(name)))
+      return 'only the workloads files and appends run on all releases, and undo on the last';
     bed.flags.push(...slowElections);
     beginWithOlderRelease(bed);
     return undefined;

@@ -5,6 +5,7 @@ import { files } from './files.js';
 import { locks } from './locks.js';
 import { revisions } from './revisions.js';
 import { sync } from './sync.js';
+import { undo } from './undo.js';
 import type { Workload } from './workload.js';
 
 export const workloads: Readonly<Record<string, Workload>> = {
@@ -16,4 +17,5 @@ export const workloads: Readonly<Record<string, Workload>> = {
   revisions,
   locks,
   sync,
+  undo,
 };
