@@ -88,7 +88,9 @@ describe('surfstore forget', function () {
 
     expect(await forget('--older-than', '30')).to.match(/^2 .*with its unit, such as 90d/);
     expect(await forget('--older-than', '90d')).to.equal('0 forgot 0 deleted files\n');
-    expect(await forget('--older-than', '0s')).to.equal('0 forgot 1 deleted file\n');
+    expect(await forget('--older-than', '0s')).to.equal(
+      '0 forgot 1 deleted file\nsurfstore: this has also discarded the history before these deletions: 1 old version, of any file\n',
+    );
     await cluster.kill(0);
     await cluster.restart(0);
 

@@ -56,6 +56,7 @@ describe('a retention time', function () {
     await cluster.kill(0);
     host.set({ clockOffsetsMs: { 0: days * DAY_MS } });
     await cluster.restart(0);
+    await client.getHistory();
   }
 
   it('keeps the versions of keys that a client of etcd compacts, until they are old enough', async () => {
@@ -124,7 +125,8 @@ describe('a retention time', function () {
     await start();
     await write('old');
     // The next timestamp is a second away.
-    const exact = new Date(await serverTime(client)).toISOString();
+    await serverTime(client);
+    const exact = (await versions())[0]?.time ?? '';
     await write('new');
     await restartWithClock(1);
     const doubtful = new Date().toISOString();

@@ -39,7 +39,7 @@ const examples: Readonly<Record<Command['type'], readonly [text: string, label: 
   compact: ['{"type":"compact","of":"keys","revision":102}', 'compact keys'],
   grantLease: [GRANT, 'lease'],
   renewLeases: ['{"type":"renewLeases","ids":["7"]}', 'renew 1'],
-  expireLeases: ['{"type":"expireLeases","leases":[["7",107]]}', 'expire 1 leases'],
+  expireLeases: ['{"type":"expireLeases","leases":[["7",110]]}', 'expire 1 leases'],
   revokeLease: ['{"type":"revokeLease","id":"7"}', 'revoke'],
   kvTxn: [
     '{"type":"kvTxn","compare":[{"key":"a","target":"created","is":"=","operand":"0"}],"success":[{"put":"a","value":"b"},{"read":{"revision":0}}],"failure":[{"delete":{"key":"a","end":"b"}}]}',

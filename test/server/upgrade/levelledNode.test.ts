@@ -231,13 +231,11 @@ describe('a command that needs level 3', () => {
   });
 
   it('works in memory beside release 0.5, unlike a command of level 4', async () => {
-    const leader = await Leader.elected({ peers: [3, LEVEL] });
-    expect((await leader.outcomeOf(encodeCommand({ type: 'keepHistory', keys_bytes: 1 })))[0]).to.equal(
-      'applied',
-    );
-    expect((await leader.outcomeOf(encodeCommand({ type: 'retainHistory', keys_for_ms: 1 })))[0]).to.include(
-      'needs feature level 4',
-    );
+    const setting = { peers: [3, LEVEL] };
+    const [kept] = await outcomeOf(encodeCommand({ type: 'keepHistory', keys_bytes: 1 }), setting);
+    const [retained] = await outcomeOf(encodeCommand({ type: 'retainHistory', keys_for_ms: 1 }), setting);
+    expect(kept).to.equal('applied');
+    expect(retained).to.include('needs feature level 4');
   });
 
   it('is rejected in memory beside release 0.4, and writes nothing', async () => {
