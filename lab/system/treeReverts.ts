@@ -34,7 +34,10 @@ const TREES_PER_SERVER = 100;
 const TREES_AT_ONCE = 8;
 const HOUR_MS = 3_600_000;
 
-/** The reverts that were complete, that warned of ignored files, whose exception only sync could name, and that ended with an error. */
+/**
+ * The reverts that were complete, that warned of ignored files, whose exception only sync could name, and that ended
+ * with an error.
+ */
 type Counts = Record<'complete' | 'warned' | 'displaced' | 'failed', number>;
 
 export async function revertTrees(

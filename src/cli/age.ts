@@ -23,7 +23,10 @@ const UNITS_MS: ReadonlyMap<string, number> = new Map([
   ['week', 7 * DAY_MS],
 ]);
 
-/** An age such as `90d` or `1h30m`, in milliseconds. A unit is required: a bare 30 would mean seconds, and remove nearly everything. */
+/**
+ * An age such as `90d` or `1h30m`, in milliseconds. A unit is required: a bare 30 would mean seconds, and remove
+ * nearly everything.
+ */
 export function parseAge(text: string): number {
   const parts = text
     .split(/(?<=[a-z]) ?(?=\d)/)

@@ -2,7 +2,10 @@ import { attributesEntryOf, directoryOf, isAttributesEntry } from '../protocol/t
 import type { Scan } from './scan.js';
 import type { SyncState } from './state.js';
 
-/** Drops the records of a synced path that the folder lacks, so that it is downloaded again and not deleted in the store. */
+/**
+ * Drops the records of a synced path that the folder lacks, so that it is downloaded again and not deleted in the
+ * store.
+ */
 export function fetchAgain(state: SyncState, path: string): void {
   state.rebase(path, undefined);
   state.setAttributes(path, undefined);

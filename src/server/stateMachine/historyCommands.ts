@@ -103,7 +103,10 @@ const compact: Definition<Compact> = {
   forwarded: nothingToValidate,
 };
 
-/** Moves the compaction revision of the etcd API, and discards only the versions whose retention time has passed by `atMs`. */
+/**
+ * Moves the compaction revision of the etcd API, and discards only the versions whose retention time has passed by
+ * `atMs`.
+ */
 interface CompactForEtcd {
   readonly type: 'compactForEtcd';
   readonly revision: number;
