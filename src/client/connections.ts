@@ -253,7 +253,7 @@ export class RecordConnections implements Carrier<RecordCall, MessageAnswer> {
       return { failure: olderServer(server, path, RETENTION_LEVEL) };
     if (page.status === 400 && RETENTION_MEMBER.test(page.text))
       return {
-        failure: olderServer(server, 'a retention time for keys or partial reverts', RETENTION_LEVEL),
+        failure: olderServer(server, 'retention time for keys or partial reverts', RETENTION_LEVEL),
       };
     if (page.status === 404)
       return { failure: olderServer(server, path, path in HISTORY_PATHS ? HISTORY_LEVEL : REVISIONS_LEVEL) };
