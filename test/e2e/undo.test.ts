@@ -141,7 +141,6 @@ describe('undoing a mistake', function () {
         'ttl_ms',
       );
     });
-
   });
 
   // The hold of an earlier revert would double the budget.

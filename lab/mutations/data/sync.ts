@@ -1,7 +1,6 @@
 import type { Mutation } from '../mutation.js';
 
 const plan = 'src/sync/plan.ts';
-const names = 'src/sync/names.ts';
 const treeNames = 'src/protocol/treeNames.ts';
 const brakes = 'src/sync/safetyChecks.ts';
 const upload = 'src/sync/upload.ts';
