@@ -103,3 +103,8 @@ export const CONFLICT_COPY = `${IGNORE_FILE} (conflict, `;
 
 /** Up to this many deletions always pass the mass-deletion check. */
 export const DELETIONS_FREE = 10;
+
+/** A name up to and including its last slash; empty if it has none. */
+export function folderOf(name: string): string {
+  return name.slice(0, name.lastIndexOf('/') + 1);
+}

@@ -141,7 +141,7 @@ export class Reverter {
     const plan = await this.plan(comparison);
     const attributes = new AttributeRevert(store, comparison, plan, report);
     if (of === 'files') await attributes.plan();
-    if (namesIn(comparison).length === 0 && !attributes.hasEdits && past.unknown === undefined)
+    if (past.records.size + present.records.size === 0 && !attributes.hasEdits && past.unknown === undefined)
       throw nothingFound(comparison);
     const obstacles = attributes.isSynced
       ? await obstaclesToSync(store, comparison, plan, attributes.folders)

@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect } from 'preact/hooks';
 import { escapedName } from '../../protocol/binaryNames.js';
 import { NOUNS } from '../../protocol/records.js';
+import { folderOf } from '../../protocol/treeNames.js';
 import { isLimited, loadPermissions, permissions, writablePath } from '../permissions.js';
 import { stream } from '../store.js';
 import { draftAt, emptyDraft } from './drafts.js';
@@ -9,7 +10,7 @@ import { Editor } from './editor.js';
 import { FolderView } from './folderView.js';
 import { useAction } from './hooks.js';
 import { focusTitle, StaleWarning, Problem } from './parts.js';
-import { folderOf, hrefOf, notice, type Place, goTo } from './place.js';
+import { hrefOf, notice, type Place, goTo } from './place.js';
 import { RecordView } from './recordView.js';
 import { restoreName } from './reverts.js';
 

@@ -1,13 +1,14 @@
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type NamedRecord, type NameSpace, NOUNS } from '../../protocol/records.js';
+import { folderOf } from '../../protocol/treeNames.js';
 import { readRecord } from './calls.js';
 import { Content } from './content.js';
 import { draftAt, setDraft, writeDraft, type Draft } from './drafts.js';
 import { exists } from './fileContent.js';
 import { useAction } from './hooks.js';
 import { focusOnMount, focusTitle, Problem } from './parts.js';
-import { folderOf, goTo, hrefOf, type Place } from './place.js';
+import { goTo, hrefOf, type Place } from './place.js';
 
 const formats = { keys: ['json', 'text'], files: ['upload', 'text'] } as const;
 const formatNames = { json: 'JSON', text: 'Text', upload: 'Upload' } as const;

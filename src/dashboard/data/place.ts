@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals';
 import { writeQuery, readQuery } from '../../protocol/binaryNames.js';
 import type { NameSpace } from '../../protocol/records.js';
+import { folderOf } from '../../protocol/treeNames.js';
 
 /** What the data browser shows: a folder, the form for a new name in a folder, or one file or key. */
 export interface Place {
@@ -38,10 +39,6 @@ export function hrefOf({ of, view, path }: Place): string {
 export function goTo(next: Place, text: string, deleted?: Place): void {
   notice.value = { href: hrefOf(next), text, deleted };
   location.hash = hrefOf(next);
-}
-
-export function folderOf(name: string): string {
-  return name.slice(0, name.lastIndexOf('/') + 1);
 }
 
 export function leaseHref(id: string): string {

@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import { writeQuery, stepOnKey, escapedName } from '../../protocol/binaryNames.js';
 import { itemsOf } from '../../protocol/hashLists.js';
 import { type NamedRecord, NOUNS } from '../../protocol/records.js';
+import { folderOf } from '../../protocol/treeNames.js';
 import type { StoredRecord } from '../../server/service/browseTypes.js';
 import { duration, whole, hexLease } from '../format.js';
 import { BlockLocations } from './blockLocations.js';
@@ -12,7 +13,7 @@ import { draftOf, setDraft } from './drafts.js';
 import { blocksOf, exists, readContent, saveAs } from './fileContent.js';
 import { useAction, useLive } from './hooks.js';
 import { Countdown, focusOnMount, focusTitle, Problem } from './parts.js';
-import { folderOf, goTo, notice, type Place, leaseHref } from './place.js';
+import { goTo, notice, type Place, leaseHref } from './place.js';
 import { revertStore } from './reverts.js';
 import { Versions } from './versions.js';
 

@@ -4,7 +4,7 @@ import { ServiceError } from '../../protocol/errors.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import type { Moment } from '../../protocol/history.js';
 import type { NameSpace } from '../../protocol/records.js';
-import { isAttributesEntry } from '../../protocol/treeNames.js';
+import { isAttributesEntry, folderOf } from '../../protocol/treeNames.js';
 import { alwaysInSlices } from '../../wire/slices/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import type { Revised } from '../stateMachine/changeIndex.js';
@@ -186,8 +186,4 @@ class OpenBurst {
       names: [...this.names].slice(-NAMES_SHOWN).reverse(),
     };
   }
-}
-
-function folderOf(name: string): string {
-  return name.slice(0, name.lastIndexOf('/') + 1);
 }
