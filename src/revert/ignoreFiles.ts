@@ -22,29 +22,45 @@ export function isIgnoreFile(path: string): boolean {
   return name === IGNORE_FILE || name === MISNAMED_FILE || name.startsWith(CONFLICT_COPY);
 }
 
-/** Corrects the plan for a prefix. A file that the user has named is reverted whatever the rules are. */
+/** Corrects a plan. An ignore file that the user has named is reverted whatever its rules are. */
 export async function respectIgnoreRules(
   store: RevertStore,
   comparison: Comparison,
   plan: Plan,
 ): Promise<void> {
-  const { name: prefix, past, present } = comparison;
+  const { name: prefix, past, present, isSuggested = false } = comparison;
   const names = namesIn(comparison);
+  const remedy = isSuggested ? 'give its name to surfstore revert' : 'give its name';
   const above = [IGNORE_FILE, ...foldersOf(`${prefix}x`).map((folder) => `${folder}/${IGNORE_FILE}`)];
   for (const file of new Set([...above, ...names.filter(isIgnoreFile)])) {
     const isListed = covers(comparison, file);
     const record = isListed ? present.records.get(file) : await fileIfPermitted(store, file);
     if (liveRecord(record) === undefined && !plan.steps.has(file)) continue;
     const old = isListed ? past.records.get(file) : await past.file(file);
+    if (old?.revision === record?.revision && past.backup === undefined) continue;
     const [now, then] = [await rulesIn(store, store, record), await rulesIn(store, past, old)];
-    if (plan.steps.has(file) && file !== prefix && !(now && then && ignoresAllOf(then, now))) {
-      const reason =
-        'sync could then upload files that it ignores now; to revert this file nevertheless, give its name';
+    if (
+      plan.steps.has(file) &&
+      (isSuggested || file !== prefix) &&
+      !(now && then && ignoresAllOf(then, now))
+    ) {
+      const reason = `sync could then upload files that it ignores now; to revert this file nevertheless, ${remedy}`;
       plan.steps.delete(file);
       (liveRecord(old) === undefined ? plan.skipped : plan.refused).set(file, reason);
     }
-    if (now === undefined || then === undefined || now.join('\n') === then.join('\n')) continue;
-    const [isIgnored, wasIgnored] = [matcherOf(file, now), matcherOf(file, then)];
+    if (now === undefined) {
+      // Only a file that is deleted now can become public again.
+      for (const name of [...plan.steps.keys()].filter(matcherOf(file, ['*'])))
+        if (liveRecord(present.records.get(name)) === undefined)
+          refuse(
+            plan,
+            name,
+            `${JSON.stringify(file)} cannot be read, and may ignore it; repair that file, or ${remedy}`,
+          );
+      continue;
+    }
+    if (now.join('\n') === then?.join('\n')) continue;
+    const [isIgnored, wasIgnored] = [matcherOf(file, now), matcherOf(file, then ?? [])];
     const rule = `a rule in ${JSON.stringify(file)}`;
     if (plan.steps.has(file))
       for (const name of plan.newer.filter((each) => wasIgnored(each) && !isIgnored(each)))
@@ -56,7 +72,7 @@ export async function respectIgnoreRules(
         if (liveRecord(past.records.get(name)) === undefined || !isIgnored(name) || wasIgnored(name))
           continue;
         if (plan.steps.has(name))
-          refuse(plan, name, `${rule} ignores it now; remove that rule, or give the file's name`);
+          refuse(plan, name, `${rule} ignores it now; remove that rule, or ${remedy}`);
         else
           plan.warnings.push(
             `sync does not restore local changes of ${JSON.stringify(name)}, because ${rule} ignores it now`,

@@ -19,6 +19,8 @@ export interface Scope {
   readonly name: string;
   readonly isPrefix: boolean;
   readonly deletesNewer: boolean;
+  /** A program has proposed the name, so the name does not override ignore rules. */
+  readonly isSuggested?: boolean;
   /** Includes the keys that were permanent at the target, and have a lease or a time to live now. */
   readonly overwritesExpiring?: boolean;
 }

@@ -190,7 +190,7 @@ export class Reverter {
     for (const each of namesIn(comparison)) siblings.add(each);
     if (siblings.warning !== undefined) this.report.listener.warning(siblings.warning);
     if (of === 'keys') return plan;
-    if (isPrefix) await respectIgnoreRules(this.store, comparison, plan);
+    if (isPrefix || comparison.isSuggested === true) await respectIgnoreRules(this.store, comparison, plan);
     const files = [...past.records.values()]
       .filter((record) => 'hashlist' in record)
       .filter((file) => plan.steps.has(file.name));

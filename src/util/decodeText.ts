@@ -14,10 +14,16 @@ const WINDOWS_1252 = '€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’�
 export function decodeText(bytes: Uint8Array): string {
   const order = utf16OrderOf(bytes);
   const text =
-    order === undefined
-      ? (decodeUtf8(bytes) ?? decodeLines(bytes))
-      : new TextDecoder(order === 'little' ? 'utf-16le' : 'utf-16be', { ignoreBOM: true }).decode(bytes);
+    order === undefined ? (decodeUtf8(bytes) ?? decodeLines(bytes)) : decodeUtf16(bytes, order === 'little');
   return text.replace(/^\uFEFF/, '');
+}
+
+/** A TextDecoder would replace a lone surrogate, and so hide a damaged file from the callers that refuse it. */
+function decodeUtf16(bytes: Uint8Array, isLittleEndian: boolean): string {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  return new TextDecoder(isLittleEndian ? 'utf-16le' : 'utf-16be', { ignoreBOM: true })
+    .decode(bytes)
+    .replaceAll('\ufffd', (_unit, at: number) => String.fromCharCode(view.getUint16(2 * at, isLittleEndian)));
 }
 
 function decodeUtf8(bytes: Uint8Array): string | undefined {

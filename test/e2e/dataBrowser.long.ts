@@ -456,6 +456,18 @@ describe('the data browser of the dashboard', function () {
     await tab.context().close();
   });
 
+  it('does not remove an ignore rule, although its file is the only name of a burst', async () => {
+    await send('PUT', '/files/ruled/.surfignore', Buffer.from('.env\n'));
+    await open('history');
+    await page.getByLabel('Filter by prefix').fill('ruled/');
+    await until('the list is filtered', async () => (await page.locator('tbody th').count()) === 1);
+    await button(/^Plan a revert: .*ruled/)
+      .last()
+      .click();
+    await sees('give its name to surfstore revert');
+    expect(await button('Revert').count()).to.equal(0);
+  });
+
   it('compares two versions of a text, shows its size, and undoes its deletion', async () => {
     for (const text of ['same\nold\n', `same\n${MARKUP}\n`])
       await send('PUT', '/files/compared', Buffer.from(text));

@@ -94,6 +94,22 @@ describe('undoing a mistake', function () {
       );
     });
 
+    it('does not bring back a deleted file below rules that it cannot read', async () => {
+      const revision = await server.write({ file: 'app/lost/sub/.env', hashlist: [] });
+      await server.write(
+        { file: 'app/lost/sub/.env', delete: true },
+        { file: 'app/lost/.surfignore', hashlist: ['a'.repeat(64)] },
+      );
+      await server.expectFailure(
+        `surfstore revert app/lost/sub/ --prefix --to ${revision}`,
+        1,
+        'cannot be read',
+      );
+      expect(await server.output(`surfstore revert app/lost/sub/.env --to ${revision}`)).to.include(
+        '1 restored',
+      );
+    });
+
     it('names the flag that other folders need, and their sync names the revert', async () => {
       const sync = syncOf('mass');
       await server.output(`touch a; ${sync}`);

@@ -131,6 +131,7 @@ function targetOf(row: Row, filter: string): Target {
     of,
     name: isPrefix ? prefix : names.join(),
     isPrefix,
+    isSuggested: true,
     deletesNewer: kind === 'created',
     to: before,
     event: burstText(of, row),

@@ -1,17 +1,17 @@
 // Summarizes the history as bursts, so that a user who knows neither a name nor a revision can find a mistake.
+import type { Caller } from '../../node/pendingRequests.js';
 import { type Activity, type Burst, type BurstKind, SiblingCheck } from '../../protocol/activity.js';
-import { ServiceError } from '../../protocol/errors.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import type { Moment } from '../../protocol/history.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { isAttributesEntry, folderOf } from '../../protocol/treeNames.js';
-import { alwaysInSlices } from '../../wire/slices/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import type { Revised } from '../stateMachine/changeIndex.js';
 import type { Change, History } from '../stateMachine/history.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
 import { CHANGES_PER_SLICE, requireReadable } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
+import type { Reserve } from './keyView.js';
 
 /** A longer pause ends a burst. */
 const PAUSE_MS = 3_500;
@@ -20,8 +20,10 @@ const FREQUENT = { changes: 4, withinMs: 60_000 };
 const NAMES_SHOWN = 5;
 /** Bounds the memory for noticing that a name changes twice in one burst. */
 const NAMES_MAX = 100_000;
-/** Each summary that is in progress holds a copy of the queue of changes. */
-const RUNNING_MAX = 8;
+/** For each change, a summary in progress holds a reference, and may hold the name in a burst. */
+const CHANGE_BYTES = 32;
+/** Keeps the largest history below the limit of an answer. */
+const RESERVED_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface ActivityQuery {
   readonly of: NameSpace;
@@ -34,20 +36,6 @@ export interface ActivityQuery {
 /** The members of a stored file or key that decide the kind of a change. */
 type Stored = Revised & { readonly hashList?: unknown; readonly lease?: unknown; readonly expiry?: unknown };
 
-let running = 0;
-
-/** Runs {@link activityOf} between other work. @throws ServiceError */
-export async function summarize(...query: Parameters<typeof activityOf>): Promise<Activity> {
-  if (running === RUNNING_MAX)
-    throw new ServiceError('overloaded', 'other clients are reading the whole history; try again later');
-  running += 1;
-  try {
-    return await alwaysInSlices(activityOf(...query));
-  } finally {
-    running -= 1;
-  }
-}
-
 /**
  * Walks the history from the newest change backwards. A burst that has been begun is followed to its first change even
  * beyond `since` and `limit`, because a revert to the middle of a burst would leave a part of the damage.
@@ -55,11 +43,12 @@ export async function summarize(...query: Parameters<typeof activityOf>): Promis
  * @param prefixes the parts of the query's prefix that the caller may read
  * @throws ServiceError if no history is kept
  */
-function* activityOf(
+export function* activityOf(
   state: ServiceState,
   { of, prefix, since = 0, limit }: ActivityQuery,
   prefixes: readonly string[],
-  warn?: (text: string) => void,
+  reserve: Reserve,
+  { caller, warn }: { readonly caller: Caller; readonly warn?: ((text: string) => void) | undefined },
 ): Sliced<Activity> {
   requireReadable(state, of, state.revisions.current);
   const history = state[of].history as unknown as History<Stored>;
@@ -71,6 +60,9 @@ function* activityOf(
   const bursts: OpenBurst[] = [];
   const open = new Map<BurstKind, OpenBurst>();
   let [more, isComplete] = [false, false];
+  // An attempt without memory is repeated, and its result is dropped.
+  if (!reserve(Math.min(changes.length * CHANGE_BYTES, RESERVED_BYTES_MAX))) changes.length = 0;
+  caller.onHangUp(() => (changes.length = 0));
   for (let change = changes.pop(); change !== undefined; change = changes.pop()) {
     if (changes.length % CHANGES_PER_SLICE === 0) yield;
     const { name, revision } = change;

@@ -8,13 +8,14 @@ import { inSlices } from '../../wire/slices/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { jsonPieces } from '../../wire/slices/writeJson.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
-import { type ActivityQuery, summarize } from '../revisions/activity.js';
+import { type ActivityQuery, activityOf } from '../revisions/activity.js';
 import type { ExpiryTimer } from '../revisions/expiry.js';
 import { recordOf } from '../stateMachine/changeFeed.js';
 import { isTombstone } from '../stateMachine/fileMetadata.js';
 import { type VersionQuery, versionPage } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { type SortedKeys, mergedNames } from '../stateMachine/sortedKeys.js';
+import { buildAnswer } from './answerMemory.js';
 import type {
   FolderPage,
   FolderEntry,
@@ -152,7 +153,9 @@ export class BrowseService {
     const prefixes = readablePrefixes(context, query.of, '').flatMap((each) =>
       query.prefix.startsWith(each) ? query.prefix : each.startsWith(query.prefix) ? each : [],
     );
-    return state[query.of].history.isKept ? summarize(state, query, prefixes) : {};
+    return state[query.of].history.isKept
+      ? buildAnswer(context.caller, (reserve) => activityOf(state, query, prefixes, reserve, context))
+      : {};
   }
 
   async leases(filter: string, { principal }: RequestContext): Promise<LeaseOverview> {

@@ -13,7 +13,7 @@ import { messageOf } from '../../util/errors.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
-import { type ActivityQuery, summarize } from '../revisions/activity.js';
+import { type ActivityQuery, activityOf } from '../revisions/activity.js';
 import { type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
 import {
@@ -27,6 +27,7 @@ import {
   renamedFrom,
   versionsBefore,
 } from '../stateMachine/pastReads.js';
+import { buildAnswer } from './answerMemory.js';
 import type { RequestContext } from './context.js';
 import { lastDueDeletion } from './forgetting.js';
 import { requireName, requireAnyPrefix, requireLevel, permits, readablePrefixes } from './permissions.js';
@@ -72,7 +73,9 @@ export class HistoryService {
     requireAnyPrefix(context, 'read', query.of);
     const prefixes = readablePrefixes(context, query.of, query.prefix);
     await this.log.linearizableRead(context);
-    return summarize(this.replica.state, query, prefixes, context.warn);
+    return buildAnswer(context.caller, (reserve) =>
+      activityOf(this.replica.state, query, prefixes, reserve, context),
+    );
   }
 
   /** What the history would lose if the tombstones of at least this age were purged now. */
