@@ -29,6 +29,7 @@ sources=(
   "$build_root/scripts/bundle.mjs"
   "$build_root/scripts/bundleProgram.mjs"
   "$build_root/scripts/commonJs.mjs"
+  "$build_root/scripts/bundleLevelDb.mjs"
   "$build_root/scripts/compile.mjs"
   "$build_root/scripts/pageOmissions.mjs"
   "$build_root/scripts/programLoader.mjs"
@@ -126,7 +127,7 @@ quietly() {
 }
 
 npm_ci() {
-  cd "$build_root" && exec env SURFSTORE_INSTALLS=1 npm ci --include=dev --no-audit --no-fund "$@"
+  cd "$build_root" && exec npm ci --include=dev --ignore-scripts --no-audit --no-fund "$@"
 }
 
 # Fails with a registry that keeps its tarballs at other paths.
@@ -170,6 +171,7 @@ compile() {
   quietly node "$build_root/scripts/bundle.mjs" "$fresh" || die 'the pages could not be bundled, see above'
   quietly node "$build_root/scripts/bundleProgram.mjs" "$fresh" || die 'the program could not be bundled, see above'
   quietly node "$build_root/scripts/commonJs.mjs" "$fresh" || die 'the CommonJS build failed, see above'
+  quietly node "$build_root/scripts/bundleLevelDb.mjs" "$fresh" || die 'LevelDB could not be bundled, see above'
   forward sim/main sim/main
   forward sim/scenariosMain sim/scenariosMain
   forward explore/main explore/main
@@ -232,6 +234,4 @@ ensure_ready() {
   ensure_built
 }
 
-# The packages' installer runs the build, too, as it does for those who install this package from its sources. When this script
-# called the installer, it holds the lock and builds afterwards.
-if [ "${BASH_SOURCE[0]}" = "$0" ] && [ -z "${SURFSTORE_INSTALLS-}" ]; then ensure_built; fi
+if [ "${BASH_SOURCE[0]}" = "$0" ]; then ensure_built; fi

@@ -65,6 +65,10 @@ export const scenarios = {
     about: 'reverts and reads of the past, while clocks jump, servers fail and blocks are collected',
     run: { workloads: ['undo'], faults: ['clock-jump', 'kill', 'collection', 'pause'], rounds: 2 },
   },
+  mutexes: {
+    about: "fair locks exclude etcdctl, Go's mutex and plain locks, while servers fail",
+    run: { workloads: ['mutexes'], faults: ['kill', 'pause', 'partition'] },
+  },
   locks: {
     about: '`surfstore lock` from four shells, while holders and servers fail',
     run: { workloads: ['locks'], faults: ['partition', 'kill'], seconds: 120 },

@@ -6,8 +6,8 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FileContents } from '../../src/cli/fileContents.js';
-import { revertStore } from '../../src/cli/revertStore.js';
 import { MetadataClient, SurfStoreClient } from '../../src/client/index.js';
+import { revertStore } from '../../src/client/revertStore.js';
 import { type ClusterConfig, readClusterFile } from '../../src/config/clusterFile.js';
 import { SYNC_BLOCK_BYTES } from '../../src/protocol/blocks.js';
 import { HISTORY_BYTES } from '../../src/protocol/history.js';
@@ -58,7 +58,7 @@ export async function revertTrees(
     const length = Math.min(TREES_PER_SERVER, seeds - done);
     const trials = Array.from(
       { length },
-      (_, at) => new Trial(firstSeed + done + at, config, client, revertStore(client, contents)),
+      (_, at) => new Trial(firstSeed + done + at, config, client, revertStore(client, contents.blocks)),
     );
     await forEachOf(trials, TREES_AT_ONCE, (trial) => trial.prepare());
     // The damage happens two hours later, and the user asks for the changes of the last hour.

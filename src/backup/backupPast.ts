@@ -1,10 +1,11 @@
 // A backup as the source of a revert into a running cluster.
+import { storedAmong } from '../client/contents.js';
 import { keysIn } from '../protocol/blocks.js';
 import { EMPTY_BLOCK } from '../protocol/hashLists.js';
 import { covers, type Scope } from '../revert/plan.js';
 import { type Past, RevertError } from '../revert/store.js';
 import { recordOf } from '../server/stateMachine/changeFeed.js';
-import { type Store, storedAmong } from '../sync/store.js';
+import type { Store } from '../sync/store.js';
 import type { Backup } from './backupFile.js';
 import type { SavedBlocks } from './savedBlocks.js';
 

@@ -15,6 +15,7 @@ import {
   withClientOf,
   terminalText,
   warn,
+  suggest,
 } from './command.js';
 import { getFile, listFiles } from './fileListing.js';
 import { givenHashes, type ValueFlags } from './givenValues.js';
@@ -55,6 +56,8 @@ export function fileCommands(program: Command): void {
           if (output === 'json') print(JSON.stringify(jsonFile([name, file])[1]));
           else print([String(file.version), ...hashes(file)].map((line) => terminalText(line)).join('\n'));
           if (output !== 'json' && isTombstone(file.hashList)) warn(TOMBSTONE_NOTE);
+          else if (output !== 'json')
+            suggest('these are the version and the block hashes; for the content, use cat');
         }),
     );
   clientCommand(program, 'update', 'set the hashes of a file; VERSION must be the stored version plus 1')
@@ -76,6 +79,7 @@ export function fileCommands(program: Command): void {
           await givenHashes(texts, flags, config),
         );
         print(String(applied));
+        suggest('update records only block hashes; to store the content of a file, use put');
         if (applied) return;
         const stored = await storedVersion(cluster, name);
         const advice = stored === undefined ? '' : `, which is ${stored}: write version ${stored + 1}`;

@@ -81,6 +81,11 @@ export function warn(line: string): void {
   process.stderr.write(`surfstore: ${terminalText(line, process.stderr.isTTY)}\n`);
 }
 
+/** Points a person to the command that was probably meant. Scripts see nothing. */
+export function suggest(line: string): void {
+  if (process.stdout.isTTY && process.stderr.isTTY) warn(line);
+}
+
 /** Prints lines on stdout. Untrusted text that is not JSON must pass {@link terminalText} first, to stay on its line. */
 export function print(text: string): void {
   process.stdout.write(`${process.stdout.isTTY ? terminalLines(text, true) : text}\n`);

@@ -2,8 +2,8 @@
 import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { InvalidArgumentError, type Command } from 'commander';
+import { FILE_BYTES_MAX, splitContent } from '../client/contents.js';
 import { type Moment, SurfStoreClient } from '../client/index.js';
-import { BLOCK_BYTES_MAX, blockBytesFor, BLOCKS_MAX, blocksOf } from '../protocol/blocks.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
 import { standardInput, treatOutputAs } from '../server/process/stdio.js';
@@ -84,7 +84,7 @@ async function sourceAt(path: string): Promise<Source> {
   const file = await open(path).catch((error: unknown) => {
     const reason =
       codeOf(error) === 'ENOENT'
-        ? 'there is no such file: give the path of a local file, or use kv put to store a value under a key'
+        ? 'there is no such file: give the path of a local file, or use kv set to store a value under a key'
         : `cannot be read (${messageOf(error)})`;
     throw new CommandError(`${path}: ${reason}`, EXIT.usage);
   });
@@ -95,21 +95,15 @@ async function sourceAt(path: string): Promise<Source> {
 }
 
 async function put(contents: FileContents, name: string, { chunks, size }: Source): Promise<void> {
-  if (size > BLOCKS_MAX * BLOCK_BYTES_MAX)
-    throw new CommandError(
-      `a file can have at most ${BLOCKS_MAX * BLOCK_BYTES_MAX} bytes: split it`,
-      EXIT.usage,
-    );
-  const blockBytes = blockBytesFor(size);
+  if (size > FILE_BYTES_MAX)
+    throw new CommandError(`a file can have at most ${FILE_BYTES_MAX} bytes: split it`, EXIT.usage);
+  const tooLong = (bytesMax: number): string =>
+    `at most ${bytesMax} bytes can be read from a pipe: store a file`;
   let bytes = 0;
   const version = await withProgress('storing', 'bytes', (progress) => {
     async function* blocks(): AsyncIterable<Buffer> {
-      for await (const block of blocksOf(readInput(chunks), blockBytes)) {
+      for await (const block of splitContent(readInput(chunks), size, tooLong)) {
         bytes += block.length;
-        if (bytes > BLOCKS_MAX * blockBytes)
-          throw new CommandError(
-            `at most ${BLOCKS_MAX * blockBytes} bytes can be read from a pipe: store a file`,
-          );
         progress(bytes, size);
         yield block;
       }

@@ -49,7 +49,7 @@ function temporaryFolder(): string {
 function suggestions(config: string): string {
   return [
     'Five servers are starting. Try these in another terminal:',
-    `  surfstore kv put ${config} greeting hello`,
+    `  surfstore kv set ${config} greeting hello`,
     `  surfstore crash ${config} leader`,
     `  surfstore kv get ${config} greeting`,
     `  surfstore health ${config}`,

@@ -1,61 +1,61 @@
 // The layout of --help: groups, summaries and examples.
 import type { Command } from 'commander';
-import { CLUSTER_VARIABLE } from './clusterArgument.js';
+import { CLUSTER_HELP, CLUSTER_VARIABLE } from './clusterArgument.js';
 import { pathOf } from './surfstoreCommand.js';
 
 const COLUMNS_MAX = 100;
 
 /** The top-level commands by group, each with a summary that fits on one line. */
 const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  'Everyday commands:': {
+    status: 'show all servers, and which of them is the leader',
+    kv: 'store and read keys: set, get, list, delete, log',
+    put: 'store the content of a file',
+    cat: 'print the content of a file',
+    rm: 'delete a file',
+    files: 'list files with their versions and block hashes',
+    sync: 'synchronize a folder with the store in both directions',
+    lock: 'run a command while holding a lock',
+    log: 'list the versions of a file, or the recent changes of a folder',
+    revert: 'restore files or keys to a past revision or time',
+  },
   'Run servers:': {
     demo: 'run five servers on free ports, and keep nothing',
     cluster: 'run all servers of a cluster file on this machine',
     server: 'run one server of a cluster file',
-    init: 'bootstrap a new cluster out of servers that wait with --join',
   },
-  'Files:': {
-    put: 'store the content of a file',
-    cat: 'print the content of a file',
-    rm: 'delete a file',
+  'More on files and keys:': {
     mv: 'rename a file atomically',
-    files: 'list files with their versions and block hashes',
-    sync: 'synchronize a folder with the store in both directions',
+    undelete: 'restore a deleted file or key',
+    watch: 'print each change of files or keys',
+    transact: 'change several files and keys atomically',
+    lease: 'let keys expire together: grant, keep-alive, revoke, list',
+  },
+  "The assignment's calls, and tests:": {
     get: 'show the version and the block hashes of a file',
     update: 'set the version and the block hashes of a file',
     version: 'show the version of a file on one server',
-  },
-  'Keys and coordination:': {
-    kv: 'list, read and change keys: get, set, put, append, list, delete, log',
-    watch: 'print each change of files or keys',
-    transact: 'change several files and keys atomically',
-    lock: 'run a command while holding a lock',
-    lease: 'let keys expire together: grant, keep-alive, revoke, list',
-  },
-  'History and undo:': {
-    log: 'list the versions of a file',
-    undelete: 'restore a deleted file',
-    revert: 'restore files or keys to a past revision or time',
-    history: 'manage how much history is kept: status, keep, compact',
-  },
-  'Operate a cluster:': {
-    status: 'show all servers, and which of them is the leader',
-    health: 'check whether a server may be restarted',
-    transfer: 'transfer leadership to another server',
-    member: 'manage the servers of a running cluster: list, add, remove, move',
-    certs: 'create and renew TLS certificates',
-    backup: 'manage backups: save, check, extract, prune, restore',
-    blocks: 'manage the stored blocks: stat, gc, verify',
-    forget: 'purge the names of files that were deleted long ago',
-    recover: 'bootstrap a new cluster after a majority of the disks is lost',
-  },
-  'Test and learn:': {
     crash: 'crash a server on purpose',
     restore: 'restore a crashed server',
     chaos: 'inject faults under client load, and check the results',
-    'check-history': 'check a recorded history for linearizability',
     grade: 'grade any server of the course assignment',
-    sim: 'run simulated clusters under faults',
     learn: 'print the location of the page that runs Raft in a browser',
+  },
+  'Operate a cluster:': {
+    health: 'check whether a server may be restarted',
+    backup: 'manage backups: save, check, extract, prune, restore',
+    member: 'manage the servers of a running cluster: list, add, remove, move',
+    certs: 'create and renew TLS certificates',
+    history: 'manage how much history is kept: status, keep, compact',
+    blocks: 'manage the stored blocks: stat, gc, verify',
+  },
+  'Rarely needed:': {
+    init: 'bootstrap a new cluster out of servers that wait with --join',
+    transfer: 'transfer leadership to another server',
+    forget: 'purge the names of files that were deleted long ago',
+    recover: 'bootstrap a new cluster after a majority of the disks is lost',
+    'check-history': 'check a recorded history for linearizability',
+    sim: 'run simulated clusters under faults',
   },
 };
 
@@ -80,16 +80,16 @@ const EXAMPLES: readonly string[] = [
   'kv set myconfig.txt db/port 5432',
   'kv put myconfig.txt pets cat dog',
   `kv put myconfig.txt settings --json '{"theme": "dark"}'`,
-  'kv get myconfig.txt pets',
+  'kv get myconfig.txt db/port',
   'kv get myconfig.txt db/port --raw',
   'kv get myconfig.txt db/ --prefix --at 2h',
   'kv log myconfig.txt db/port',
   'kv append myconfig.txt pets mouse',
   'kv list myconfig.txt services/',
-  'kv delete myconfig.txt pets',
+  'kv delete myconfig.txt db/port',
   'watch myconfig.txt services/ --keys',
   'transact myconfig.txt --file steps.json',
-  'lock myconfig.txt locks/deploy -- ./deploy.sh',
+  'lock myconfig.txt locks/deploy --fair -- ./deploy.sh',
   'lease grant myconfig.txt 30s',
   'lease keep-alive myconfig.txt 7587869213154821',
   'lease revoke myconfig.txt 7587869213154821',
@@ -133,6 +133,7 @@ const OVERVIEW = `
 Examples:
   surfstore cluster myconfig.txt --log-format pretty &
   export ${CLUSTER_VARIABLE}=localhost:9001
+  surfstore kv set db/port 5432
   surfstore put README.md
   surfstore crash leader
   surfstore cat README.md
@@ -172,6 +173,9 @@ function addLayout(command: Command): void {
     minWidthToWrap: 20,
     subcommandTerm: (subcommand) => subcommand.name(),
   });
+  // The argument is declared as required, and the default cluster is inserted before the arguments are parsed.
+  if (command.registeredArguments[0]?.description === CLUSTER_HELP)
+    command.usage(command.usage().replace(/<(\w+)>/, '[$1]'));
   const examples = EXAMPLES.filter((example) => `${example} `.startsWith(`${pathOf(command)} `));
   if (examples.length > 0)
     command.addHelpText(

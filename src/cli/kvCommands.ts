@@ -19,6 +19,7 @@ import {
   warn,
   terminalText,
   withClientOf,
+  suggest,
 } from './command.js';
 import { givenItem, givenPlainValue, givenValue, type ValueFlags } from './givenValues.js';
 import { noSuchKey } from './hints.js';
@@ -112,6 +113,8 @@ function writeCommands(kv: Command): void {
       if (ifRevision === undefined && ttl === undefined)
         await withClientOf(KeyValueClient, config, timeout, ({ client }) => client.put(key, value));
       else await transactOn(config, flags, { key, value, ...(ttl === undefined ? {} : { ttl_ms: ttl }) });
+      if (texts.length === 1 && flags.json !== true)
+        suggest('kv put has stored a list of one string; to store plain text, use kv set');
     });
   clientCommand(kv, 'append', 'add a string, or with --json any value, to the end of the list under a key')
     .argument('<key>', 'name of the key')

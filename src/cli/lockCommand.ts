@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { Option, type Command } from 'commander';
-import type { KeyRecord, Lock, LockOptions, MetadataClient } from '../client/index.js';
+import { acquireFairLock } from '../client/fairLock.js';
+import type { KeyRecord, Lock, MetadataClient } from '../client/index.js';
 import { isTimeout } from '../client/lock.js';
 import { shown } from '../config/savedText.js';
 import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
@@ -17,6 +18,7 @@ const HOLDER_CHARS_MAX = 100;
 interface LockFlags {
   readonly timeout: number;
   readonly ttl: number;
+  readonly fair?: boolean;
   readonly wait?: number;
   readonly value?: string;
 }
@@ -25,6 +27,7 @@ export function lockCommand(program: Command): void {
   clientCommand(program, 'lock', 'run a command while holding a lock; exits with the code of the command')
     .argument('<key>', 'the key of the lock')
     .argument('<command...>', 'after --: the command; SURFSTORE_REVISION holds its fencing token')
+    .option('--fair', "serve waiters in order, and also exclude etcd's clients (recommended)")
     .addOption(
       new Option('--ttl <duration>', 'how long the lock outlives a holder that has failed')
         .argParser(parseTimeToLive)
@@ -48,10 +51,10 @@ async function runLocked(
   client: MetadataClient,
   key: string,
   words: readonly string[],
-  { ttl, wait, value: given }: LockFlags,
+  { ttl, wait, fair = false, value: given }: LockFlags,
 ): Promise<void> {
   if (words[0] === '') throw new CommandError('the command is empty', EXIT.usage);
-  const onWait = waitExplainer();
+  const onWait = waitExplainer(key);
   // This read also reports a cluster that is down, which a lock would wait for.
   const [holder] = (await client.getRecords({ keys: [key] })).keys;
   if (holder !== undefined && !('removed' in holder)) onWait(holder);
@@ -62,10 +65,15 @@ async function runLocked(
   onStopSignal((name) => onSignal(name));
   const command = new LockedCommand(words);
   const onRenewal = (leftMs: number): void => command.limitTo(leftMs);
-  const value = given ?? [`${hostname()} ${process.pid}`];
+  const own = `${hostname()} ${process.pid}`;
+  const value = given ?? (fair ? own : [own]);
+  const attempt = (deadlineMs: number | undefined): Promise<Lock> => {
+    const options = { ttlMs: ttl, value, signal, onWait, onRenewal, deadlineMs };
+    return fair ? acquireFairLock(client, key, options) : client.lock(key, options);
+  };
   let lock: Lock;
   try {
-    lock = await acquire(client, key, wait, { ttlMs: ttl, value, signal, onWait, onRenewal });
+    lock = await acquire(attempt, key, wait);
   } catch (error) {
     if (!signal.aborted) throw error;
     exitBy(signal.reason as NodeJS.Signals);
@@ -82,32 +90,31 @@ async function runLocked(
 }
 
 /** Says why the command waits, once for each kind of holder. */
-function waitExplainer(): (holder: KeyRecord) => void {
+function waitExplainer(name: string): (holder: KeyRecord) => void {
   let wasPermanent: boolean | undefined;
-  return ({ name, value, ttl_ms: ttlMs, lease }) => {
+  return ({ value, ttl_ms: ttlMs, lease }) => {
     const isPermanent = (ttlMs ?? lease) === undefined;
     if (wasPermanent === isPermanent) return;
     wasPermanent = isPermanent;
     warn(
       wasPermanent
         ? `waiting until the key ${shown(name)} is deleted: it is an ordinary key that never expires; choose another name`
-        : `waiting for the lock ${shown(name)}, which is held by ${JSON.stringify(value).slice(0, HOLDER_CHARS_MAX)}`,
+        : `waiting for the lock ${shown(name)}, which is held by ${value === '' && lease !== undefined ? 'a client of etcd' : JSON.stringify(value).slice(0, HOLDER_CHARS_MAX)}`,
     );
   };
 }
 
 /** The first attempt is limited by `--timeout`, however short the wait is. */
 async function acquire(
-  client: MetadataClient,
+  attempt: (deadlineMs: number | undefined) => Promise<Lock>,
   key: string,
   waitMs: number | undefined,
-  options: LockOptions,
 ): Promise<Lock> {
-  if (waitMs === undefined) return client.lock(key, options);
+  if (waitMs === undefined) return attempt(undefined);
   const endsAt = performance.now() + waitMs;
   for (let deadlineMs = 0; deadlineMs >= 0; deadlineMs = endsAt - performance.now())
     try {
-      return await client.lock(key, { ...options, deadlineMs });
+      return await attempt(deadlineMs);
     } catch (error) {
       if (!isTimeout(error)) throw error;
     }

@@ -4,6 +4,7 @@ import { readBackup } from '../backup/backupFile.js';
 import { backupPast } from '../backup/backupPast.js';
 import { SavedBlocks } from '../backup/savedBlocks.js';
 import { MetadataClient, type Moment } from '../client/index.js';
+import { revertStore } from '../client/revertStore.js';
 import { shellWord } from '../config/ownCommand.js';
 import { isAttributesEntry } from '../protocol/treeNames.js';
 import { NothingFoundError, Reverter, type RevertRequest } from '../revert/reverter.js';
@@ -15,7 +16,6 @@ import type { FileContents } from './fileContents.js';
 import { otherSpaceHint } from './hints.js';
 import { MOMENT_HELP, parseMoment, timeText } from './moment.js';
 import { RevertOutput } from './revertOutput.js';
-import { revertStore } from './revertStore.js';
 
 interface Flags {
   readonly timeout: number;
@@ -147,7 +147,7 @@ function withReverter(
       : `--from-backup ${shellWord(fromBackup)}`;
   return withContents(config, timeout, async (contents) => {
     const client = new MetadataClient({ servers: contents.cluster.servers, deadlineMs: timeout });
-    const reverter = new Reverter(revertStore(client, contents), request, output);
+    const reverter = new Reverter(revertStore(client, contents.blocks), request, output);
     let canUndo: boolean;
     try {
       canUndo = fromBackup === undefined || (await client.getHistory())[of].bytes_max > 0;

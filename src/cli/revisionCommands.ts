@@ -1,13 +1,16 @@
 import type { Command } from 'commander';
+import { moveFile } from '../client/files.js';
 import {
   MetadataClient,
   type JsonValue,
   type Step,
   type TransactionOptions,
   type WatchBatch,
+  isConflict,
+  isNotFound,
 } from '../client/index.js';
-import { isTombstone } from '../server/stateMachine/fileMetadata.js';
 import { treatOutputAs } from '../server/process/stdio.js';
+import { messageOf } from '../util/errors.js';
 import { clientCommand, CommandError, EXIT, print, printJsonLines, warn, withClientOf } from './command.js';
 import { givenJsonOrLines } from './givenValues.js';
 
@@ -111,15 +114,9 @@ function transactionIn(json: JsonValue): Transaction {
 
 async function rename(client: MetadataClient, from: string, to: string): Promise<void> {
   if (from === to) throw new CommandError('the old name and the new name are the same', EXIT.usage);
-  const [file] = (await client.getRecords({ files: [from] })).files;
-  if (file === undefined || 'removed' in file || isTombstone(file.hashlist))
-    throw new CommandError(`there is no file ${JSON.stringify(from)}`);
-  const outcome = await client.transact([
-    { file: from, ifRevision: file.revision, delete: true },
-    { file: to, ifRevision: 0, hashlist: file.hashlist },
-  ]);
-  if (outcome.applied) return;
-  const reason =
-    outcome.failed === 0 ? `${JSON.stringify(from)} has just changed` : `${JSON.stringify(to)} exists`;
-  throw new CommandError(`${reason}; nothing was renamed`);
+  await moveFile(client, from, to, {}).catch((error: unknown) => {
+    throw isConflict(error) || isNotFound(error)
+      ? new CommandError(messageOf(error).replace(/^\w+: /, ''))
+      : error;
+  });
 }

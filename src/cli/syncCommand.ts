@@ -4,11 +4,12 @@ import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option, type Command } from 'commander';
+import { StoreRefusal } from '../client/httpBlocks.js';
 import { ConfigError, readClusterFile } from '../config/clusterFile.js';
 import { SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
 import { ClientError, type ServerInfo } from '../client/index.js';
 import { safetyCheckKinds, type SafetyCheckKind } from '../sync/safetyChecks.js';
-import { StoreRefusal, Limiter } from '../sync/blockTransport.js';
+import { Limiter } from '../sync/blockTransport.js';
 import { parseServerAddresses } from '../client/addresses.js';
 import { credentialsOf } from '../client/credentials.js';
 import { MemberTracker } from '../client/memberTracker.js';
@@ -31,7 +32,7 @@ import { syncFolder } from '../sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../sync/syncOptions.js';
 import { SyncSchedule, WATCH_TIMES, watchStore } from '../sync/watch.js';
 import { CLUSTER_HELP, notACluster, readCluster } from './clusterArgument.js';
-import { EXIT, CommandError, parseDuration } from './command.js';
+import { EXIT, CommandError, parseDuration, warn } from './command.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
 
 /** Exit codes of a sync, besides those of all commands. The contract lists these names; `brake` is a safety check. */
@@ -77,6 +78,7 @@ interface SyncJob extends SyncArguments {
   members?: MemberTracker;
   /** A watch fetches missing files only at its start, or it could never sync a deletion. */
   hasSynced?: true;
+  hasSkippedFolders?: true;
   watch?: { readonly watcher: FolderWatcher; readonly incremental: IncrementalState };
   /** The rules of the last incremental round. They cache a result for each name, so a full round discards them. */
   rules?: IgnoreRules | undefined;
@@ -316,6 +318,7 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       sleep,
       newId,
       emit: (event) => (event.kind === 'note' ? stopper.noteOnce(event.text) : stopper.report.event(event)),
+      onSkippedFolders: (names) => reportSkippedFolders(job, names),
       isStopping: () => stopper.isStopping,
     };
     const result = await syncFolder(options, watch?.incremental);
@@ -329,6 +332,14 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
     job.kept = isReusable ? { store, addresses } : undefined;
     if (!isReusable) store.close();
   }
+}
+
+/** Not a note, which `--json` would print on stdout. */
+function reportSkippedFolders(job: SyncJob, [first = '', ...others]: ReadonlySet<string>): void {
+  const more = others.length > 0 ? ` and ${others.length} more` : '';
+  if (job.hasSkippedFolders !== true)
+    warn(`skipped the subfolder ${JSON.stringify(first)}${more}; to sync subfolders too, add --tree`);
+  job.hasSkippedFolders = true;
 }
 
 /** The servers for the next sync. The list follows the members, and is shared by all syncs and the watch of the store. */

@@ -73,13 +73,16 @@ export interface NamedUpdate {
  *
  * @example
  * ```ts
+ * import { createHash } from 'node:crypto';
  * import { hashesOf, SurfStoreClient } from 'surfstore';
  *
  * const client = new SurfStoreClient('localhost:9001');
- * console.log(await client.updateFile('budget.txt', 1, ['9f86d081'])); // -> true
- * console.log(await client.updateFile('budget.txt', 1, ['60303ae2'])); // -> false
+ * const hash = createHash('sha256').update('test').digest('hex');
+ * await client.putBlock(0, Buffer.from('test'));
+ * console.log(await client.updateFile('budget.txt', 1, [hash])); // -> true
+ * console.log(await client.updateFile('budget.txt', 1, [hash])); // -> false
  * const file = (await client.getFileInfoMap()).get('budget.txt');
- * if (file) console.log(file.version, hashesOf(file.hashList)); // -> 1 [ '9f86d081' ]
+ * if (file) console.log(file.version, hashesOf(file.hashList)[0]); // -> 1 9f86d081...
  * client.close();
  * ```
  */

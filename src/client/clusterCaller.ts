@@ -46,8 +46,8 @@ interface SessionOpening<Call, Answer> {
  * same request id.
  */
 export class ClusterCaller<Call, Answer> {
-  private readonly servers: readonly ServerInfo[];
-  private readonly http: HttpClient;
+  readonly servers: readonly ServerInfo[];
+  readonly http: HttpClient;
   private readonly carrier: Carrier<Call, Answer>;
   private readonly list: ServerList;
   private readonly finder: LeaderFinder;
@@ -59,7 +59,7 @@ export class ClusterCaller<Call, Answer> {
   private readonly attemptMs: number;
   private readonly operations = new Set<ClientOperation>();
   private readonly semaphore = new Semaphore(OPERATIONS_AT_ONCE);
-  /** The calls of `writeOrUndo` that are running or being undone. */
+  /** The calls of `writeOrUndo` and `cleanUp` that are running or being undone. */
   private readonly undoable = new Set<Promise<unknown>>();
   private readonly disconnected = new AbortController();
   private isClosed = false;
@@ -171,6 +171,22 @@ export class ClusterCaller<Call, Answer> {
     return { answer, settled };
   }
 
+  /** Sends a write that is safe to repeat, even if the client is closed meanwhile. Never rejects. */
+  cleanUp(call: Call): Promise<void> {
+    const limits = { deadlineMs: DEFAULT_DEADLINE_MS, signal: this.disconnected.signal };
+    const operation = new ClientOperation('write', limits, this.defaults);
+    const end = (): void => {
+      operation.end();
+      this.undoable.delete(settled);
+    };
+    const settled = this.withPermit(operation, (server) => this.attempt(server, call, operation)).then(
+      end,
+      end,
+    );
+    this.undoable.add(settled);
+    return settled;
+  }
+
   /**
    * The leader's answer to a call that carries the caller's own request id, and so may be sent any number of times.
    *
@@ -244,13 +260,14 @@ export class ClusterCaller<Call, Answer> {
   }
 
   private disconnect(): void {
+    this.disconnected.abort();
     this.watch.close();
     this.list.close();
     this.carrier.close();
   }
 
   /** Runs one operation from its start to its end. */
-  private async operate<T>(
+  async operate<T>(
     effect: Effect,
     options: OperationOptions,
     action: (operation: ClientOperation) => Promise<T>,

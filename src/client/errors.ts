@@ -85,11 +85,26 @@ export function isLeaseNotFound(error: unknown): boolean {
 const CONFLICT = 'conflict: ';
 
 /**
- * Returns whether {@link KeyValueClient.put} or {@link KeyValueClient.delete} failed because of its `ifRevision`, or
- * {@link MetadataClient.lock} because the lock was still held at its deadline.
+ * Returns whether a write failed because of its `ifRevision` or its `lock`, or a call of `lock` because the lock was
+ * still held at its deadline.
  */
 export function isConflict(error: unknown): boolean {
   return error instanceof ClientError && error.message.startsWith(CONFLICT);
+}
+
+const NOT_FOUND = 'notFound: ';
+
+/** Returns whether {@link Files.createReadStream} or {@link Files.move} failed because the file does not exist. */
+export function isNotFound(error: unknown): boolean {
+  return error instanceof ClientError && error.message.startsWith(NOT_FOUND);
+}
+
+export function fileNotFound(name: string): ClientError {
+  return new ClientError('refused', `${NOT_FOUND}there is no file ${JSON.stringify(name)}`, 'notDone');
+}
+
+export function isEpochMoved(error: unknown): boolean {
+  return isRefusedWith(error, 'epochMoved');
 }
 
 export function abortError(signal: AbortSignal, outcome: FailureOutcome): ClientError {
@@ -100,10 +115,10 @@ export function conflict(code: ClientErrorCode, reason: string): ClientError {
   return new ClientError(code, CONFLICT + reason, 'notDone');
 }
 
-/** The reason for a conflict when a key does not have the revision that a write requires. */
-export function revisionMismatch(key: string, ifRevision: number | undefined): string {
+/** The reason for a conflict when a name does not have the revision that a write requires. */
+export function revisionMismatch(key: string, ifRevision: number | undefined, noun = 'key'): string {
   const problem = ifRevision === 0 ? 'exists' : `does not have revision ${ifRevision ?? ''}`;
-  return `the key ${JSON.stringify(key)} ${problem}; nothing was changed`;
+  return `the ${noun} ${JSON.stringify(key)} ${problem}; nothing was changed`;
 }
 
 const NOTHING_LISTENING = 'nothing is listening at ';

@@ -3,8 +3,7 @@ import type { ChangePage, NamedRecord } from '../protocol/records.js';
 import { isCursorRefused } from './errors.js';
 
 /**
- * What {@link MetadataClient.watch} yields. Apply the batches to a local copy, as in
- * [the recipe](../../docs/recipes.md#a-local-cache-of-a-prefix).
+ * What {@link MetadataClient.watch} yields. Apply the batches to a local copy, in order.
  */
 export interface WatchBatch<R extends NamedRecord = NamedRecord> {
   /** The changes, in order. A name may occur more than once. */

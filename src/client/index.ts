@@ -1,5 +1,6 @@
 /**
- * The package `surfstore` has three clients:
+ * {@link connect} returns one client for keys, files, locks, leases and undo. Most programs need nothing else. Three
+ * lower-level clients correspond to the calls on the wire:
  *
  * - {@link KeyValueClient} stores JSON values under keys.
  * - {@link SurfStoreClient} reads and updates the file map, controls single servers, and changes the members.
@@ -8,8 +9,8 @@
  * Each client takes [the address of any server](#addresses), finds the leader, and retries through leader changes until
  * the operation's deadline. A retried write takes effect only once. An operation that fails rejects with a
  * {@link ClientError}, which says whether a write may have taken effect. A `TypeError` means that an argument is invalid,
- * or that the answer did not come from a SurfStore server. An unknown option or an extra argument is ignored, with a
- * process warning of the type `SurfStoreWarning`.
+ * or that the answer did not come from a SurfStore server. The lower-level clients ignore an unknown option or an
+ * extra argument, with a process warning of the type `SurfStoreWarning`.
  *
  * A client follows [membership changes](../../docs/operating.md#add-and-remove-servers). It learns of a change from
  * its next call, and an idle client asks once a minute, so one of the servers that it knows must still run by then.
@@ -26,6 +27,12 @@
  *
  * @module surfstore
  */
+export { connect, type Client } from './connect.js';
+export type { KeyEntry, Keys, SetOptions } from './keys.js';
+export type { FileContent, FileEntry, Files } from './files.js';
+export type { Change, Collection, Progress, ReadOptions, WatchOptions, WriteOptions } from './collection.js';
+export type { FairLock } from './fairLock.js';
+export type { RevertOptions, RevertResult } from './revert.js';
 export type { Addresses, ClientSettings, ClusterLocation, SurfStoreClientOptions } from './options.js';
 export { SurfStoreClient, type NamedUpdate } from './client.js';
 export { KeyValueClient, type DeleteOptions, type KeyValueClientOptions, type PutOptions } from './client.js';
@@ -47,6 +54,7 @@ export {
   isConflict,
   isCursorRefused,
   isLeaseNotFound,
+  isNotFound,
   isUnsupported,
   type ClientErrorCode,
 } from './errors.js';

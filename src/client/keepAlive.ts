@@ -23,6 +23,7 @@ export class KeepAlive {
   private expiry: NodeJS.Timeout | undefined;
   /** Why the last renewal has failed, if it has. */
   private failure: unknown;
+  private expiresAt = 0;
 
   /**
    * @param held what the client ends when it is closed
@@ -41,6 +42,11 @@ export class KeepAlive {
     return this.controller.signal;
   }
 
+  /** The time before which the servers cannot let the lock or lease expire. */
+  get leftMs(): number {
+    return this.expiresAt - performance.now();
+  }
+
   /** Stops the renewals and aborts the signal. @param what completes a sentence such as "the lock ..." */
   end(what: string, cause?: unknown): void {
     clearTimeout(this.renewal);
@@ -52,8 +58,9 @@ export class KeepAlive {
   /** The servers count from the moment at which they apply a write or a renewal, which is never earlier. */
   private countFrom(sentAt: number): void {
     const { ttlMs, onRenewal } = this.target;
+    this.expiresAt = sentAt + ttlMs;
     // In a task of its own, an exception or a release by the callback cannot leave the timers half set.
-    void Promise.resolve().then(() => onRenewal?.(sentAt + ttlMs - performance.now()));
+    void Promise.resolve().then(() => onRenewal?.(this.leftMs));
     const elapsedMs = performance.now() - sentAt;
     clearTimeout(this.expiry);
     this.failure = undefined;

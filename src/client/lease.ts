@@ -1,6 +1,6 @@
 // A lease that renews itself.
 import { type GrantedLease, RENEWED_LEASES_MAX } from '../protocol/history.js';
-import { Batches } from '../util/concurrency.js';
+import { Batches } from '../util/batches.js';
 import { performance } from '../util/realTime.js';
 import { disposable } from './cancellation.js';
 import { ClientError, isLeaseNotFound } from './errors.js';

@@ -1,5 +1,5 @@
 // A lock is a key with a time to live, which its holder renews. The key's revision is the fencing token.
-import { performance } from '../util/realTime.js';
+import { performance, setTimeout } from '../util/realTime.js';
 import type { JsonValue } from '../protocol/command.js';
 import {
   TTL_MS_MAX,
@@ -20,8 +20,11 @@ import { described } from './values.js';
 
 /** A long poll takes this share of the time until the deadline, so that the server has the rest to confirm its read. */
 const POLL_SHARE = 1 / 2;
+const UNDO_WAIT_MS = 250;
 
-/** The options of {@link MetadataClient.lock}. */
+type KeyPages = AsyncIterator<FollowedPage<RecordOf<'keys'>>, never>;
+
+/** The options of a lock. */
 export interface LockOptions {
   /** How long the lock lasts after its last renewal, from 1,000 to 86,400,000. */
   readonly ttlMs: number;
@@ -90,31 +93,93 @@ export function requireTimeToLive(ttlMs: number): number {
   );
 }
 
+/** The key of a contender in etcd's protocol. */
+export function queueKeyOf(name: string, lease: string): string {
+  return `${name}/${BigInt(lease).toString(16)}`;
+}
+
+/** A failed lock waits for the removal of its key, because the program may exit as soon as the call rejects. */
+export function waitBriefly(removal: Promise<unknown>): Promise<unknown> {
+  return Promise.race([removal, new Promise((resolve) => setTimeout(resolve, UNDO_WAIT_MS).unref())]);
+}
+
+/** The deadline of the wait for a lock. */
+export class LockWait {
+  private readonly endsAt: number;
+  private readonly isOneAttempt: boolean;
+
+  constructor(given: number | undefined) {
+    const deadlineMs: unknown = given ?? Infinity;
+    if (typeof deadlineMs !== 'number' || Number.isNaN(deadlineMs))
+      throw new TypeError(`deadlineMs must be a number of milliseconds, not ${described(deadlineMs)}`);
+    [this.endsAt, this.isOneAttempt] = [performance.now() + deadlineMs, deadlineMs <= 0];
+  }
+
+  get leftMs(): number {
+    return this.endsAt - performance.now();
+  }
+
+  /** The options of a call. The deadline of a long poll is extended by its wait. */
+  limits(signal: AbortSignal | undefined, waitMs = 0): OperationOptions {
+    return {
+      ...(!this.isOneAttempt && { deadlineMs: this.leftMs - waitMs }),
+      ...(signal !== undefined && { signal }),
+    };
+  }
+
+  follow(getChanges: LockClient['getChanges'], signal: AbortSignal | undefined): KeyPages {
+    return followPages((cursor, mayWait) => {
+      const waitMs = mayWait ? Math.max(0, Math.floor(Math.min(POLL_MS, this.leftMs * POLL_SHARE))) : 0;
+      return getChanges({ cursor, waitMs }, this.limits(signal, waitMs));
+    }, undefined);
+  }
+
+  /**
+   * Waits until the key is removed, or no longer blocks the lock. Every page counts: on a server of release 0.4, writers
+   * of other keys with the same prefix may keep the reader from ever reaching the end.
+   *
+   * @returns false at the deadline
+   */
+  async untilFree(pages: KeyPages, key: string, blocks: (holder: KeyRecord) => boolean): Promise<boolean> {
+    try {
+      while (this.leftMs > 0) {
+        const { records, isReset } = (await pages.next()).value;
+        const record = records.findLast(({ name }) => name === key);
+        // A listing begins with the key itself, if the key exists.
+        if (record === undefined ? isReset : 'removed' in record || !blocks(record)) return true;
+      }
+    } catch (error) {
+      if (!isTimeout(error)) throw error;
+    }
+    return false;
+  }
+}
+
+export function stillHeld(key: string): ClientError {
+  return conflict('deadline', `the lock ${JSON.stringify(key)} has another holder`);
+}
+
+export function tooSlow(ttlMs: number): ClientError {
+  return new ClientError('deadline', `the cluster answers too slowly for a lock of ${ttlMs} ms`, 'notDone');
+}
+
 /** Waits until the lock is acquired, through outages too. @throws ClientError */
 export async function acquireLock(client: LockClient, key: string, options: LockOptions): Promise<Lock> {
   const { value = null, signal, onWait = warnIfPermanent } = options;
   const ttlMs = requireTimeToLive(options.ttlMs);
-  const deadlineMs: unknown = options.deadlineMs ?? Infinity;
-  if (typeof deadlineMs !== 'number' || Number.isNaN(deadlineMs))
-    throw new TypeError(`deadlineMs must be a number of milliseconds, not ${described(deadlineMs)}`);
-  const endsAt = performance.now() + deadlineMs;
-  // The deadline of a long poll is extended by its wait.
-  const limits = (waitMs = 0): OperationOptions => ({
-    ...(deadlineMs > 0 && { deadlineMs: endsAt - performance.now() - waitMs }),
-    ...(signal !== undefined && { signal }),
-  });
-  const pages = followPages((cursor, mayWait) => {
-    const waitMs = mayWait
-      ? Math.max(0, Math.floor(Math.min(POLL_MS, (endsAt - performance.now()) * POLL_SHARE)))
-      : 0;
-    return client.getChanges({ cursor, waitMs }, limits(waitMs));
-  }, undefined);
+  const wait = new LockWait(options.deadlineMs);
+  const limits = (): OperationOptions => wait.limits(signal);
+  const pages = wait.follow((...query) => client.getChanges(...query), signal);
+  const blocks = (holder: KeyRecord): boolean => {
+    onWait(holder);
+    return true;
+  };
   for (let lateAnswers = 0; ;) {
     const sentAt = performance.now();
     const outcome = await client.transactOrUndo({ key, ifRevision: 0, value, ttl_ms: ttlMs }, limits());
     if (!outcome.applied) {
-      if (await untilRemoved(pages, key, endsAt, onWait)) continue;
-      throw conflict('deadline', `the lock ${JSON.stringify(key)} has another holder`);
+      if (await wait.untilFree(pages, key, blocks)) continue;
+      throw stillHeld(key);
     }
     if (performance.now() < sentAt + ttlMs * USABLE_SHARE) {
       const lock = heldLock(client, key, outcome.revision, options, sentAt);
@@ -124,47 +189,18 @@ export async function acquireLock(client: LockClient, key: string, options: Lock
     // The answer is too late to prove that the key exists. If the key does exist, nobody should wait for it to expire.
     await client.transactOrUndo({ key, ifRevision: outcome.revision, delete: true }, limits());
     // The first answer may have been delayed by an election, which must not make a single attempt fail.
-    if ((lateAnswers += 1) > 1 && performance.now() >= endsAt)
-      throw new ClientError(
-        'deadline',
-        `the cluster answers too slowly for a lock of ${ttlMs} ms`,
-        'notDone',
-      );
+    if ((lateAnswers += 1) > 1 && wait.leftMs <= 0) throw tooSlow(ttlMs);
   }
-}
-
-/**
- * Returns false at the deadline. Every page counts: on a server of release 0.4, writers of other keys with the same
- * prefix may keep the reader from ever reaching the end.
- */
-async function untilRemoved(
-  pages: AsyncIterator<FollowedPage<RecordOf<'keys'>>, never>,
-  key: string,
-  endsAt: number,
-  onWait: (holder: KeyRecord) => void,
-): Promise<boolean> {
-  try {
-    while (performance.now() < endsAt) {
-      const { records, isReset } = (await pages.next()).value;
-      const record = records.findLast(({ name }) => name === key);
-      if (record !== undefined && !('removed' in record)) onWait(record);
-      // A listing begins with the key itself, if the key exists.
-      else if (record !== undefined || isReset) return true;
-    }
-  } catch (error) {
-    if (!isTimeout(error)) throw error;
-  }
-  return false;
 }
 
 export function isTimeout(error: unknown): boolean {
   return error instanceof ClientError && (error.code === 'deadline' || error.code === 'noLeader');
 }
 
-function warnIfPermanent({ name, ttl_ms: ttlMs, lease }: KeyRecord): void {
+export function warnIfPermanent({ name, ttl_ms: ttlMs, lease }: KeyRecord): void {
   if ((ttlMs ?? lease) === undefined)
     warnOnce(
-      `MetadataClient.lock waits until the key ${JSON.stringify(name)} is deleted: it is an ordinary key that never expires`,
+      `the lock waits until the key ${JSON.stringify(name)} is deleted: it is an ordinary key that never expires`,
     );
 }
 

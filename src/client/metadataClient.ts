@@ -17,7 +17,6 @@ import type {
   TransactionOutcome,
   RecordOf,
 } from '../protocol/records.js';
-import { setTimeout } from '../util/realTime.js';
 import { cancellable } from './cancellation.js';
 import { ClusterCaller } from './clusterCaller.js';
 import {
@@ -30,11 +29,19 @@ import {
 import { credentialsOf } from './credentials.js';
 import { ClientError } from './errors.js';
 import { batchesOf, followPages, POLL_MS, type FollowedPage, type WatchBatch } from './feed.js';
-import { LIMITS, warnInMethods } from './ignoredArguments.js';
+import { LIMITS, warnInMethods, warnOnce } from './ignoredArguments.js';
 import { CALLER, FOR_LOCK, HELD, RENEWALS } from './internals.js';
 import type { KeepAlive } from './keepAlive.js';
 import { acquireLease, batchedRenewals, type Lease } from './lease.js';
-import { acquireLock, requireTimeToLive, type Lock, type LockClient, type LockOptions } from './lock.js';
+import {
+  acquireLock,
+  requireTimeToLive,
+  type Lock,
+  type LockClient,
+  type LockOptions,
+  queueKeyOf,
+  waitBriefly,
+} from './lock.js';
 import type { OperationOptions } from './operation.js';
 import {
   resolveOptions,
@@ -107,8 +114,8 @@ interface Deleted {
   readonly deleted: number;
 }
 
-/** A failed lock waits this long for the removal of its key, because the program may exit as soon as the call rejects. */
-const UNDO_WAIT_MS = 250;
+/** How many keys below the name of a lock are searched for etcd's contenders, and for how long. */
+const CONTENDER_SEARCH = { limit: 20, deadlineMs: 2_000 };
 
 /**
  * A client for the calls that use [revisions](../../docs/revisions.md): consistent reads of several files and keys, listings, change
@@ -272,7 +279,8 @@ export class MetadataClient {
   /**
    * Acquires a lock, which is a key with a time to live, and renews it after each sixth of `ttlMs`. By default the call
    * has no deadline: it waits for other holders, and through outages. Waiters are not served in order. If the call ends
-   * while its write is in flight, the client removes the key again. See [the recipe](../../docs/recipes.md#a-lock).
+   * while its write is in flight, the client removes the key again. Unlike {@link Client.lock}, this lock does not
+   * exclude etcd's clients, and warns if it finds any.
    * All its calls go through {@link transact} and {@link getChanges}, which a subclass may override.
    *
    * @throws {@link ClientError} `deadline`, for which {@link isConflict} is true, if the lock is still held after
@@ -287,7 +295,10 @@ export class MetadataClient {
       getChanges: (query, limits) => this.getChanges({ of: 'keys', prefix: key, ...query }, forLock(limits)),
       held: this[HELD],
     };
-    return acquireLock(client, key, requireObject(options, '{ ttlMs: 10000 }'));
+    const lock = await acquireLock(client, key, requireObject(options, '{ ttlMs: 10000 }'));
+    // A warning must neither delay the lock, nor fail it.
+    warnOfEtcdContenders(this[CALLER], key).catch(() => undefined);
+    return lock;
   }
 
   /**
@@ -435,8 +446,9 @@ export class MetadataClient {
    * connections open for up to 3 s, in order to remove its key.
    */
   close(): void {
-    this[CALLER].close();
+    // First, so that the waiters of fair locks can still leave their queues.
     for (const each of this[HELD]) each.end('is lost: the client was closed');
+    this[CALLER].close();
   }
 }
 
@@ -539,6 +551,18 @@ async function readPage<Of extends NameSpace>(
   }
 }
 
+/** etcd's mutex writes an empty value, which a fair lock never does. */
+async function warnOfEtcdContenders(caller: RecordCaller, key: string): Promise<void> {
+  const { limit, deadlineMs } = CONTENDER_SEARCH;
+  const { records } = await readPage(caller, { of: 'keys', prefix: `${key}/`, limit }, { deadlineMs });
+  if (
+    records.some((each) => 'lease' in each && each.value === '' && each.name === queueKeyOf(key, each.lease))
+  )
+    warnOnce(
+      `a client of etcd also uses the lock ${JSON.stringify(key)}, and a plain lock does not exclude that client; use lock --fair, or the lock of connect()`,
+    );
+}
+
 /** Runs a transaction of a lock. If the call fails but takes effect, the key that it has created is removed again. */
 async function transactOrUndo(
   caller: RecordCaller,
@@ -555,7 +579,7 @@ async function transactOrUndo(
   try {
     return (await answer) as TransactionOutcome;
   } catch (error) {
-    await Promise.race([settled, new Promise((resolve) => setTimeout(resolve, UNDO_WAIT_MS).unref())]);
+    await waitBriefly(settled);
     throw error;
   }
 }

@@ -128,6 +128,7 @@ export class ClientOperation {
   async within<T>(work: Promise<T>): Promise<T | undefined> {
     const over = new AbortController();
     const end = (): void => over.abort();
+    if (this.signal.aborted) end();
     this.signal.addEventListener('abort', end);
     try {
       const timeout = sleep(timerMs(this.remainingMs()), over.signal);

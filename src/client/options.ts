@@ -7,7 +7,7 @@ import type { ServerInfo } from './leaderFinder.js';
 import type { BackoffOptions } from './operation.js';
 import { described, isPlainObject } from './values.js';
 
-/** The options of all three clients, apart from the servers. */
+/** The options of all clients, apart from the servers. */
 export interface ClientSettings extends CredentialOptions {
   /**
    * How long one operation may take in total, including retries. With `Infinity`, it waits through any outage.

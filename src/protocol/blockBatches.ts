@@ -1,4 +1,4 @@
-import type { BatchLimits } from '../util/concurrency.js';
+import type { BatchLimits } from '../util/batches.js';
 
 /** A block and its key. */
 export interface NamedBlock {

@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { StoredBlocks } from '../client/contents.js';
+import { HttpBlocks } from '../client/httpBlocks.js';
 import { hashListOf } from '../protocol/hashLists.js';
-import { Batches } from '../util/concurrency.js';
+import { Batches } from '../util/batches.js';
 import { codeOf } from '../util/errors.js';
 import { REVISIONS_LEVEL, CLUSTER_KEY } from '../protocol/records.js';
 import { parseServerAddress, parseServerAddresses } from '../client/addresses.js';
@@ -18,17 +20,10 @@ import {
 } from '../client/index.js';
 import { MemberTracker } from '../client/memberTracker.js';
 import { addressOf } from '../wire/net/connections.js';
-import { type BlockTransport, CourseBlocks, HttpBlocks, type Limiter } from './blockTransport.js';
+import { type BlockTransport, CourseBlocks, type Limiter } from './blockTransport.js';
 import type { MapCache } from './mapCache.js';
 import { isSame } from './plan.js';
-import {
-  type FileUpdate,
-  type RemoteMap,
-  type Store,
-  type StoredBlocks,
-  type UpdateResult,
-  remoteMapOf,
-} from './store.js';
+import { type FileUpdate, type RemoteMap, type Store, type UpdateResult, remoteMapOf } from './store.js';
 import { askWhyWaiting } from './waiting.js';
 
 interface ClusterStoreOptions {

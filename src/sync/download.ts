@@ -1,8 +1,8 @@
+import { StoreRefusal } from '../client/httpBlocks.js';
 import { foldedName } from '../protocol/treeNames.js';
 import { FILE_MODE_MIN } from './attributeEntries.js';
 import type { KnownAttributes } from './attributeMerge.js';
 import { BlockSource, MissingBlock, NO_PREFIX } from './blockSource.js';
-import { StoreRefusal } from './blockTransport.js';
 import {
   isSameStat,
   isSameStatAndCtime,

@@ -1,5 +1,5 @@
+import { StoreRefusal } from '../client/httpBlocks.js';
 import { forEachOf } from '../util/concurrency.js';
-import { StoreRefusal } from './blockTransport.js';
 import { Downloads } from './download.js';
 import { systemCodeOf, reasonOf } from './fileSystem.js';
 import type { LeftFile } from './names.js';

@@ -1,9 +1,9 @@
+import { StoreRefusal } from '../client/httpBlocks.js';
 import type { Attributes } from '../protocol/attributeLines.js';
 import { directoryOf } from '../protocol/treeNames.js';
 import { forEachOf } from '../util/concurrency.js';
 import type { AttributeEntries } from './attributeEntries.js';
 import type { KnownAttributes } from './attributeMerge.js';
-import { StoreRefusal } from './blockTransport.js';
 import { systemCodeOf } from './fileSystem.js';
 import type { Scan } from './scan.js';
 import type { SyncState } from './state.js';

@@ -1,3 +1,4 @@
+import type { BlockStore } from '../client/contents.js';
 import type { ForgottenNames } from '../client/index.js';
 import { contentIn } from '../protocol/hashLists.js';
 import type { Content, RemoteFile } from './plan.js';
@@ -16,12 +17,6 @@ export interface RemoteMap {
   readonly forgotten?: ForgottenNames | undefined;
   /** The names that may have changed since the last call of this function; undefined if that is unknown. */
   readonly takeChanges?: () => Iterable<string> | undefined;
-}
-
-/** Which of the given blocks are stored, and in which epoch of garbage collection, if the store has epochs. */
-export interface StoredBlocks {
-  readonly stored: ReadonlySet<string>;
-  readonly epoch: number | undefined;
 }
 
 /** An update of the map; with the same request id it takes effect once, however often it is sent. */
@@ -47,40 +42,15 @@ export type UpdateResult = 'applied' | 'refused' | 'epochMoved' | { readonly rea
  * The store as the client sees it. Every method retries by itself, whichever server leads and whichever are up, and
  * rejects only when another attempt cannot help or the deadline has passed.
  */
-export interface Store {
+export interface Store extends BlockStore {
   /** Linearizable. The result is valid until the next call. */
   readMap(): Promise<RemoteMap>;
   update(update: FileUpdate): Promise<UpdateResult>;
-  storedBlocks(hashes: readonly string[]): Promise<StoredBlocks>;
-  /** When it resolves, the block is stored as durably as the store allows. */
-  putBlock(hash: string, block: Uint8Array): Promise<void>;
-  /** Undefined when no server has it. The bytes are not verified. */
-  getBlock(hash: string): Promise<Uint8Array | undefined>;
   /**
    * The cluster's permanent name. Undefined for other implementations, and when it has no name yet and `mayName` is
    * false.
    */
   clusterId(mayName: boolean): Promise<string | undefined>;
-}
-
-/** How many blocks the store is asked for at once. */
-export const HASHES_PER_QUESTION = 1_000;
-
-/** Like {@link Store.storedBlocks}, for any number of hashes. */
-export async function storedAmong(
-  store: Pick<Store, 'storedBlocks'>,
-  hashes: Iterable<string>,
-): Promise<StoredBlocks> {
-  const all = [...hashes];
-  const stored = new Set<string>();
-  let epoch: number | undefined;
-  for (let at = 0; at === 0 || at < all.length; at += HASHES_PER_QUESTION) {
-    const answer = await store.storedBlocks(all.slice(at, at + HASHES_PER_QUESTION));
-    for (const hash of answer.stored) stored.add(hash);
-    // The first answer is the oldest: if the epoch moves before the last one, the update is refused.
-    epoch ??= answer.epoch;
-  }
-  return { stored, epoch };
 }
 
 /** The service's listing, with each hash list interpreted. */

@@ -342,6 +342,7 @@ class Sync {
     while (heldBack.learn(scan, map)) scan = await scanNow();
     followIgnoreRules(state, scan, this.rules.current.isIgnored);
     this.lastScan = scan;
+    if (scan.occupied.size > 0) this.options.onSkippedFolders?.(scan.occupied);
     return { scan, map, heldBack };
   }
 

@@ -43,6 +43,8 @@ export interface SyncOptions extends IgnoreRules {
   readonly sleep: (ms: number) => Promise<void>;
   /** Returns a globally unique id. */
   readonly newId: () => string;
+  /** Called after each full scan that has skipped subfolders, as the classic profile does. */
+  readonly onSkippedFolders?: (names: ReadonlySet<string>) => void;
   readonly emit: (event: SyncEvent) => void;
   readonly isStopping: () => boolean;
 }

@@ -1,10 +1,10 @@
+import { HASHES_PER_QUESTION, storedAmong, type StoredBlocks } from '../client/contents.js';
 import { hashListOf } from '../protocol/hashLists.js';
 import { isSameStat, hashOf } from './fileSystem.js';
 import { forEachOf } from '../util/concurrency.js';
 import type { SyncOperation } from './plan.js';
 import { TRANSFERS_AT_ONCE, type OperationEnd, type Round } from './round.js';
 import { BUSY } from './scan.js';
-import { HASHES_PER_QUESTION, storedAmong, type StoredBlocks } from './store.js';
 
 type Upload = Extract<SyncOperation, { kind: 'upload' }>;
 type DeleteRemote = Extract<SyncOperation, { kind: 'deleteRemote' }>;

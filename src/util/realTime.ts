@@ -5,6 +5,7 @@ import timers from 'node:timers';
 
 export { performance };
 export const setTimeout = timers.setTimeout;
+export const setImmediate = timers.setImmediate;
 export const clearTimeout = timers.clearTimeout;
 
 /** No module offers the real `process.nextTick`. A fake one, which has a `clock`, may be installed before this runs. */

@@ -14,4 +14,10 @@ describe('a text file that is not Unicode', () => {
     const bytes = Buffer.concat([Buffer.from('\ufeffclé\r\n'), Buffer.from('Kim\x92s\n', 'latin1')]);
     expect(decodeText(bytes)).to.equal('clé\r\nKim’s\n');
   });
+
+  it('keeps a lone surrogate in UTF-16, in both byte orders', () => {
+    const text = 'a\ud800b\ufffd\udc00\ud800';
+    const bytes = Buffer.from(text, 'utf16le');
+    expect([decodeText(bytes), decodeText(bytes.swap16())]).to.deep.equal([text, text]);
+  });
 });

@@ -8,6 +8,7 @@ import { minVersion, satisfies } from 'semver';
 import ts from 'typescript';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { root } from '../../lab/cluster/program.js';
+import { blocksOf, readPages } from '../docs/markdown.js';
 import { Tree } from '../support/sourceTree.js';
 
 interface PackResult {
@@ -55,7 +56,7 @@ describe('the package', function () {
     }
     const unexpected = paths.filter(
       (path) =>
-        !/^(dist\/(src|cjs|lab|chaos|web)|docs|packaging)\/|^(LICENSE|(README|CONTRIBUTING|SECURITY)\.md|package\.json|(chaos|lab)\/README\.md|myconfig\.txt)$/.test(
+        !/^(dist\/(src|cjs|leveldb|lab|chaos|web)|docs|packaging)\/|^(LICENSE|(README|CONTRIBUTING|SECURITY)\.md|package\.json|(chaos|lab)\/README\.md|myconfig\.txt)$/.test(
           path,
         ),
     );
@@ -118,6 +119,58 @@ describe('the package', function () {
       expect(await client.leaseClient.leaseGrant(lease)).to.include(lease);
     } finally {
       client?.close();
+      await stopEverything();
+    }
+  });
+
+  it('installs no package with an install script, and has its own copy of LevelDB', async () => {
+    const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
+      packages: Record<string, { dev?: true; hasInstallScript?: true }>;
+    };
+    expect(Object.entries(packages).filter(([, each]) => each.hasInstallScript && !each.dev)).to.deep.equal(
+      [],
+    );
+    const folder = temporaryFolder();
+    for (const path of paths.filter((each) => each.startsWith('dist/leveldb/')))
+      cpSync(join(root, path), join(folder, path));
+    const program = `const db = new (require('./dist/leveldb/index.cjs').ClassicLevel)('db');
+      db.put('a', 'b').then(() => console.log(db.getSync('a')))`;
+    try {
+      expect(execFileSync(process.execPath, ['--eval', program], { cwd: folder, encoding: 'utf8' })).to.equal(
+        'b\n',
+      );
+    } finally {
+      await stopEverything();
+    }
+  });
+
+  it('has types under which every TypeScript block of the manual is strictly correct', async () => {
+    const folder = temporaryFolder();
+    try {
+      for (const path of paths.filter((path) => /package\.json$|\.d\.ts$/.test(path)))
+        cpSync(join(root, path), join(folder, 'node_modules', 'surfstore', path));
+      const files = readPages()
+        .flatMap(blocksOf)
+        .filter(({ language }) => language === 'ts')
+        .map(({ page, line, text }) => {
+          const file = join(folder, `${page.replaceAll('/', '-')}-${line}.mts`);
+          writeFileSync(file, text);
+          return file;
+        });
+      const settings = {
+        strict: true,
+        module: 'nodenext',
+        target: 'es2022',
+        skipLibCheck: true,
+        types: ['node'],
+        typeRoots: [join(root, 'node_modules', '@types')],
+      };
+      const errors = ts.getPreEmitDiagnostics(
+        ts.createProgram(files, ts.convertCompilerOptionsFromJson(settings, folder).options),
+      );
+      expect(files).not.to.be.empty;
+      expect(errors.map(({ file, messageText }) => [file?.fileName, messageText])).to.deep.equal([]);
+    } finally {
       await stopEverything();
     }
   });

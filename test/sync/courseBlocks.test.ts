@@ -1,6 +1,7 @@
 import { expect } from 'chai';
+import { StoreRefusal } from '../../src/client/httpBlocks.js';
 import { SurfStoreClient } from '../../src/client/index.js';
-import { CourseBlocks, StoreRefusal, Limiter } from '../../src/sync/blockTransport.js';
+import { CourseBlocks, Limiter } from '../../src/sync/blockTransport.js';
 import { hashOf } from '../../src/sync/fileSystem.js';
 import { XmlRpcFault, type ParsedValue, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, startServer } from '../support/xmlrpcServer.js';

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
+import type { StoredBlocks } from '../../src/client/contents.js';
 import { contentIn, hashListOf } from '../../src/protocol/hashLists.js';
 import type { Content } from '../../src/sync/plan.js';
 import {
   remoteMapOf,
   type RemoteMap,
   type Store,
-  type StoredBlocks,
   type FileUpdate,
   type UpdateResult,
 } from '../../src/sync/store.js';

@@ -31,9 +31,19 @@ export const etcd: Workload = {
     bed.flags.push('--etcd');
     return install(['golang-go', 'golang-etcd-server-dev'])[0];
   },
-  start: async (bed, prng) =>
-    new GoClients(bed, prng, await buildGo('clients', join(import.meta.dirname, 'go'))),
+  start: async (bed, prng) => new GoClients(bed, prng, await buildGoClients()),
 };
+
+export function buildGoClients(): Promise<string> {
+  return buildGo('clients', join(import.meta.dirname, 'go'));
+}
+
+/** Gives the Go clients the current addresses and credentials. */
+export function writeAccess({ access, cluster, members }: Testbed, file: string): void {
+  const addresses = members.map((id) => cluster.addresses[id]);
+  writeFileSync(`${file}.new`, JSON.stringify({ addresses, ca: access.ca, token: access.tokens.write }));
+  renameSync(`${file}.new`, file);
+}
 
 class GoClients implements Load {
   readonly runner: LoadRunner;
@@ -52,7 +62,7 @@ class GoClients implements Load {
   ) {
     const { plan } = bed;
     this.hasBursts = bed.mains.get(0) === plan.main && !plan.expect.includes('unbroken-watches');
-    this.writeAccess();
+    writeAccess(bed, this.accessFile);
     this.steady = this.spawn('steady', plan.seed);
     const acknowledged = (): number => this.timesLogged('incremented');
     const settings = { clients: 2, prng, pauseMsMax: 100, deadlineMs: OPERATION_MS, acknowledged };
@@ -125,17 +135,7 @@ class GoClients implements Load {
   private async supervise(): Promise<void> {
     assert.ok(this.steady.isRunning, `the clients have ended: ${this.steady.stderr.slice(-500)}`);
     await sleep(100);
-    this.writeAccess();
-  }
-
-  private writeAccess(): void {
-    const { access, cluster, members } = this.bed;
-    const addresses = members.map((id) => cluster.addresses[id]);
-    writeFileSync(
-      `${this.accessFile}.new`,
-      JSON.stringify({ addresses, ca: access.ca, token: access.tokens.write }),
-    );
-    renameSync(`${this.accessFile}.new`, this.accessFile);
+    writeAccess(this.bed, this.accessFile);
   }
 
   private spawn(...args: readonly (string | number)[]): Program {

@@ -3,6 +3,7 @@ import { blocks } from './blocks.js';
 import { etcd } from './etcd.js';
 import { files } from './files.js';
 import { locks } from './locks.js';
+import { mutexes } from './mutexes.js';
 import { revisions } from './revisions.js';
 import { sync } from './sync.js';
 import { undo } from './undo.js';
@@ -11,6 +12,7 @@ import type { Workload } from './workload.js';
 export const workloads: Readonly<Record<string, Workload>> = {
   // First, so that no other workload competes with its compiler.
   etcd,
+  mutexes,
   files,
   blocks,
   appends,

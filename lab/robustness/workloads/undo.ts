@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { revertStore } from '../../../src/cli/revertStore.js';
 import {
   isCompacted,
   MetadataClient,
@@ -8,6 +7,7 @@ import {
   type NameSpace,
   type Step,
 } from '../../../src/client/index.js';
+import { revertStore } from '../../../src/client/revertStore.js';
 import { HISTORY_BYTES } from '../../../src/protocol/history.js';
 import { liveRecord } from '../../../src/protocol/records.js';
 import { Reverter } from '../../../src/revert/reverter.js';
@@ -167,7 +167,7 @@ class PrefixOwner {
     const ignore = (): void => undefined;
     const noContents = (): never => assert.fail('this prefix has no files of sync');
     await new Reverter(
-      revertStore(client, { readList: noContents, writeVersion: noContents }),
+      revertStore(client, { storedBlocks: noContents, putBlock: noContents, getBlock: noContents }),
       { of, name, isPrefix: true, deletesNewer: true, isDryRun: false },
       {
         planned: ignore,

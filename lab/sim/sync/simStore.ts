@@ -1,4 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { StoredBlocks } from '../../../src/client/contents.js';
+import { StoreRefusal } from '../../../src/client/httpBlocks.js';
 import { ClientError, type ChangePage, type RecordOf } from '../../../src/client/index.js';
 import { SINGLE } from '../../../src/protocol/command.js';
 import { hashListOf } from '../../../src/protocol/hashLists.js';
@@ -13,13 +15,11 @@ import type { PendingCall } from '../../../src/node/pendingRequests.js';
 import type { Prng } from '../prng.js';
 import type { VirtualTime } from '../simHost.js';
 import type { SimProcess } from '../simServer.js';
-import { StoreRefusal } from '../../../src/sync/blockTransport.js';
 import {
   remoteMapOf,
   type FileUpdate,
   type RemoteMap,
   type Store,
-  type StoredBlocks,
   type UpdateResult,
 } from '../../../src/sync/store.js';
 import type { ClientProcess } from './clientProcess.js';

@@ -33,8 +33,8 @@ const PROBE_AFTER_MS = 30_000;
 /** On close, pending responses get this long to be sent before connections are destroyed. */
 const CLOSE_GRACE_MS = 1_000;
 const NOT_FOUND_TEXT =
-  'Not found. GET / lists what this server offers: the dashboard at /ui/, XML-RPC calls by POST at /RPC2 (or /), keys at /keys/KEY, ' +
-  'JSON messages by POST at /messages, the status at /admin/status.';
+  'Not found. GET / lists what this server offers: the dashboard at /ui/, XML-RPC calls by POST at /RPC2 (or /), ' +
+  'values at /values/KEY, files at /files/NAME, lists of strings at /keys/KEY, JSON messages by POST at /messages, the status at /admin/status.';
 const SWITCH_TIMEOUTS: SwitchTimeouts & TlsTimeouts = {
   // A person may be typing.
   firstByteMs: 60_000,

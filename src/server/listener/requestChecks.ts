@@ -22,7 +22,7 @@ export function unsupportedPrecondition(
   if (header === undefined || (hasEntityTags && ENTITY_TAG_CONDITIONS.includes(header))) return undefined;
   const reason =
     `Conditional writes are not supported here with the header ${header}, so this request was not executed. ` +
-    'Use If-Match or If-None-Match at /keys/KEY, or a transaction.';
+    'Use If-Match or If-None-Match at /values/KEY, /files/NAME or /keys/KEY, or a transaction.';
   return { status: 400, reason };
 }
 

@@ -1,5 +1,6 @@
 import { blockBatches, packBlocks, SMALL_BLOCK_BYTES, type NamedBlock } from '../../protocol/blockBatches.js';
-import { Batches, WorkLimit } from '../../util/concurrency.js';
+import { Batches } from '../../util/batches.js';
+import { WorkLimit } from '../../util/concurrency.js';
 import { BlockStoreFullError } from '../blocks/blockStore.js';
 import { BLOCK_BYTES_MAX, PING } from '../../protocol/blocks.js';
 import { PeerUnavailableError, type BlockPeer, HASHES_MAX } from '../blocks/clusterBlocks.js';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { packBlocks, unpackBlocks } from '../../../src/protocol/blockBatches.js';
-import { Batches } from '../../../src/util/concurrency.js';
+import { Batches } from '../../../src/util/batches.js';
 
 interface Request {
   readonly items: readonly number[];

@@ -3,13 +3,14 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { buffer } from 'node:stream/consumers';
 import { mock } from 'node:test';
 import { expect } from 'chai';
+import { HttpBlocks, StoreRefusal } from '../../../src/client/httpBlocks.js';
 import { HttpBlockPeer } from '../../../src/server/peers/blockPeer.js';
 import { closePeerClients, peerClient } from '../../support/peerClients.js';
 import { keyOf } from '../../../src/protocol/blocks.js';
 import { BlockCalls } from '../../../src/cli/blockCalls.js';
 import type { ServerInfo } from '../../../src/client/index.js';
 import { SilenceWatch, type SilenceLimit } from '../../../src/wire/net/silence.js';
-import { HttpBlocks, Limiter, StoreRefusal } from '../../../src/sync/blockTransport.js';
+import { Limiter } from '../../../src/sync/blockTransport.js';
 import { findServers } from '../../../src/sync/clusterStore.js';
 import { watchStore } from '../../../src/sync/watch.js';
 import { closeServers, listen, until } from '../../support/xmlrpcServer.js';

@@ -1,8 +1,10 @@
-// The clients of etcd.ts, on etcd's own Go client:
+// The clients of etcd.ts and mutexes.ts, on etcd's own Go client:
 //
 //	clients ACCESS steady SEED
 //	clients ACCESS cancellations SLOT PREFIX TRANSACTIONS
 //	clients ACCESS deletion SLOT PREFIX KEYS
+//	clients ACCESS mutex SLOT NAME
+//	clients ACCESS section SLOT NAME
 //
 // The file ACCESS holds the current addresses and credentials. A slot stands for the member at that position in it.
 package main
@@ -98,6 +100,10 @@ func main() {
 	number := must(strconv.Atoi(os.Args[3]))
 	if os.Args[2] == "steady" {
 		steady(int64(number))
+	}
+	if os.Args[2] == "mutex" || os.Args[2] == "section" {
+		contend(connect([]int{number}), os.Args[4], os.Args[2] == "mutex")
+		return
 	}
 	bursts := map[string]func([]int, string, int64){"cancellations": cancellations, "deletion": deletion}
 	bursts[os.Args[2]]([]int{number}, os.Args[4], must(strconv.ParseInt(os.Args[5], 10, 64)))

@@ -87,9 +87,13 @@ export class ContentHttp implements Route {
     const isFile = call.path.startsWith(FILES);
     call.begin(isFile ? 'files' : 'values', METHODS.has(method) ? String(method) : 'unknown');
     if (!METHODS.has(method))
-      call.text(405, 'Method not allowed; use GET, PUT (curl -T FILE) or DELETE.', {
-        Allow: 'GET, HEAD, PUT, DELETE',
-      });
+      call.text(
+        405,
+        `Method not allowed; use GET, PUT (curl -T FILE) or DELETE.${isFile ? '' : ' Lists of strings are changed with POST at /keys/KEY.'}`,
+        {
+          Allow: 'GET, HEAD, PUT, DELETE',
+        },
+      );
     else
       (isFile ? this.file(call, principal) : this.value(call, principal)).catch((error: unknown) => {
         if (call.isGone) return;

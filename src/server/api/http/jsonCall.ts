@@ -25,10 +25,10 @@ const BYTE_ORDER_MARK = '\ufeff';
  * Reads a JSON body and passes its text to `done`. Sends an error response instead if the body is too large, has an
  * unknown content encoding or another content type, or is not UTF-8.
  */
-export function readJson(call: HttpCall, bytesMax: number, done: (text: string) => void): void {
+export function readJson(call: HttpCall, bytesMax: number, done: (text: string) => void, advice = ''): void {
   const type = mediaTypeOf(call.request.headers);
   if (type !== undefined && type !== JSON_TYPE) {
-    const reason = `The body must be of Content-Type ${JSON_TYPE}, not ${type}.`;
+    const reason = `The body must be of Content-Type ${JSON_TYPE}, not ${type}.${advice}`;
     call.refuse({ status: 415, reason });
     return;
   }

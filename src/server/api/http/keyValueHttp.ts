@@ -73,11 +73,21 @@ export class KeyValueHttp implements Route {
       else call.text(405, 'A session is opened with POST.', { Allow: 'POST' });
     } else if (path === LIST) {
       if (call.isRead) this.list(call, principal, query).catch(fail);
-      else call.text(405, 'Keys are listed with GET; one is changed at /keys/KEY.', { Allow: 'GET, HEAD' });
+      else
+        call.text(
+          405,
+          'Keys are listed with GET; PUT a plain value to /values/KEY, or POST a list to /keys/KEY.',
+          { Allow: 'GET, HEAD' },
+        );
     } else if (call.isRead) this.get(call, principal).catch(fail);
     else if (method === 'DELETE') this.delete(call, principal).catch(fail);
     else if (method === 'POST')
-      readJson(call, this.bodyBytesMax, (text) => void this.change(call, principal, text).catch(fail));
+      readJson(
+        call,
+        this.bodyBytesMax,
+        (text) => void this.change(call, principal, text).catch(fail),
+        ' PUT a plain value to /values/KEY.',
+      );
     else
       call.text(
         405,
@@ -217,5 +227,5 @@ function* changeOf(text: string): Sliced<Change> {
       throw new InputError('the value of an APPEND must be a string, or a list of at least one');
     return { type: wanted, strings };
   }
-  throw new InputError('type must be "PUT" or "APPEND"');
+  throw new InputError('type must be "PUT" or "APPEND"; PUT a plain value to /values/KEY');
 }

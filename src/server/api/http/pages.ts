@@ -134,7 +134,8 @@ ul { columns: 18rem; padding-left: 1.2rem; }
 ${rows.join('\n')}
 </ul>
 <h2>Keys and values</h2>
-<p><code>/keys/KEY</code> with GET and POST; a JSON message by POST to <code>/messages</code>;
+<p><code>/values/KEY</code> and <code>/files/NAME</code> with GET, PUT and DELETE;
+lists of strings at <code>/keys/KEY</code> with GET and POST; a JSON message by POST to <code>/messages</code>;
 or JSON lines on the same port: <code>nc ${escapeText(ownHost)} ${ownPort}</code></p>
 <h2>XML-RPC</h2>
 <p>POST to <code>/RPC2</code> or <code>/</code>. <code>system.methodHelp</code> describes each method:</p>

@@ -3,6 +3,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { ClassicLevel } from 'classic-level';
+import { levelDbModule } from '../../../config/builtFiles.js';
 import type { Entry, EntryId, SnapshotChunks } from '../../../raft/types.js';
 import { Corruption, isSame, unusable } from '../../storage/storage.js';
 import { codeOf } from '../../../util/errors.js';
@@ -165,19 +166,21 @@ const NOTHING: LevelMeta = {
   snapshot: null,
 };
 
-/** Loads `classic-level`, an optional dependency that only the migration needs and that may not be installed. */
+/** Loads the build's copy of `classic-level` or, on a platform without a prebuilt binary, the installed package. */
 function loadClassicLevel(directory: string): typeof ClassicLevel {
-  try {
-    const loaded = createRequire(import.meta.url)('classic-level') as { ClassicLevel: typeof ClassicLevel };
-    return loaded.ClassicLevel;
-  } catch (error) {
-    throw unusable(
-      directory,
-      'release 0.1 wrote it, and the package classic-level, which reads it, is not installed or does not run here',
-      'run "npm ci --include=optional", then start the server again',
-      error,
-    );
-  }
+  let failure: unknown;
+  for (const name of [levelDbModule, 'classic-level'])
+    try {
+      return (createRequire(import.meta.url)(name) as { ClassicLevel: typeof ClassicLevel }).ClassicLevel;
+    } catch (error) {
+      failure = error;
+    }
+  throw unusable(
+    directory,
+    'release 0.1 wrote it, and the package classic-level, which reads it, has no binary for this platform',
+    'compile it with "npm rebuild classic-level" in a checkout, or "npm install classic-level" beside the installed package, then start the server again',
+    failure,
+  );
 }
 
 /**

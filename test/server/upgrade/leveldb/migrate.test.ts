@@ -196,7 +196,7 @@ describe('a data directory of release 0.1', function () {
     try {
       const { kind, message } = await refusal(directory);
       expect(kind).to.equal('unusable');
-      expect(message).to.include('classic-level').and.include('npm ci --include=optional');
+      expect(message).to.include('classic-level').and.include('npm rebuild classic-level');
     } finally {
       missing.mock.restore();
     }

@@ -1,0 +1,136 @@
+import assert from 'node:assert/strict';
+import { ClientError, connect } from '../../../src/client/index.js';
+import { temporaryFile } from '../../cluster/cluster.js';
+import { LoadRunner } from '../../cluster/loadRunner.js';
+import { Program } from '../../cluster/program.js';
+import { install } from '../../etcd/installation.js';
+import type { Prng } from '../../sim/prng.js';
+import type { Testbed } from '../testbed.js';
+import { buildGoClients, etcd, writeAccess } from './etcd.js';
+import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
+
+/** A plain lock does not exclude etcd's clients, so the two meet fair locks under different names. */
+const CONTENDERS = [
+  ['library', 'queued'],
+  ['fair', 'queued'],
+  ['etcdctl', 'queued'],
+  ['go', 'queued'],
+  ['library', 'mixed'],
+  ['plain', 'mixed'],
+] as const;
+const TTL_SECONDS = 3;
+/** etcdctl waits for ever on a server that has been removed. */
+const TURN_MS_MAX = 15_000;
+
+type Contender = (typeof CONTENDERS)[number];
+
+/** Every kind of lock guards the same critical section, whose two fenced writes must have no other write between them. */
+export const mutexes: Workload = {
+  prepare: (bed) => etcd.prepare?.(bed) ?? install(['etcd-client'])[0],
+  start: async (bed, prng) => new Contenders(bed, prng, await buildGoClients()),
+};
+
+class Contenders implements Load {
+  readonly runner: LoadRunner;
+  private readonly accessFile = temporaryFile('access.json', '');
+  private readonly counts = {
+    library: 0,
+    fair: 0,
+    etcdctl: 0,
+    go: 0,
+    plain: 0,
+    failed: 0,
+    fenced: 0,
+    overlapped: 0,
+  };
+
+  constructor(
+    private readonly bed: Testbed,
+    prng: Prng,
+    private readonly executable: string,
+  ) {
+    const acknowledged = (): number => this.counts.library;
+    const settings = {
+      clients: CONTENDERS.length,
+      prng,
+      pauseMsMax: 300 * slowdown(bed) ** 2,
+      deadlineMs: OPERATION_MS,
+      acknowledged,
+    };
+    this.runner = new LoadRunner(bed.cluster, settings);
+    this.runner.start((number, own) => () => this.takeTurn(CONTENDERS[number] ?? assert.fail(), own));
+  }
+
+  async verify(): Promise<Counts> {
+    const { runner, counts } = this;
+    await runner.until(
+      'each kind has held its lock',
+      () => CONTENDERS.every(([kind]) => counts[kind] > 0),
+      OPERATION_MS,
+    );
+    await runner.end();
+    if (this.bed.plan.faults.length === 0)
+      assert.equal(counts.overlapped + counts.failed, 0, JSON.stringify(counts));
+    return counts;
+  }
+
+  private async takeTurn(contender: Contender, prng: Prng): Promise<void> {
+    writeAccess(this.bed, this.accessFile);
+    const output = await this.runSection(contender, prng);
+    assert.ok(
+      !output.includes('interleaved'),
+      `another holder wrote under the lock of ${contender.join(' on ')}`,
+    );
+    this.counts[output.includes('done') ? contender[0] : 'failed'] += 1;
+    for (const word of ['fenced', 'overlapped'] as const) if (output.includes(word)) this.counts[word] += 1;
+  }
+
+  private runSection([kind, name]: Contender, prng: Prng): Promise<string> {
+    const { access, cluster, members } = this.bed;
+    const section = [
+      this.executable,
+      this.accessFile,
+      kind === 'go' ? 'mutex' : 'section',
+      String(prng.between(0, 9)),
+      name,
+    ];
+    const lock = [name, '--ttl', String(TTL_SECONDS), '--', ...section];
+    if (kind === 'library') return this.underLibraryLock(name, section);
+    if (kind === 'go') return outputOf(new Program(section));
+    if (kind !== 'etcdctl')
+      return outputOf(
+        access.command(
+          ['lock', cluster.configFile, ...(kind === 'fair' ? ['--fair'] : []), ...lock],
+          'write',
+        ),
+      );
+    const url = `${access.isSecure ? 'https' : 'http'}://${cluster.addresses[prng.pick(members)] ?? ''}`;
+    const secure = access.isSecure ? ['--cacert', access.ca, '--user', `user:${access.tokens.write}`] : [];
+    return outputOf(new Program(['etcdctl', '--endpoints', url, ...secure, 'lock', ...lock]));
+  }
+
+  private async underLibraryLock(name: string, section: readonly string[]): Promise<string> {
+    const client = connect(this.bed.access.clientOptions());
+    try {
+      const lock = await client.lock(name, { ttlMs: 1_000 * TTL_SECONDS, deadlineMs: TURN_MS_MAX });
+      const output = await outputOf(
+        new Program(section, { env: { SURFSTORE_REVISION: String(lock.revision) } }),
+      );
+      // A failed release must not hide what the section has seen.
+      await lock.release().catch(() => undefined);
+      return output;
+    } catch (error) {
+      if (error instanceof ClientError && (error.code === 'deadline' || error.code === 'noLeader')) return '';
+      throw error;
+    } finally {
+      client.close();
+    }
+  }
+}
+
+async function outputOf(program: Program): Promise<string> {
+  const timer = setTimeout(() => program.signalGroup('SIGKILL'), TURN_MS_MAX);
+  await program.closed;
+  clearTimeout(timer);
+  return program.stdout;
+}

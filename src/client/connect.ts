@@ -1,0 +1,97 @@
+import type { Step, TransactionOutcome } from '../protocol/records.js';
+import { ClientBlocks } from './clientBlocks.js';
+import { transactUnder, type WriteOptions } from './collection.js';
+import { acquireFairLock, type FairLock } from './fairLock.js';
+import { Files } from './files.js';
+import { Keys } from './keys.js';
+import type { Lease } from './lease.js';
+import type { LockOptions } from './lock.js';
+import { MetadataClient, type TransactionOptions } from './metadataClient.js';
+import type { OperationOptions } from './operation.js';
+import type { ClientSettings, ClusterLocation } from './options.js';
+import { revert, type RevertOptions, type RevertResult } from './revert.js';
+import { requireOptions } from './strictOptions.js';
+
+const LOCK_TTL_MS = 10_000;
+
+/**
+ * Returns a client of the cluster at these addresses. The client connects at its first call.
+ *
+ * @example
+ * ```ts
+ * import { connect } from 'surfstore';
+ *
+ * const client = connect('localhost:9001');
+ * await client.keys.set('shop/name', 'Corner Shop');
+ * console.log(await client.keys.get('shop/name')); // -> Corner Shop
+ * client.close();
+ * ```
+ * @throws TypeError for a malformed address
+ * @group The client
+ */
+export function connect(addresses: ClusterLocation, options?: ClientSettings): Client {
+  return new Client(new MetadataClient(addresses, options));
+}
+
+/**
+ * The result of {@link connect}. Its methods refuse an unknown option with a TypeError.
+ *
+ * @group The client
+ */
+export class Client {
+  readonly keys: Keys;
+  readonly files: Files;
+  private readonly blocks: ClientBlocks;
+
+  /** @internal */
+  constructor(private readonly client: MetadataClient) {
+    this.blocks = new ClientBlocks(client);
+    this.keys = new Keys(client, 'keys');
+    this.files = new Files(client, this.blocks);
+  }
+
+  /** Applies up to 1,000 steps under one revision, or none of them if the condition of a step fails. */
+  async transact(
+    steps: readonly Step[],
+    options: TransactionOptions & Pick<WriteOptions, 'lock'> = {},
+  ): Promise<TransactionOutcome> {
+    const limits = requireOptions(options, ['lock', 'request', 'epoch']);
+    return transactUnder(this.client, options, steps, {
+      ...limits,
+      request: options.request,
+      epoch: options.epoch,
+    });
+  }
+
+  /** Grants a lease that renews itself. Its keys are deleted together when the lease expires or is revoked. */
+  async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease> {
+    return this.client.lease(ttlMs, requireOptions(options));
+  }
+
+  /**
+   * Acquires a [fair lock](../../docs/locks.md), which serves waiters in order, and also excludes etcd's clients and plain
+   * locks. `ttlMs` is 10,000 by default. Without `deadlineMs`, the call waits for other holders and through outages.
+   *
+   * @throws {@link ClientError} for which {@link isConflict} is true if the lock is still held after `deadlineMs`
+   */
+  async lock(name: string, options: Partial<LockOptions> = {}): Promise<FairLock> {
+    requireOptions(options, ['ttlMs', 'value', 'onWait', 'onRenewal']);
+    if (typeof name !== 'string' || name === '')
+      throw new TypeError("a lock needs a name, such as 'locks/deploy'");
+    return acquireFairLock(this.client, name, { ...options, ttlMs: options.ttlMs ?? LOCK_TTL_MS });
+  }
+
+  /**
+   * [Reverts](../../docs/undo.md) files or keys to a past moment, by writing new versions. A revert is not atomic: check
+   * `isComplete`, and repeat a revert that has failed. `deadlineMs` applies to each request.
+   */
+  revert(options: RevertOptions): Promise<RevertResult> {
+    return revert(this.client, this.blocks, options);
+  }
+
+  /** Ends all calls and watches, and closes the connections. Locks and leases that are still held then expire. */
+  close(): void {
+    this.client.close();
+    this.blocks.close();
+  }
+}

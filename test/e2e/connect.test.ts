@@ -1,0 +1,270 @@
+import { randomBytes } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { PassThrough, Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { expect } from 'chai';
+import { Cluster } from '../../lab/cluster/cluster.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { type Client, connect, isConflict, isNotFound } from '../../src/client/index.js';
+import { HistoryServer } from './historyServer.js';
+import { runScript } from './shell.js';
+
+const failureOf = (call: Promise<unknown>) =>
+  call.then(
+    () => expect.fail('the call has succeeded'),
+    (error: unknown) => error as Error,
+  );
+
+async function all<Item>(items: AsyncIterable<Item>, count = Infinity) {
+  const [found, iterator] = [[] as Item[], items[Symbol.asyncIterator]()];
+  while (found.length < count) {
+    const next = await iterator.next();
+    if (next.done === true) break;
+    found.push(next.value);
+  }
+  return found;
+}
+
+describe('the client of connect(), with a limited token', function () {
+  this.timeout(90_000);
+  const server = new HistoryServer();
+  const open = () => connect(`localhost:${server.port}`, { token: server.env['SURFSTORE_TOKEN'] });
+  let client: Client;
+  beforeEach(() => void (client = open()));
+  afterEach(() => client.close());
+
+  describe('keys', () => {
+    it('writes under a condition, and reads the past', async () => {
+      const { keys } = client;
+      const first = await keys.set('app/a', '{"n":1}', { ifRevision: 0 });
+      expect(await failureOf(keys.set('app/a', '', { ifRevision: 0 }))).to.satisfy(isConflict);
+      expect(await failureOf(keys.delete('app/a', { ifRevision: first - 1 }))).to.satisfy(isConflict);
+      await keys.delete('app/a');
+      expect([await keys.get('app/a'), await keys.getJson('app/a', { at: first })]).to.deep.equal([
+        undefined,
+        { n: 1 },
+      ]);
+      expect((await all(keys.versions('app/a'))).map(({ type }) => type)).to.deep.equal(['delete', 'set']);
+    });
+
+    it('loses no concurrent update, and keeps the lease', async () => {
+      const lease = await client.lease(60_000);
+      await client.keys.set('app/n', '0', { lease });
+      await Promise.all(
+        Array.from({ length: 40 }, () => client.keys.update('app/n', (text) => String(Number(text) + 1))),
+      );
+      expect(await client.keys.entry('app/n')).to.include({ text: '40', lease: lease.id });
+    });
+
+    it('refuses mistakes before it writes', async () => {
+      for (const [value, options, message] of [
+        [{ a: 1 }, {}, 'JSON.stringify'],
+        ['', { ttl: 5 }, 'no option "ttl"'],
+        ['', { ifRevision: undefined }, 'ifRevision must be'],
+        ['', { lock: Promise.resolve() }, 'await client.lock'],
+      ] as [never, never, string][])
+        expect(await failureOf(client.keys.set('app/wrong', value, options)))
+          .to.be.instanceOf(TypeError)
+          .with.property('message')
+          .include(message);
+      expect(await client.keys.get('app/wrong')).to.equal(undefined);
+    });
+
+    it('reverts a prefix, and lists it in order', async () => {
+      const to = await server.write({ key: 'app/r/b', value: 'b' }, { key: 'app/r/a', value: 'a' });
+      await server.client.deletePrefix('app/r/');
+      await client.revert({ of: 'keys', prefix: 'app/r/', to, dryRun: true });
+      expect(await all(client.keys.list('app/r/'))).to.deep.equal([]);
+      expect(await client.revert({ of: 'keys', prefix: 'app/r/', to })).to.include({ isComplete: true });
+      expect((await all(client.keys.list('app/r/'))).map(({ text }) => text)).to.deep.equal(['a', 'b']);
+      expect(await failureOf(client.revert({ of: 'keys', name: 'app/none', to }))).to.include({
+        code: 'refused',
+      });
+    });
+
+    it('reports the deletions that a watch has missed, and ends the watch at close', async () => {
+      const cluster = await Cluster.start(1);
+      client.close();
+      client = connect(cluster.addresses);
+      await client.keys.set('w/old', '1');
+      const watch = client.keys.watch('w/', { progress: true });
+      expect(await all(watch, 2)).to.containSubset([{ type: 'set', text: '1' }, { type: 'progress' }]);
+      await cluster.kill(0);
+      await cluster.startServer(0);
+      expect(await all(watch, 2)).to.containSubset([{ type: 'delete', name: 'w/old' }, { type: 'progress' }]);
+      const rest = all(watch);
+      client.close();
+      expect(await rest).to.deep.equal([]);
+    });
+  });
+
+  describe('files', () => {
+    const content = randomBytes(40 * 65_536 + 7);
+
+    it('stores text, bytes and streams as put does', async () => {
+      const { files } = client;
+      await files.write('app/f/empty', '');
+      await files.write('app/f/bytes', content);
+      await files.write('app/f/stream', Readable.from([content.subarray(0, 5), content.subarray(5)]));
+      await server.output('surfstore cat app/f/stream | surfstore put - app/f/copy');
+      const [bytes, copy, , stream] = await all(files.list('app/f/'));
+      expect(bytes?.hashlist).to.deep.equal(copy?.hashlist).and.deep.equal(stream?.hashlist);
+      expect(content.equals(await buffer(files.createReadStream('app/f/copy')))).to.equal(true);
+      expect(await files.read('app/f/empty')).to.have.length(0);
+    });
+
+    it('moves and deletes', async () => {
+      const { files } = client;
+      for (const name of ['app/m/a', 'app/m/b']) await files.write(name, name);
+      expect(await failureOf(files.move('app/m/a', 'app/m/b'))).to.satisfy(isConflict);
+      await files.delete('app/m/b');
+      await files.move('app/m/a', 'app/m/b');
+      expect([await files.read('app/m/a'), String(await files.read('app/m/b'))]).to.deep.equal([
+        undefined,
+        'app/m/a',
+      ]);
+      expect(await failureOf(buffer(files.createReadStream('app/m/a')))).to.satisfy(isNotFound);
+      expect(await all(files.watch('app/m/'), 1)).to.containSubset([{ type: 'set', name: 'app/m/b' }]);
+    });
+
+    it('keeps the old version if the stream fails, or stalls until an abort or close', async () => {
+      await client.files.write('app/kept', 'old');
+      expect(await failureOf(client.files.write('app/kept', createReadStream('no such file')))).to.include({
+        code: 'ENOENT',
+      });
+      for (const end of ['fail', 'abort', 'close']) {
+        const [source, controller, own] = [new PassThrough(), new AbortController(), open()];
+        const failure = failureOf(own.files.write('app/kept', source, { signal: controller.signal }));
+        for (const chunk of [content, content]) await new Promise((resolve) => source.write(chunk, resolve));
+        if (end === 'fail') source.destroy(new Error('broken'));
+        else if (end === 'abort') controller.abort();
+        else own.close();
+        expect(await failure).to.include(
+          end === 'fail' ? { message: 'broken' } : { code: 'aborted', outcome: 'notDone' },
+        );
+        expect(source.destroyed).to.equal(true);
+        own.close();
+      }
+      expect(String(await client.files.read('app/kept'))).to.equal('old');
+    });
+  });
+
+  describe('a fair lock', () => {
+    const queued = (name: string, count: number) =>
+      until(`${count} contenders`, async () => (await all(client.keys.list(`${name}/`))).length === count);
+
+    it('serves waiters in order, and wakes only the next', async () => {
+      let lock = await client.lock('app/order');
+      const looks = [0, 0, 0, 0];
+      const waiters = [];
+      for (const at of looks.keys()) {
+        waiters.push(client.lock('app/order', { onWait: () => (looks[at] = (looks[at] ?? 0) + 1) }));
+        await until('the contender waits', () => looks[at] === 1);
+      }
+      for (const waiter of waiters) {
+        const { revision } = lock;
+        expect(await lock.release()).to.equal(true);
+        lock = await waiter;
+        expect(lock.revision).to.be.above(revision);
+      }
+      expect(looks).to.deep.equal([1, 1, 1, 1]);
+    });
+
+    it('excludes a plain lock, and is excluded by one', async () => {
+      const plain = await server.client.lock('app/mixed', { ttlMs: 60_000 });
+      await server.expectFailure(
+        'surfstore lock app/mixed --fair --wait 0s -- true',
+        1,
+        'not acquired in time',
+      );
+      const waiter = client.lock('app/mixed');
+      await plain.release();
+      expect((await waiter).revision).to.be.above(plain.revision);
+      expect(await failureOf(server.client.lock('app/mixed', { ttlMs: 1_000, deadlineMs: 0 }))).to.satisfy(
+        isConflict,
+      );
+    });
+
+    it('leaves the queue at a deadline, an abort and close', async () => {
+      await client.lock('app/left');
+      const [other, controller, ttlMs] = [open(), new AbortController(), 3_600_000];
+      expect(await failureOf(client.lock('app/left', { ttlMs, deadlineMs: 0 }))).to.satisfy(isConflict);
+      await queued('app/left', 1);
+      const failures = [
+        other.lock('app/left', { ttlMs }),
+        client.lock('app/left', { ttlMs, signal: controller.signal }),
+      ].map(failureOf);
+      await queued('app/left', 3);
+      other.close();
+      controller.abort();
+      for (const failure of failures) expect(await failure).to.include({ code: 'aborted' });
+      await queued('app/left', 1);
+    });
+
+    it('queues again when the lease of a waiter is lost', async () => {
+      const lock = await client.lock('app/again');
+      const waiter = client.lock('app/again', { value: 'waiter' });
+      await queued('app/again', 2);
+      await server.client.revokeLease(
+        (await all(client.keys.list('app/again/'))).find(({ text }) => text === 'waiter')?.lease ?? '',
+      );
+      await lock.release();
+      await client.keys.set('app/guarded', '', { lock: await waiter });
+    });
+
+    for (const at of [0, 1])
+      it(`is lost, and fences writes, when key ${at + 1} of its two is deleted`, async () => {
+        const lock = await client.lock(`app/lost${at}`, { ttlMs: 6_000 });
+        await client.keys.delete(lock.fence[at]?.key ?? '');
+        expect(await failureOf(client.files.write('app/guarded', '', { lock }))).to.satisfy(isConflict);
+        await until('the holder notices', () => lock.signal.aborted);
+        expect(await lock.release()).to.equal(false);
+      });
+
+    it('refuses a name with an ordinary key below it', async () => {
+      await client.keys.set('app/db/port', '1');
+      await server.expectFailure(
+        'surfstore lock app/db --fair -- true',
+        1,
+        '"app/db/port", which has no lease',
+      );
+      await queued('app/db', 1);
+    });
+
+    it("waits for etcd's contender, of which a plain lock only warns", async () => {
+      const lease = await client.lease(60_000);
+      await client.keys.set(`app/etcd/${BigInt(lease.id).toString(16)}`, '', { lease });
+      await server.expectFailure(
+        'surfstore lock app/etcd --fair --wait 0s -- true',
+        1,
+        'held by a client of etcd',
+      );
+      await server.expectFailure('surfstore lock app/etcd -- true', 0, 'use lock --fair');
+    });
+  });
+
+  describe('the command line', () => {
+    it('suggests kv set, cat and put only on a terminal', async () => {
+      const script = (name: string) =>
+        `surfstore kv put ${name} x; surfstore update ${name} 1 h; surfstore get ${name}`;
+      await server.output(script('app/quiet'));
+      const { stdout } = await runScript(script('app/told'), { cwd: server.folder, env: server.env }, true);
+      expect(stdout).to.match(/use kv set[^]*use put[^]*use cat/);
+    });
+
+    it('says on stderr that sync has skipped subfolders', async () => {
+      const { status, stdout, stderr } = await server.run(
+        'mkdir sub; touch a; surfstore sync . --prefix app/s/ --json',
+      );
+      expect([status, stderr]).to.deep.equal([
+        0,
+        'surfstore: skipped the subfolder "sub"; to sync subfolders too, add --tree\n',
+      ]);
+      expect(stdout).not.to.include('sub');
+    });
+
+    it('shows the cluster as optional', async () => {
+      expect(await server.output('surfstore kv set --help')).to.include('kv set [options] [config] <key>');
+    });
+  });
+});
