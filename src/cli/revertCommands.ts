@@ -7,6 +7,7 @@ import { MetadataClient, type Moment } from '../client/index.js';
 import { revertStore } from '../client/revertStore.js';
 import { shellWord } from '../config/ownCommand.js';
 import { isAttributesEntry } from '../protocol/treeNames.js';
+import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../revert/request.js';
 import { NothingFoundError, Reverter, type RevertRequest } from '../revert/reverter.js';
 import { RevertError } from '../revert/store.js';
 import { explained } from './backupCommand.js';
@@ -17,17 +18,13 @@ import { otherSpaceHint } from './hints.js';
 import { MOMENT_HELP, parseMoment, timeText } from './moment.js';
 import { RevertOutput } from './revertOutput.js';
 
-interface Flags {
+interface Flags extends RevertFlags {
   readonly timeout: number;
   /** Required by `revert`, except with a backup. */
   readonly to?: Moment;
   readonly fromBackup?: string;
   readonly prefix?: boolean;
   readonly keys?: boolean;
-  readonly deleteNewer?: boolean;
-  readonly overwriteExpiring?: boolean;
-  readonly partial?: boolean;
-  readonly dryRun?: boolean;
 }
 
 export function revertCommands(program: Command): void {
@@ -104,32 +101,13 @@ async function revertToBackup(
 }
 
 function requestOf(name: string, flags: Flags): RevertRequest {
-  const {
-    prefix = false,
-    keys = false,
-    deleteNewer = false,
-    overwriteExpiring = false,
-    partial = false,
-    dryRun = false,
-  } = flags;
+  const { prefix = false, keys = false, overwriteExpiring = false } = flags;
   if (!prefix && name === '')
     throw new CommandError('the name is empty; to revert all names, add --prefix', EXIT.usage);
-  if (!keys && isAttributesEntry(name))
-    throw new CommandError(
-      'sync keeps attributes in this entry; revert the files or their folder instead',
-      EXIT.usage,
-    );
+  if (!keys && isAttributesEntry(name)) throw new CommandError(NOT_REVERTIBLE, EXIT.usage);
   if (!keys && overwriteExpiring)
     throw new CommandError('only keys expire: --overwrite-expiring needs --keys', EXIT.usage);
-  return {
-    of: keys ? 'keys' : 'files',
-    name,
-    isPrefix: prefix,
-    deletesNewer: deleteNewer,
-    overwritesExpiring: overwriteExpiring,
-    allowsPartial: partial,
-    isDryRun: dryRun,
-  };
+  return requestFor({ of: keys ? 'keys' : 'files', name, isPrefix: prefix }, flags);
 }
 
 function withReverter(

@@ -70,9 +70,7 @@ export abstract class Collection<Entry> {
   async *list(prefix = '', options: ReadOptions = {}): AsyncIterableIterator<Entry> {
     const client = withLimits(this.client, requireOptions(options, ['at']));
     const { records } = await listRecords(client, { of: this.of, prefix, at: options.at });
-    const live = [...records.values()].filter(
-      (record) => liveRecord(record) !== undefined && this.shows(record),
-    );
+    const live = [...records.values()].filter((each) => liveRecord(each) !== undefined && this.shows(each));
     for (const record of live.sort((a, b) => (bytesOfName(a.name) < bytesOfName(b.name) ? -1 : 1))) {
       if (options.signal?.aborted === true) throw abortError(options.signal, 'notDone');
       yield this.entryOf(record);
@@ -122,22 +120,16 @@ export abstract class Collection<Entry> {
     prefix: string,
     { exact, everyChange, progress, signal }: WatchOptions & { readonly progress?: true },
   ): AsyncIterable<Change<Entry> | Progress> {
-    const query = {
-      of: this.of,
-      ...(exact === true ? { name: prefix } : { prefix }),
-      binaryNames: true,
-      everyChange,
-      signal,
-    };
+    const names = exact === true ? { name: prefix } : { prefix };
+    const query = { of: this.of, ...names, binaryNames: true, everyChange, signal };
     const known = new Set<string>();
     /** The known names that a new listing has not confirmed yet. */
     let unconfirmed = new Set<string>();
     for await (const { records, revision, isReset, isComplete } of this.client.watch(query)) {
       if (isReset) unconfirmed = new Set(known);
       for (const { name } of records) unconfirmed.delete(name);
-      const gone = isComplete
-        ? [...unconfirmed].map((name) => ({ name, revision, removed: true as const }))
-        : [];
+      const removal = (name: string): NamedRecord => ({ name, revision, removed: true });
+      const gone = isComplete ? [...unconfirmed].map(removal) : [];
       if (isComplete) unconfirmed.clear();
       for (const record of [...records, ...gone].filter((each) => this.shows(each))) {
         if (signal?.aborted === true) return;
@@ -171,12 +163,8 @@ export async function writeStep(
 ): Promise<number> {
   const limits = requireOptions(options, ['ifRevision', 'lock']);
   const { ifRevision } = options;
-  const outcome = await transactUnder(
-    client,
-    options,
-    [{ ...step, ...(ifRevision !== undefined && { ifRevision }) }],
-    { ...limits, epoch },
-  );
+  const steps = [ifRevision === undefined ? step : { ...step, ifRevision }];
+  const outcome = await transactUnder(client, options, steps, { ...limits, epoch });
   if (outcome.applied) return outcome.revision;
   const [name, noun] = 'key' in step ? [step.key, NOUNS.keys] : [step.file, NOUNS.files];
   throw conflict('refused', revisionMismatch(name, ifRevision, noun));

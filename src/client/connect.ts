@@ -1,6 +1,12 @@
-import type { Step, TransactionOutcome } from '../protocol/records.js';
+import type { Moment } from '../protocol/history.js';
+import { type Step, type TransactionOutcome, type NameSpace, NOUNS } from '../protocol/records.js';
+import { isAttributesEntry } from '../protocol/treeNames.js';
+import { NOT_REVERTIBLE, requestFor, REVERT_FLAGS, type RevertFlags } from '../revert/request.js';
+import { collectRevert, type RevertResult } from '../revert/result.js';
+import { messageOf } from '../util/errors.js';
 import { ClientBlocks } from './clientBlocks.js';
-import { transactUnder, type WriteOptions } from './collection.js';
+import { transactUnder, type WriteOptions, withLimits } from './collection.js';
+import { ClientError } from './errors.js';
 import { acquireFairLock, type FairLock } from './fairLock.js';
 import { Files } from './files.js';
 import { Keys } from './keys.js';
@@ -9,23 +15,23 @@ import type { LockOptions } from './lock.js';
 import { MetadataClient, type TransactionOptions } from './metadataClient.js';
 import type { OperationOptions } from './operation.js';
 import type { ClientSettings, ClusterLocation } from './options.js';
-import { revert, type RevertOptions, type RevertResult } from './revert.js';
+import { revertStore } from './revertStore.js';
 import { requireOptions } from './strictOptions.js';
 
 const LOCK_TTL_MS = 10_000;
 
+/** The options of {@link Client.revert}. */
+export interface RevertOptions extends RevertFlags, OperationOptions {
+  readonly of: NameSpace;
+  readonly to: Moment;
+  /** Reverts all names that begin with the given text. */
+  readonly prefix?: boolean;
+}
+
 /**
  * Returns a client of the cluster at these addresses. The client connects at its first call.
+ * [Getting started](../../docs/start.md#from-javascript-or-typescript) has an example.
  *
- * @example
- * ```ts
- * import { connect } from 'surfstore';
- *
- * const client = connect('localhost:9001');
- * await client.keys.set('shop/name', 'Corner Shop');
- * console.log(await client.keys.get('shop/name')); // -> Corner Shop
- * client.close();
- * ```
  * @throws TypeError for a malformed address
  * @group The client
  */
@@ -85,8 +91,18 @@ export class Client {
    * [Reverts](../../docs/undo.md) files or keys to a past moment, by writing new versions. A revert is not atomic: check
    * `isComplete`, and repeat a revert that has failed. `deadlineMs` applies to each request.
    */
-  revert(options: RevertOptions): Promise<RevertResult> {
-    return revert(this.client, this.blocks, options);
+  async revert(name: string, options: RevertOptions): Promise<RevertResult> {
+    const limits = requireOptions(options, ['of', 'to', 'prefix', ...REVERT_FLAGS]);
+    const { of, to, prefix: isPrefix = false } = options;
+    if (typeof name !== 'string' || !(of in NOUNS) || !['number', 'string'].includes(typeof to))
+      throw new TypeError("give a name, of and to, as in revert('app/port', { of: 'keys', to: 120 })");
+    if (of === 'files' && isAttributesEntry(name)) throw new TypeError(NOT_REVERTIBLE);
+    const store = revertStore(withLimits(this.client, limits), this.blocks.with(limits));
+    const request = requestFor({ of, name, isPrefix }, options);
+    const { result, isPlanned, error } = await collectRevert(store, request, to);
+    if (error === undefined) return result;
+    const code = error instanceof ClientError ? error.code : 'refused';
+    throw new ClientError(code, messageOf(error), isPlanned ? 'unknown' : 'notDone', error);
   }
 
   /** Ends all calls and watches, and closes the connections. Locks and leases that are still held then expire. */

@@ -58,7 +58,7 @@ export async function storedAmong(
 export async function* splitContent(
   chunks: AsyncIterable<Buffer>,
   size: number,
-  tooLong: (bytesMax: number) => string,
+  tooLong = (bytesMax: number) => `a stream of more than ${bytesMax} bytes needs the option size`,
 ): AsyncIterable<Buffer> {
   const blockBytes = blockBytesFor(size);
   let count = 0;

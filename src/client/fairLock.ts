@@ -74,10 +74,8 @@ class Contender {
 
   /** Undefined if the place was lost, or the caller has given up. */
   async acquire(): Promise<FairLock | undefined> {
-    const {
-      keepAlive,
-      options: { signal, ttlMs },
-    } = this;
+    const { keepAlive } = this;
+    const { signal, ttlMs } = this.options;
     const leave = (): void => keepAlive.end('was not acquired');
     signal?.addEventListener('abort', leave);
     if (signal?.aborted === true) leave();
@@ -104,18 +102,12 @@ class Contender {
 
   /** Returns the revision of the key NAME, or undefined if the queue key is gone. */
   private async contend(): Promise<number | undefined> {
-    const {
-      client,
-      name,
-      lease,
-      options: { value = null, onWait = warnIfPermanent },
-    } = this;
+    const { client, name, lease } = this;
+    const { value = null, onWait = warnIfPermanent } = this.options;
     const key = queueKeyOf(name, lease);
     // A plain lock recognizes etcd's own contenders by their empty value.
-    const queued = await client.transact(
-      [{ key, ifRevision: 0, value: value === '' ? null : value, lease }],
-      this.limits,
-    );
+    const step = { key, ifRevision: 0, value: value === '' ? null : value, lease };
+    const queued = await client.transact([step], this.limits);
     if (!queued.applied) return undefined;
     this.fence = [{ key, ifRevision: queued.revision }];
     for (;;) {
@@ -127,10 +119,7 @@ class Contender {
       await this.untilFree(predecessor.name, ({ revision }) => revision === predecessor.revision);
     }
     for (;;) {
-      const outcome = await client.transact(
-        [...this.fence, { key: name, ifRevision: 0, value, lease }],
-        this.limits,
-      );
+      const outcome = await client.transact([...this.fence, { ...step, key: name, value }], this.limits);
       if (outcome.applied) return outcome.revision;
       if (outcome.failed === 0) return undefined;
       await this.untilFree(name, (holder) => {
@@ -143,11 +132,8 @@ class Contender {
   /** The keys of the queue that were created before a revision, oldest first. */
   private async keysBefore(revision: number): Promise<KeyRecord[]> {
     const { client, name, limits } = this;
-    const { records } = await listRecords(withLimits(client, limits), {
-      of: 'keys',
-      prefix: `${name}/`,
-      at: undefined,
-    });
+    const query = { of: 'keys', prefix: `${name}/`, at: undefined } as const;
+    const { records } = await listRecords(withLimits(client, limits), query);
     const createdOf = (key: KeyRecord): number => key.created ?? key.revision;
     const ahead = [...records.values()]
       .filter((key) => 'value' in key)
@@ -178,10 +164,8 @@ class Contender {
     this.isHolder = true;
     const release: Lock['release'] = async (limits) => {
       keepAlive.end('was released');
-      const { applied } = await client.transact(
-        fence.map((step) => ({ ...step, delete: true })),
-        limits,
-      );
+      const deletions = fence.map((step): KeyStep => ({ ...step, delete: true }));
+      const { applied } = await client.transact(deletions, limits);
       await waitBriefly(this.revoke());
       return applied;
     };
@@ -200,9 +184,7 @@ class Contender {
 
   /** Also removes a key whose write is still in flight, because that write then fails. */
   private revoke(): Promise<void> {
-    return (this.revocation ??= this.client[CALLER].cleanUp({
-      path: '/leases/revoke',
-      members: `"id":${JSON.stringify(this.lease)}`,
-    }));
+    const members = `"id":${JSON.stringify(this.lease)}`;
+    return (this.revocation ??= this.client[CALLER].cleanUp({ path: '/leases/revoke', members }));
   }
 }

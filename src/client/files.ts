@@ -15,9 +15,6 @@ import type { ClientOperation } from './operation.js';
 import { requireOptions } from './strictOptions.js';
 import { described } from './values.js';
 
-/** A file that exists. */
-export type FileEntry = FileRecord;
-
 /** Text, which is stored as UTF-8, bytes, or a stream of either. */
 export type FileContent = string | Uint8Array | AsyncIterable<string | Uint8Array>;
 
@@ -27,7 +24,7 @@ export type FileContent = string | Uint8Array | AsyncIterable<string | Uint8Arra
  *
  * @group The client
  */
-export class Files extends Collection<FileEntry> {
+export class Files extends Collection<FileRecord> {
   /** @internal */
   constructor(
     client: MetadataClient,
@@ -56,14 +53,10 @@ export class Files extends Collection<FileEntry> {
         throw new TypeError(`size must be from 0 to ${FILE_BYTES_MAX} bytes, not ${described(size)}`);
       // Reports a missing leader or an invalid name before the upload.
       await this.entry(name, limits);
-      const tooLong = (bytesMax: number): string =>
-        `the stream has more than ${bytesMax} bytes: give its length as the option size`;
+      const commit = (hashlist: readonly string[], epoch: number | undefined): Promise<number> =>
+        writeStep(this.client, { file: name, hashlist }, conditions, epoch);
       return await this.client[CALLER].operate('read', { ...limits, deadlineMs: Infinity }, (operation) =>
-        writeContent(
-          this.blocks.with(limits),
-          splitContent(chunksOf(source, operation), size, tooLong),
-          (hashlist, epoch) => writeStep(this.client, { file: name, hashlist }, conditions, epoch),
-        ),
+        writeContent(this.blocks.with(limits), splitContent(chunksOf(source, operation), size), commit),
       );
     } catch (error) {
       if (content instanceof Readable) content.destroy();
@@ -83,10 +76,9 @@ export class Files extends Collection<FileEntry> {
   /** Streams one version of a file. If the file does not exist, the stream fails; see {@link isNotFound}. */
   createReadStream(name: string, options: ReadOptions = {}): Node.Readable {
     requireOptions(options, ['at']);
-    const blocks = cancellable(
-      (signal) => this.contentOf(name, { ...options, signal }),
-      () => options.signal,
-    );
+    const read = (signal: AbortSignal): AsyncIterable<Uint8Array> =>
+      this.contentOf(name, { ...options, signal });
+    const blocks = cancellable(read, () => options.signal);
     return Readable.from(blocks, { objectMode: false });
   }
 
@@ -96,7 +88,7 @@ export class Files extends Collection<FileEntry> {
   }
 
   /** @internal */
-  protected entryOf({ name, revision, version, hashlist }: FileRecord): FileEntry {
+  protected entryOf({ name, revision, version, hashlist }: FileRecord): FileRecord {
     return { name, revision, version, hashlist };
   }
 
@@ -154,7 +146,5 @@ async function* chunksOf(
 function bytesOf(content: unknown): Uint8Array {
   if (typeof content === 'string') return Buffer.from(content);
   if (isUint8Array(content)) return content;
-  throw new TypeError(
-    `the content of a file must be text, bytes or a stream of either, not ${described(content)}`,
-  );
+  throw new TypeError(`the content must be text, bytes or a stream, not ${described(content)}`);
 }

@@ -27,12 +27,13 @@
  *
  * @module surfstore
  */
-export { connect, type Client } from './connect.js';
+export { connect, type Client, type RevertOptions } from './connect.js';
 export type { KeyEntry, Keys, SetOptions } from './keys.js';
-export type { FileContent, FileEntry, Files } from './files.js';
+export type { FileContent, Files } from './files.js';
 export type { Change, Collection, Progress, ReadOptions, WatchOptions, WriteOptions } from './collection.js';
 export type { FairLock } from './fairLock.js';
-export type { RevertOptions, RevertResult } from './revert.js';
+export type { RevertFlags } from '../revert/request.js';
+export type { RevertResult } from '../revert/result.js';
 export type { Addresses, ClientSettings, ClusterLocation, SurfStoreClientOptions } from './options.js';
 export { SurfStoreClient, type NamedUpdate } from './client.js';
 export { KeyValueClient, type DeleteOptions, type KeyValueClientOptions, type PutOptions } from './client.js';

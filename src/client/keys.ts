@@ -79,16 +79,12 @@ export class Keys extends Collection<KeyEntry> {
   ): Promise<Value> {
     const { client } = this;
     return client[CALLER].operate('read', requireOptions(options, ['lock']), async (operation) => {
-      const { signal } = operation;
+      const limits = (): WriteOptions => ({ signal: operation.signal, deadlineMs: operation.remainingMs() });
       for (;;) {
-        const old = await this.entry(key, { signal, deadlineMs: operation.remainingMs() });
+        const old = await this.entry(key, limits());
         const value = await change(old?.text, old);
         const step = { ...stepOf(key, value, old ?? {}), ifRevision: old?.revision ?? 0 };
-        const { applied } = await transactUnder(client, options, [step], {
-          signal,
-          deadlineMs: operation.remainingMs(),
-        });
-        if (applied) return value;
+        if ((await transactUnder(client, options, [step], limits())).applied) return value;
         await operation.pause().catch((error: unknown) => {
           throw isTimeout(error)
             ? conflict('deadline', `other clients keep changing the key ${JSON.stringify(key)}`)

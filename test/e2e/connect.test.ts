@@ -73,11 +73,13 @@ describe('the client of connect(), with a limited token', function () {
     it('reverts a prefix, and lists it in order', async () => {
       const to = await server.write({ key: 'app/r/b', value: 'b' }, { key: 'app/r/a', value: 'a' });
       await server.client.deletePrefix('app/r/');
-      await client.revert({ of: 'keys', prefix: 'app/r/', to, dryRun: true });
+      await client.revert('app/r/', { of: 'keys', prefix: true, to, dryRun: true });
       expect(await all(client.keys.list('app/r/'))).to.deep.equal([]);
-      expect(await client.revert({ of: 'keys', prefix: 'app/r/', to })).to.include({ isComplete: true });
+      expect(await client.revert('app/r/', { of: 'keys', prefix: true, to })).to.include({
+        isComplete: true,
+      });
       expect((await all(client.keys.list('app/r/'))).map(({ text }) => text)).to.deep.equal(['a', 'b']);
-      expect(await failureOf(client.revert({ of: 'keys', name: 'app/none', to }))).to.include({
+      expect(await failureOf(client.revert('app/none', { of: 'keys', to }))).to.include({
         code: 'refused',
       });
     });

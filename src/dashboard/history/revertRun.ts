@@ -1,5 +1,5 @@
-import type { Action } from '../../revert/report.js';
-import { Reverter, type RevertRequest } from '../../revert/reverter.js';
+import { collectRevert, type RevertResult } from '../../revert/result.js';
+import type { RevertRequest } from '../../revert/reverter.js';
 import { messageOf } from '../../util/errors.js';
 import { revertStore } from '../data/reverts.js';
 
@@ -21,18 +21,14 @@ const DONE = {
   skip: 'skipped',
 };
 
-interface Line {
-  readonly action: Action | 'failed';
-  readonly name: string;
-  readonly reason: string | undefined;
-}
+const ORDER = ['failed', 'delete', 'skip', 'restore', 'attributes', 'keep'] as const;
 
 /** The outcome of a revert or of its dry run. */
 export interface RevertRun {
   readonly request: RevertRequest;
   /** The revision that the plan has started from; undefined if no plan could be made. */
   readonly from: number | undefined;
-  readonly lines: readonly Line[];
+  readonly lines: RevertResult['names'];
   readonly omitted: number;
   readonly warnings: readonly string[];
   readonly summary: string;
@@ -41,53 +37,32 @@ export interface RevertRun {
   readonly problem: string | undefined;
 }
 
-/** Never rejects, because a revert that has failed halfway must still show what it has done. */
+/** Never rejects. */
 export async function runRevert(
   request: RevertRequest,
   to: number,
   progress?: (share: number) => void,
 ): Promise<RevertRun> {
-  const lines: Record<Line['action'], Line[]> = {
-    failed: [],
-    delete: [],
-    skip: [],
-    restore: [],
-    attributes: [],
-    keep: [],
-  };
-  const warnings: string[] = [];
-  let [omitted, written, steps] = [0, 0, 0];
-  let from: number | undefined;
-  const add = (action: Line['action'], name: string, reason?: string): void => {
-    if (lines[action].length < LINES_MAX) lines[action].push({ action, name, reason });
-    else omitted += 1;
-    if (action === 'restore' || action === 'delete') progress?.((written += 1) / steps);
-  };
-  const reverter = new Reverter(revertStore, request, {
-    planned: (plan) => void ({ from, steps } = plan),
-    action: add,
-    failure: (name, reason) => add('failed', name, reason),
-    warning: (text) => void warnings.push(text),
-  });
-  const problem = await reverter.revert(to).then(() => undefined, messageOf);
-  const { hasChanges, failures, isPartial } = reverter.report;
+  const { result, report, isPlanned, error } = await collectRevert(revertStore, request, to, progress);
+  const { names, isComplete } = result;
+  const { hasChanges, failures, isPartial } = report;
+  const lines = ORDER.flatMap((each) => names.filter(({ action }) => action === each).slice(0, LINES_MAX));
+  const warnings = result.warnings.slice(0, LINES_MAX);
   if (isPartial)
     warnings.unshift(
       'The history no longer reaches this revision, so the revert is partial. For the rest, run surfstore revert with --from-backup.',
     );
   const summary =
-    reverter.report.summary(request.isDryRun ? PLANNED : DONE) +
-    (failures > 0 ? `, ${failures} not possible` : '');
-  const isComplete = failures === 0 && !isPartial && problem === undefined;
+    report.summary(request.isDryRun ? PLANNED : DONE) + (failures > 0 ? `, ${failures} not possible` : '');
   return {
     request,
-    from,
-    lines: Object.values(lines).flat(),
-    omitted,
-    warnings: warnings.slice(0, LINES_MAX),
+    from: isPlanned ? result.from : undefined,
+    lines,
+    omitted: names.length - lines.length,
+    warnings,
     summary,
     hasChanges,
     isComplete,
-    problem,
+    problem: error === undefined ? undefined : messageOf(error),
   };
 }

@@ -1,0 +1,30 @@
+import type { RevertRequest } from './reverter.js';
+
+/** The flags of `surfstore revert` that the library has too. */
+export interface RevertFlags {
+  /** Also deletes the names that did not exist then. */
+  readonly deleteNewer?: boolean;
+  /** Also restores permanent keys that have since got a lease or a time to live. */
+  readonly overwriteExpiring?: boolean;
+  /** Restores what is left, if the history no longer reaches the revision. */
+  readonly partial?: boolean;
+  /** Makes the plan, and changes nothing. */
+  readonly dryRun?: boolean;
+}
+
+export const REVERT_FLAGS = ['deleteNewer', 'overwriteExpiring', 'partial', 'dryRun'] as const;
+
+export const NOT_REVERTIBLE = 'sync keeps attributes in this entry; revert the files or their folder instead';
+
+export function requestFor(
+  names: Pick<RevertRequest, 'of' | 'name' | 'isPrefix'>,
+  flags: RevertFlags,
+): RevertRequest {
+  return {
+    ...names,
+    deletesNewer: flags.deleteNewer ?? false,
+    overwritesExpiring: flags.overwriteExpiring ?? false,
+    allowsPartial: flags.partial ?? false,
+    isDryRun: flags.dryRun ?? false,
+  };
+}
