@@ -16,6 +16,7 @@ kills        | build   | tsx lab/system/main.ts kills                       | ki
 field        | build   | tsx lab/system/main.ts                             | system tests: real servers with cut or slow links, slow or lost disks
 locks        | build   | tsx lab/system/main.ts locks                       | `surfstore lock` from four shells under faults: no two commands overlap
 etcd         | build   | tsx lab/etcd/main.ts                               | the etcd API: compared with etcd, and used by real programs
+http2        | sources | tsx --max-old-space-size=128 lab/http2/main.ts     | fuzzes the parsers of HTTP/2 and HPACK
 applications | build   | tsx lab/applications/main.ts                       | `chaos --run` fails wrong programs, and passes correct ones
 kubernetes   | build   | tsx lab/kubernetes/main.ts                         | the manifests: validated by kube-apiserver, and run in network namespaces
 soak         | build   | tsx lab/bench/soak.ts                              | memory over a million updates, restarts, a replaced disk

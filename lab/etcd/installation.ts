@@ -13,6 +13,8 @@ const DEBIAN = {
   'golang-etcd-server-dev': 'test -d /usr/share/gocode/src/go.etcd.io/etcd',
   'golang-go': 'command -v go',
   iproute2: 'command -v ip',
+  'nghttp2-client': 'command -v h2load',
+  nginx: 'test -x /usr/sbin/nginx',
   patroni: 'command -v patroni',
   postgresql: 'ls /usr/lib/postgresql/*/bin/postgres',
   'python3-etcd': '/usr/bin/python3 -c "import etcd"',

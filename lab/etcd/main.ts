@@ -7,6 +7,7 @@ import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { checkClients } from './clients.js';
 import { checkCompare } from './compare.js';
 import { checkEtcdctl } from './etcdctl.js';
+import { checkHttp2Tools } from './http2Tools.js';
 import { checkInstalled } from './installed.js';
 import { checkKubernetes } from './kubernetes.js';
 import { checkPatroni } from './patroni.js';
@@ -29,6 +30,7 @@ const checks = {
   etcdctl: { needs: ['etcd-client', 'etcd-server'], run: checkEtcdctl },
   perf: { needs: ['etcd-client'], run: checkPerf },
   clients: { needs: ['python3-etcd3'], run: checkClients },
+  http2: { needs: ['etcd-client', 'nghttp2-client', 'nginx'], run: checkHttp2Tools },
   etcd3gw: { needs: ['python3-etcd3gw', 'python3-oslotest'], run: checkEtcd3gw },
   tooz: { needs: ['python3-tooz', 'python3-etcd3', 'python3-etcd3gw', 'python3-oslotest'], run: checkTooz },
   vault: { needs: ['vault', 'etcd-client'], run: checkVault },

@@ -9,7 +9,7 @@ import { buildGo } from './goPrograms.js';
 type Figures = Readonly<Record<'perSecond' | 'p50Ms' | 'p99Ms', number>>;
 type Pair = readonly [ours: Figures, etcd: Figures];
 
-const ROUNDS = 3;
+const ROUNDS = 5;
 const CASES = [
   ...[256, 16, 1].flatMap((clients) => ['put', 'range', 'txn'].map((operation) => ({ operation, clients }))),
   ...[1_000, 1].map((clients) => ({ operation: 'watch', clients })),

@@ -1,9 +1,9 @@
 import { createConnection } from 'node:net';
 import { expect } from 'chai';
-import semver from 'semver';
 import { atEnd, Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { GatewayClient, GrpcClient } from '../../lab/etcd/rawClient.js';
+import { frame } from '../../lab/http2/rawPeer.js';
 import { ignore } from '../../src/wire/net/connections.js';
 import { frameOf } from '../support/rawGrpc.js';
 import { below, countOf, put } from './etcdCalls.js';
@@ -11,12 +11,6 @@ import { below, countOf, put } from './etcdCalls.js';
 const [DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY] = [0, 1, 3, 4, 7];
 const [END_STREAM, END_HEADERS] = [1, 4];
 const CANCEL = Buffer.of(0, 0, 0, 8);
-
-function frame(type: number, flags: number, stream: number, payload: Buffer): Buffer {
-  const head = Buffer.of(0, 0, payload.length, type, flags, 0, 0, 0, 0);
-  head.writeUInt32BE(stream, 5);
-  return Buffer.concat([head, payload]);
-}
 
 /** In HPACK: POST, http, and literals for the path, the authority and the content type. */
 function headersOf(stream: number, method: string): Buffer {
@@ -37,7 +31,7 @@ describe('a call of the etcd API', function () {
   });
   after(stopEverything);
 
-  it('is not executed if GOAWAY tells its client to repeat it', async () => {
+  it('keeps its connection after a burst of cancellations', async () => {
     const canceled = Array.from({ length: 1_100 }, (_, at) => 2 * at + 1);
     const puts = Array.from({ length: 20 }, (_, at) => 2 * (canceled.length + at) + 1);
     const answered = new Set<number>();
@@ -72,8 +66,8 @@ describe('a call of the etcd API', function () {
       LONG_TIMEOUT_MS,
     );
     await put(client, 'behind the puts');
-    expect(await countOf(client, below('stream'))).to.equal(puts.filter((id) => id <= lastStream).length);
-    if (semver.gte(process.version, '22.10.0')) expect(lastStream).to.equal(Infinity);
+    expect(await countOf(client, below('stream'))).to.equal(puts.length);
+    expect(lastStream).to.equal(Infinity);
   });
 
   for (const Client of [GrpcClient, GatewayClient])

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import semver from 'semver';
 import { MetadataClient } from '../../../src/client/index.js';
 import { temporaryFile } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
@@ -106,10 +105,7 @@ class GoClients implements Load {
     assert.ok(canceled > created, 'too few streams were canceled');
     if (this.bed.plan.faults.length > 0) return;
     assert.equal(deletionsCompacted, 0, 'a watcher that kept reading has missed a deletion');
-    assert.ok(failed < created, `${failed} transactions have failed, and ${created} succeeded`);
-    // Older versions cannot turn off the limit on resets, which ends the connection.
-    if (semver.gte(process.version, '22.10.0'))
-      assert.equal(failed, 0, 'transactions have failed without a fault');
+    assert.equal(failed, 0, 'transactions have failed without a fault');
   }
 
   /** Even a short run has one burst of each kind. */

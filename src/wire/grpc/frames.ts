@@ -15,7 +15,7 @@ export function messageTooLarge(bytes: number, bytesMax: number): GrpcError {
   );
 }
 
-/** Splits the bytes of one call into messages. A message that arrives whole and is read at once is not copied. */
+/** Splits the bytes of one call into messages. A message that arrives whole and is read at once is rarely copied. */
 export class FrameReader {
   private buffer = NO_BYTES;
   private from = 0;
@@ -54,7 +54,9 @@ export class FrameReader {
     if (end > this.to) return undefined;
     this.from = end;
     if (this.length === 0) this.clear();
-    return buffer.subarray(from + PREFIX_BYTES, end);
+    const message = buffer.subarray(from + PREFIX_BYTES, end);
+    // A small request that waits must not keep a large read buffer of its connection in memory.
+    return buffer.buffer.byteLength > 2 * bytes + Buffer.poolSize ? Buffer.from(message) : message;
   }
 
   /** Counts the unread bytes towards the limits. */

@@ -8,6 +8,9 @@ import { etcdError } from '../errors.js';
 import { EtcdCall } from './call.js';
 import { lengthOf, type PieceStream } from './pieces.js';
 
+/** Otherwise a client without a token could hold calls open for ever. */
+const REQUEST_MS_MAX = 300_000;
+
 /** A call with one request and one response. Its caller never hangs up after the response. */
 export class UnaryCall extends EtcdCall implements AnswerMemory {
   readonly answerMemory: AnswerMemory = this;
@@ -43,6 +46,12 @@ export class UnaryCall extends EtcdCall implements AnswerMemory {
     if (this.isSettled) return;
     this.fail(status);
     this.hangUp();
+  }
+
+  override checkTime(now: number): void {
+    super.checkTime(now);
+    if (!this.hasRequest && now - this.exchange.arrivedAtMs > REQUEST_MS_MAX)
+      this.cancel(new GrpcError(GRPC.deadlineExceeded, 'the request has not arrived in time'));
   }
 
   override closed(): void {

@@ -1,0 +1,137 @@
+import type { FrameWriter } from './frameWriter.js';
+import { DEFAULT_WINDOW, ERROR, type ErrorCode, FRAME, PAYLOAD_BYTES_MAX } from './frames.js';
+
+/** With this many unsent bytes, the streams of a connection wait. */
+export const UNSENT_BYTES_MAX = 128 * 1024;
+
+/** The events of a stream. None is called from within a method of the stream, and none may throw. */
+export interface StreamListener {
+  /** A part of the request's body. It shares the memory of the socket's buffer. */
+  data(chunk: Buffer): void;
+  /** Follows the headers, the parts and the end that were read together, unless the stream was reset with them. */
+  received(): void;
+  /** A write that had to wait has been sent. */
+  drained(): void;
+  /** The last event. */
+  closed(): void;
+}
+
+/** What the streams of a connection share for sending. */
+export class Sender {
+  window = DEFAULT_WINDOW;
+  initialWindow = DEFAULT_WINDOW;
+  /** The number of DATA frames so far. A frame that a small window has cut short counts only in part. */
+  frames = 0;
+  /** The streams that wait only for the connection, in the order of their turns. */
+  readonly waiting = new Set<Http2Stream>();
+
+  constructor(
+    readonly writer: FrameWriter,
+    readonly onClosed: (stream: Http2Stream) => void,
+  ) {}
+
+  get hasRoom(): boolean {
+    return this.window > 0 && this.writer.unsent < UNSENT_BYTES_MAX;
+  }
+
+  /** Gives each waiting stream one frame in turn, so that a long response delays no other. */
+  resume(): void {
+    for (const stream of this.waiting) {
+      if (!this.hasRoom) return;
+      this.waiting.delete(stream);
+      stream.takeTurn();
+    }
+  }
+}
+
+/** A request and its response. All methods do nothing once the stream is closed. */
+export class Http2Stream {
+  listener: StreamListener | undefined;
+  /** The client has ended its request. */
+  isComplete = false;
+  isClosed = false;
+  /** The bytes that have arrived since the last WINDOW_UPDATE for this stream. */
+  unacknowledged = 0;
+  /** The distance of the send window from the client's initial window, which may change. */
+  private credit = 0;
+  private unsent: Buffer[] | undefined;
+  private trailers: Buffer | undefined;
+
+  /** @param expectedBytes what is left of the request's `content-length` */
+  constructor(
+    readonly id: number,
+    private readonly sender: Sender,
+    public expectedBytes: number | undefined,
+  ) {}
+
+  get window(): number {
+    return this.sender.initialWindow + this.credit;
+  }
+
+  /** @param head a block of `encodeFields` */
+  respond(head: Buffer): void {
+    if (!this.isClosed) this.sender.writer.fields(this.id, head, false);
+  }
+
+  /** After a result of false, wait for `drained`. */
+  write(piece: Buffer): boolean {
+    if (this.isClosed) return false;
+    const { sender } = this;
+    let rest = piece.length > 0 ? piece : undefined;
+    if (this.unsent === undefined && sender.waiting.size === 0)
+      while (rest !== undefined && this.window > 0 && sender.hasRoom) rest = this.sendSome(rest);
+    if (rest !== undefined) (this.unsent ??= []).push(rest);
+    this.widen(0);
+    return this.unsent === undefined;
+  }
+
+  /** Ends the response after its data, with trailers or with its only block. */
+  end(fields: Buffer): void {
+    if (this.isClosed) return;
+    this.trailers = fields;
+    if (this.unsent !== undefined) return;
+    this.sender.writer.fields(this.id, fields, true);
+    // Section 8.1: the rest of the request is not needed.
+    this.close(this.isComplete ? undefined : ERROR.none);
+  }
+
+  /** Discards what is unsent. @param code resets the stream */
+  close(code?: ErrorCode): void {
+    if (this.isClosed) return;
+    if (code !== undefined) this.sender.writer.number(FRAME.reset, this.id, code);
+    if (this.unsent !== undefined) this.sender.waiting.delete(this);
+    this.isClosed = true;
+    this.unsent = undefined;
+    this.sender.onClosed(this);
+  }
+
+  widen(increment: number): void {
+    this.credit += increment;
+    if (this.unsent !== undefined && this.window > 0) this.sender.waiting.add(this);
+  }
+
+  takeTurn(): void {
+    const { unsent = [] } = this;
+    const [piece] = unsent;
+    if (piece === undefined || this.window <= 0) return;
+    const rest = this.sendSome(piece);
+    if (rest === undefined) unsent.shift();
+    else unsent[0] = rest;
+    if (unsent.length > 0) return this.widen(0);
+    this.unsent = undefined;
+    if (this.trailers === undefined) this.listener?.drained();
+    else this.end(this.trailers);
+  }
+
+  /** Sends one frame, and returns the rest of the piece. */
+  private sendSome(piece: Buffer): Buffer | undefined {
+    const { sender } = this;
+    const bytes = Math.min(piece.length, PAYLOAD_BYTES_MAX, this.window, sender.window);
+    const isWhole = bytes === piece.length;
+    sender.writer.frame(FRAME.data, 0, this.id, isWhole ? piece : piece.subarray(0, bytes));
+    sender.frames += isWhole ? 1 : bytes / PAYLOAD_BYTES_MAX;
+    sender.window -= bytes;
+    this.credit -= bytes;
+    return isWhole ? undefined : piece.subarray(bytes);
+  }
+}
