@@ -127,7 +127,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
 
   /** The leader, if this server knows it; null while it is down. */
   get knownLeader(): NodeId | null {
-    return this.core?.status.leader ?? null;
+    return this.core?.knownLeader ?? null;
   }
 
   /** @throws ServiceError when this server is down, for any reason */

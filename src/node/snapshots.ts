@@ -3,7 +3,7 @@ import type { Output } from '../raft/output.js';
 import type { Entry, Snapshot, EntryId, SnapshotChunks } from '../raft/types.js';
 import type { Sliced } from '../wire/slices/sliced.js';
 import type { StateMachine, SnapshotReader, SnapshotLoader } from './stateMachine.js';
-import type { Storage, StoredState } from './storage.js';
+import type { Storage, StoredState, StreamedSnapshot } from './storage.js';
 import { type Defer, inPieces } from './clock.js';
 import { errorOf } from '../util/errors.js';
 import type { NodeListener } from './listener.js';
@@ -37,7 +37,13 @@ export class Snapshots {
     private readonly events: SnapshotEvents,
   ) {
     const { policy, stateMachine, storage, defer, listener } = parts;
-    this.taker = new SnapshotTaker(policy, stateMachine, defer, (snapshot) => this.stageOwn(snapshot));
+    this.taker = new SnapshotTaker(
+      policy,
+      stateMachine,
+      defer,
+      (snapshot) => storage.stage(snapshot, this.whenStaged()),
+      storage.stageStream && ((snapshot, done) => storage.stageStream?.(snapshot, this.whenStaged(done))),
+    );
     this.receiver = new SnapshotReceiver(stateMachine, storage, defer, {
       ready: (snapshot) => events.staged(snapshot),
       unusable: (error) => {
@@ -114,12 +120,13 @@ export class Snapshots {
     this.cancelRecovery();
   }
 
-  private stageOwn(snapshot: Snapshot): void {
+  private whenStaged(done?: (staged: Snapshot) => void): (error: Error | null, staged: Snapshot) => void {
     const { epoch } = this;
-    this.parts.storage.stage(snapshot, (error, staged) => {
+    return (error, staged) => {
+      done?.(staged);
       if (error !== null) this.events.failed(error);
       else if (epoch === this.epoch) this.events.staged(staged);
-    });
+    };
   }
 }
 
@@ -149,6 +156,8 @@ export class SnapshotTaker {
     private readonly stateMachine: Pick<StateMachine<unknown>, 'snapshot'>,
     private readonly defer: Defer,
     private readonly onTaken: (snapshot: Snapshot) => void,
+    /** If given, it gets each snapshot while the snapshot is being taken, and `onTaken` is not called. */
+    private readonly stream?: (snapshot: StreamedSnapshot, done: (staged: Snapshot) => void) => void,
   ) {}
 
   /** Restarts the counters from a stored or installed snapshot and the entries that were applied after it. */
@@ -186,6 +195,19 @@ export class SnapshotTaker {
   private take(last: EntryId): void {
     const reader: SnapshotReader = this.stateMachine.snapshot(this.policy.chunkChars);
     const { configuration } = this;
+    const head = { last: { term: last.term, index: last.index }, ...(configuration && { configuration }) };
+    if (this.stream === undefined) return this.collect(head, reader);
+    // A canceled snapshot is still completed, like any that is being staged: a truncated one must never be stored.
+    const giveUp = (this.giveUp = (): void => undefined);
+    this.stream({ ...head, chunks: chunksOf(reader, this.defer) }, ({ chunks }) => {
+      reader.return?.();
+      if (this.giveUp !== giveUp) return;
+      this.giveUp = undefined;
+      this.lastSize = sizeOf(chunks);
+    });
+  }
+
+  private collect(head: Omit<Snapshot, 'chunks'>, reader: SnapshotReader): void {
     const chunks = new ReencodedChunks();
     let reading: Sliced<string | undefined> | undefined;
     const stop = inPieces(this.defer, () => {
@@ -201,11 +223,7 @@ export class SnapshotTaker {
       }
       this.giveUp = undefined;
       this.lastSize = chunks.chars;
-      this.onTaken({
-        last: { term: last.term, index: last.index },
-        chunks,
-        ...(configuration && { configuration }),
-      });
+      this.onTaken({ ...head, chunks });
       return false;
     });
     this.giveUp = () => {
@@ -229,6 +247,19 @@ function advance<Result>(work: Sliced<Result>): IteratorResult<undefined, Result
 
 function* nextChunk(reader: SnapshotReader): Sliced<string | undefined> {
   return reader.nextInSlices === undefined ? reader.next().value : yield* reader.nextInSlices();
+}
+
+/** Pauses only within long chunks, because the storage pauses for each of its writes. */
+async function* chunksOf(reader: SnapshotReader, defer: Defer): AsyncIterable<string> {
+  for (let reading = nextChunk(reader); ;) {
+    const step = advance(reading);
+    if (step.done !== true) await new Promise<void>((resolve) => defer(resolve));
+    else if (step.value === undefined) return;
+    else {
+      yield step.value;
+      reading = nextChunk(reader);
+    }
+  }
 }
 
 function* addChunk(loader: SnapshotLoader, chunk: string): Sliced<void> {

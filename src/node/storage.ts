@@ -41,8 +41,15 @@ export interface Storage {
    * that end no later than that entry are then discarded, and a restart discards all that never took effect.
    */
   stage(snapshot: Snapshot, done: (error: Error | null, staged: Snapshot) => void): void;
+  /** Like `stage`, for a storage that keeps no chunk in memory. It saves encoding a local snapshot twice. */
+  stageStream?(snapshot: StreamedSnapshot, done: (error: Error | null, staged: Snapshot) => void): void;
   /** Reads back everything submitted so far, once it is durable; a new storage yields `nothingStored`. */
   load(done: (error: Error | null, stored: StoredState) => void): void;
   /** Releases the storage's resources once all submitted batches are written. `done` is called even on failure. */
   close(done: (error?: Error) => void): void;
+}
+
+/** A snapshot whose chunks can be read only once. */
+export interface StreamedSnapshot extends Omit<Snapshot, 'chunks'> {
+  readonly chunks: Iterable<string> | AsyncIterable<string>;
 }

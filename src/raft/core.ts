@@ -103,6 +103,11 @@ export class RaftCore {
     return statusOf(this.state, this.membership, this.follower, this.roles.leader);
   }
 
+  /** The `leader` of {@link status}, which every call needs. */
+  get knownLeader(): CoreStatus['leader'] {
+    return this.state.leaderId;
+  }
+
   /** Ends the wait of rule F1, as a restart without `--join` would. */
   allowBootstrap(): void {
     const { state } = this;

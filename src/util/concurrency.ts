@@ -92,3 +92,15 @@ export function tracked<T>(
     progress?.(done, total);
   };
 }
+
+/** The first item, and all items including the first. */
+export async function peeked<T>(
+  items: Iterable<T> | AsyncIterable<T>,
+): Promise<[T | undefined, AsyncIterable<T>]> {
+  const iterator = Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
+  const first = await iterator.next();
+  async function* all(): AsyncIterable<T> {
+    for (let next = first; next.done !== true; next = await iterator.next()) yield next.value;
+  }
+  return [first.done === true ? undefined : first.value, all()];
+}

@@ -24,6 +24,9 @@ import { parseJson } from '../../wire/slices/parseJson.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { carriedByXml } from '../../wire/xmlrpc/index.js';
 
+/** The appends of a busy cluster are this long. They consist of strings, which take about a millisecond to parse. */
+const PARSED_AT_ONCE_CHARS = 256 * 1024;
+
 /** Thrown for text that is not a valid Raft message. The error message says what is wrong. */
 export class MessageError extends Error {
   override readonly name = 'MessageError';
@@ -43,7 +46,7 @@ export function decodeRequest(text: string): RequestMessage {
 export function* decodeLongRequest(text: string): Sliced<RequestMessage> {
   let value: unknown;
   try {
-    value = yield* parseJson(text);
+    value = text.length <= PARSED_AT_ONCE_CHARS ? JSON.parse(text) : yield* parseJson(text);
   } catch {
     throw new MessageError('not JSON');
   }

@@ -13,16 +13,6 @@ const GARBAGE_BYTES = 24 * MIB;
 const GARBAGE_PERCENT = 25;
 
 /**
- * Makes V8 optimize a function after about a seventh of the usual work, which Node.js 20 counts in bytes of bytecode
- * and later versions in calls. A single client gets up to a quarter more throughput in a cluster's first seconds; after
- * warm-up there is no difference.
- */
-function earlyOptimization(nodeVersion: number): readonly string[] {
-  if (nodeVersion < 22) return ['--interrupt-budget=10000'];
-  return ['--invocation-count-for-turbofan=450', '--invocation-count-for-maglev=100'];
-}
-
-/**
  * The newest major version of Node.js that was seen to have the flags below. A later one may lack some of them, and V8
  * prints an error for each flag that it does not know.
  */
@@ -31,13 +21,15 @@ const TUNABLE_NODE_MAX = 26;
 /**
  * Tunes V8 for a server, whose work comes in bursts with idle periods of any length. Call once at startup.
  *
+ * The thresholds for optimizing a function keep their defaults. With lower ones, the compiler's threads take half of the
+ * processor time during the first seconds of load, and calls wait for up to half a second.
+ *
  * Node.js makes no guarantees about flags that change at run time, but the garbage limits cannot be set on the command
  * line because they depend on the heap size. So `SURFSTORE_TUNE_V8=0` disables the tuning.
  */
 export function tuneV8(): void {
   const nodeVersion = Number.parseInt(process.versions.node, 10);
   if (nodeVersion > TUNABLE_NODE_MAX || process.env['SURFSTORE_TUNE_V8'] === '0') return;
-  for (const flag of earlyOptimization(nodeVersion)) setFlagsFromString(flag);
   // Otherwise V8 discards functions that did not run between its last few full collections, as after a pause.
   setFlagsFromString('--no-flush-bytecode');
   // The young generation is only a few megabytes. Coordinating several threads to collect it costs a tenth of the

@@ -45,8 +45,9 @@ export function historyRecords<Stored extends Revised>(
     yield { history: of, retention };
     for (const date of dates) yield { history: of, date };
     for (const { name, revision, previous, isShared } of changes)
+      // A spread after other members takes V8 several times as long.
       for (const fields of previous === undefined ? [{}] : write(previous, isShared))
-        yield { history: of, name, changed: revision, ...fields };
+        yield Object.assign({ history: of, name, changed: revision }, fields);
   })();
 }
 

@@ -116,7 +116,7 @@ function metadataIn({ r, ttl, at, created, version, lease, encoding }: Fields): 
 export function* pastKeyFields(stored: StoredValue, isShared: boolean): Generator<Fields, void, undefined> {
   const metadata = metadataFields(stored);
   if (!('list' in stored)) {
-    yield { v: stored.value, ...metadata };
+    yield Object.assign({ v: stored.value }, metadata);
     return;
   }
   const { items, length, chars, bytes } = stored.list;
@@ -129,7 +129,7 @@ export function* pastKeyFields(stored: StoredValue, isShared: boolean): Generato
     yield { part: items.slice(from, to) };
     from = to;
   }
-  yield { v: items.slice(from, length), ...metadata };
+  yield Object.assign({ v: items.slice(from, length) }, metadata);
 }
 
 /** Reads {@link pastKeyFields}. A shared list gets the items of the next version of its key that has items of its own. */

@@ -2,6 +2,7 @@ import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { open, readdir, unlink, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import type { StreamedSnapshot } from '../../node/storage.js';
 import type { Entry, EntryId, Snapshot, SnapshotChunks } from '../../raft/types.js';
 import { codeOf } from '../../util/errors.js';
 import { snapshotNameOf, snapshotsAmong } from './fileNames.js';
@@ -96,7 +97,7 @@ export class SnapshotFile {
 export async function writeSnapshot(
   directory: string,
   id: number,
-  snapshot: Snapshot,
+  snapshot: StreamedSnapshot,
 ): Promise<SnapshotFile> {
   const path = pathOf(directory, id);
   const { O_CREAT, O_WRONLY, O_TRUNC, O_DSYNC } = constants;
@@ -128,7 +129,11 @@ interface ChunkLayout {
   digest: number;
 }
 
-async function writeChunks(handle: FileHandle, id: number, chunks: SnapshotChunks): Promise<ChunkLayout> {
+async function writeChunks(
+  handle: FileHandle,
+  id: number,
+  chunks: StreamedSnapshot['chunks'],
+): Promise<ChunkLayout> {
   const written: ChunkLayout = { offsets: [], chars: 0, bytes: 0, digest: 0 };
   let slice: Buffer[] = [];
   let sliceBytes = 0;
@@ -139,7 +144,7 @@ async function writeChunks(handle: FileHandle, id: number, chunks: SnapshotChunk
     slice = [];
     sliceBytes = 0;
   };
-  for (const chunk of chunks) {
+  for await (const chunk of chunks) {
     // A long chunk is written separately, rather than copied into one buffer with those before it.
     if (chunk.length >= SLICE_BYTES && slice.length > 0) await flush();
     const encoded = encodeChunk(chunk, id, written.offsets.length);

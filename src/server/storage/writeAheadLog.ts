@@ -4,6 +4,7 @@ import { MEMBERSHIP_LEVEL } from '../../protocol/command.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { StorageBatch } from '../../raft/output.js';
 import type { Snapshot } from '../../raft/types.js';
+import { peeked } from '../../util/concurrency.js';
 import {
   acknowledgedPathOf,
   newLogId,
@@ -38,7 +39,7 @@ import {
   type SnapshotRecord,
 } from './snapshotFiles.js';
 import { Corruption, StorageError, storageErrorOf, unusable } from './storage.js';
-import { nothingStored, type Storage, type StoredState } from '../../node/storage.js';
+import { nothingStored, type Storage, type StoredState, type StreamedSnapshot } from '../../node/storage.js';
 
 type Done = (error: Error | null) => void;
 type LoadDone = (error: Error | null, stored: StoredState) => void;
@@ -174,7 +175,11 @@ export class WriteAheadLog implements Storage {
   }
 
   stage(snapshot: Snapshot, done: StageDone): void {
-    if (this.refuses((error) => done(error, snapshot))) return;
+    this.stageStream(snapshot, (error, staged) => done(error, error === null ? staged : snapshot));
+  }
+
+  stageStream(snapshot: StreamedSnapshot, done: StageDone): void {
+    if (this.refuses((error) => done(error, { ...snapshot, chunks: [] }))) return;
     const id = this.nextSnapshotId;
     this.nextSnapshotId += 1;
     this.staging = this.staging.then(() => this.writeSnapshot(id, snapshot, done));
@@ -337,13 +342,14 @@ export class WriteAheadLog implements Storage {
     await this.deletion;
   }
 
-  private async writeSnapshot(id: number, snapshot: Snapshot, done: StageDone): Promise<void> {
-    let staged = snapshot;
+  private async writeSnapshot(id: number, snapshot: StreamedSnapshot, done: StageDone): Promise<void> {
+    let staged: Snapshot = { ...snapshot, chunks: [] };
     if (this.failure === null)
       await this.attempt('write to', async () => {
-        await this.makeFitFor(this.levelIn(snapshot.chunks.at(0) ?? ''));
+        const [first = '', chunks] = await peeked(snapshot.chunks);
+        await this.makeFitFor(this.levelIn(first));
         if (snapshot.configuration !== undefined) await this.makeFitFor(MEMBERSHIP_LEVEL);
-        const file = await writeSnapshot(this.directory, id, snapshot);
+        const file = await writeSnapshot(this.directory, id, { ...snapshot, chunks });
         this.snapshots.set(id, file);
         this.tracker.addStaged(file.record);
         staged = file.snapshot;

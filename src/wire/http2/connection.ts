@@ -16,6 +16,7 @@ import {
 } from './frames.js';
 import { FrameWriter } from './frameWriter.js';
 import { Http2Stream, Sender, type StreamListener, UNSENT_BYTES_MAX } from './stream.js';
+import { StreamTable } from './streamTable.js';
 
 /** Clients queue further calls. */
 const STREAMS_MAX = 4_096;
@@ -45,7 +46,7 @@ function settingOf(setting: number, value: number): Buffer {
 }
 
 export class Http2Connection implements FrameHandler {
-  private readonly streams = new Map<number, Http2Stream>();
+  private readonly streams = new StreamTable();
   private readonly parser = new FrameParser(this);
   private readonly writer: FrameWriter;
   private readonly sender: Sender;
@@ -137,7 +138,7 @@ export class Http2Connection implements FrameHandler {
     if (headers === undefined) return this.streamError(id, ERROR.protocol);
     const length = headers['content-length'];
     const stream = new Http2Stream(id, this.sender, length === undefined ? undefined : Number(length));
-    this.streams.set(id, stream);
+    this.streams.add(stream);
     stream.listener = this.accept(stream, headers);
     this.deliver(stream, NO_BYTES, isLast);
   }

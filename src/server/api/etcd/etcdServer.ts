@@ -1,4 +1,5 @@
 import { UNRESTRICTED } from '../../../config/tokensFile.js';
+import { SlotMap } from '../../../util/slotMap.js';
 import type { Exchange } from '../../../wire/grpc/exchange.js';
 import { GrpcServer } from '../../../wire/grpc/server.js';
 import { GRPC, GrpcError } from '../../../wire/grpc/status.js';
@@ -37,10 +38,10 @@ export class EtcdServer implements EtcdApi {
   private readonly pages: EtcdPages;
   private readonly ofGrpc = new Map<string, Endpoint>();
   private readonly ofGateway = new Map<string, Endpoint>();
-  private readonly calls = new Set<EtcdCall>();
+  private readonly calls = new SlotMap<EtcdCall>();
   private readonly timer = setInterval(() => {
     const now = performance.now();
-    for (const call of this.calls) call.checkTime(now);
+    for (const [, call] of this.calls.all()) call.checkTime(now);
   }, CHECK_MS).unref();
 
   constructor(
@@ -64,7 +65,7 @@ export class EtcdServer implements EtcdApi {
         this.ofGateway.set(path, { ...shared, surface: 'etcd-gateway', encode });
     }
     access?.onChange(() => {
-      for (const call of this.calls) {
+      for (const [, call] of this.calls.all()) {
         const error = revocationOf(access, call.exchange, call.endpoint.method.needs, call.principal);
         if (error !== undefined) call.cancel(mayHaveWritten(call) ? etcdError('timedOut') : error);
       }
@@ -90,7 +91,7 @@ export class EtcdServer implements EtcdApi {
 
   close(): void {
     clearInterval(this.timer);
-    for (const call of this.calls) if (call instanceof StreamCall) call.end(etcdError('stopped'));
+    for (const [, call] of this.calls.all()) if (call instanceof StreamCall) call.end(etcdError('stopped'));
   }
 
   private serveGrpc(path: string, exchange: Exchange): EtcdCall | undefined {

@@ -1,6 +1,7 @@
 import type { Principal } from '../../../../config/tokensFile.js';
 import { Deadline } from '../../../../node/deadline.js';
 import { ServiceError } from '../../../../protocol/errors.js';
+import type { SlotMap } from '../../../../util/slotMap.js';
 import { deadlineOf, type Exchange, type ExchangeListener } from '../../../../wire/grpc/exchange.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
 import type { CallEvents, Caller } from '../../../../wire/http/httpCall.js';
@@ -21,7 +22,7 @@ export interface Endpoint extends Signature {
   readonly messageBytesMax: number;
   readonly events: CallEvents;
   /** The calls of all endpoints whose exchanges are not closed yet. */
-  readonly calls: Set<EtcdCall>;
+  readonly calls: SlotMap<EtcdCall>;
 }
 
 /** etcd's request timeout with its default election timeout. */
@@ -48,6 +49,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   protected unreadSince: number | undefined;
   /** The client's own deadline, on the clock of `performance.now`. */
   private readonly clientDeadlineMs: number;
+  private readonly slot: number;
   private releaseRequest: (() => void) | null = null;
   private listeners: (() => void)[] | 'hung up' = [];
 
@@ -61,7 +63,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
     this.requiresLeader = exchange.metadata['hasleader'] === 'true';
     this.isSecure = 'encrypted' in exchange.connection;
     this.clientDeadlineMs = deadlineOf(exchange);
-    endpoint.calls.add(this);
+    this.slot = endpoint.calls.add(this);
     endpoint.events.started(this);
   }
 
@@ -76,7 +78,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   }
 
   closed(): void {
-    this.endpoint.calls.delete(this);
+    this.endpoint.calls.take(this.slot);
     this.releaseRequest?.();
     if (this.isSettled) return;
     this.isSettled = true;
