@@ -17,7 +17,14 @@ import { requireAnyPrefix, requireRange, permits, requireName, requireLease } fr
 import type { ReplicatedLog } from './replicatedLog.js';
 import type { RecordService } from './recordService.js';
 import type { Replica } from '../replica/replica.js';
-import { type ActionAnswer, type RangeAction, type TxnAnswer, readsState, TxnAnswers } from './txnAnswers.js';
+import {
+  type ActionAnswer,
+  type RangeAction,
+  type TxnAnswer,
+  readsState,
+  TxnAnswers,
+  blindAnswer,
+} from './txnAnswers.js';
 
 /** The budget for the history of keys, unless the operator has chosen one. */
 const HISTORY_BYTES = 64 * 1024 * 1024;
@@ -122,9 +129,9 @@ export class KeyRangeService {
     const result = await log.propose({ type: 'kvTxn', compare, success, failure }, context);
     const outcome = unlessObstacle(txnOutcomeIn(result));
     this.answered = Math.max(this.answered, outcome.revision);
+    if (!readsState(txn, outcome)) return blindAnswer(txn, outcome);
     try {
-      if (state.revisions.current < outcome.revision && readsState(txn, outcome))
-        await log.linearizableRead(context);
+      if (state.revisions.current < outcome.revision) await log.linearizableRead(context);
       const answer = buildAnswer(context.caller, (reserve) =>
         new TxnAnswers(state, outcome, reserve).to(txn),
       );

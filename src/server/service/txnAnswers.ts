@@ -29,6 +29,20 @@ export function readsState({ success, failure }: Txn<RangeAction>, { branches }:
   return !(branches.startsWith('1') ? success : failure).every(isBlindPut);
 }
 
+/** The answer for which {@link readsState} is false. */
+export function blindAnswer(
+  { success, failure }: Txn<RangeAction>,
+  { branches, revision }: TxnOutcome,
+): TxnAnswer {
+  const succeeded = branches.startsWith('1');
+  const puts = (succeeded ? success : failure) as readonly RangeAction[];
+  return {
+    revision,
+    succeeded,
+    answers: puts.map((action) => ({ keys: NOTHING.keys, count: 0, more: false, action, revision })),
+  };
+}
+
 function isBlindPut(operation: RangeAction | Txn<RangeAction>): boolean {
   return 'put' in operation && operation.wantsPrevious !== true;
 }
