@@ -58,7 +58,8 @@ export class TypeLines {
       for (const base of checker.getBaseTypes(instance))
         if (!isOurs(base.symbol)) this.lines.push(`${name} extends ${base.symbol.name}`);
     for (const signature of checker.getTypeOfSymbol(symbol).getConstructSignatures())
-      this.addCalls(`new ${name}`, signature, false);
+      // A class that is exported only as a type declares no constructor.
+      if (signature.declaration !== undefined) this.addCalls(`new ${name}`, signature, false);
     for (const member of checker.getPropertiesOfType(instance))
       if (isOurs(member) && isPublic(member))
         this.addValue(`${name}.${member.name}`, checker.getTypeOfSymbol(member));
