@@ -31,7 +31,6 @@ sources=(
   "$build_root/scripts/commonJs.mjs"
   "$build_root/scripts/bundleLevelDb.mjs"
   "$build_root/scripts/compile.mjs"
-  "$build_root/scripts/pageOmissions.mjs"
   "$build_root/scripts/programLoader.mjs"
 )
 

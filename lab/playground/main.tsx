@@ -1,5 +1,3 @@
-// With the simulator ahead of the page's own modules, similar code is close together and compresses better.
-import '../sim/run.js';
 import { render, type JSX } from 'preact';
 import { Prose } from '../../src/dashboard/prose.js';
 import { Address } from './address.js';

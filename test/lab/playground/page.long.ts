@@ -14,7 +14,7 @@ import { differingRuns } from './chromiumRuns.js';
 import { simulateBug } from './failingRuns.js';
 import { axeProblems, behind, button, chromiumPath, RaftPage } from './raftPage.js';
 
-const GZIPPED_MAX = 150 * 1024;
+const GZIPPED_MAX = 250 * 1024;
 
 /** Waits until the page has written such a moment into its address. */
 async function addressHas(page: Page, holds: (moment: LinkedMoment) => boolean): Promise<void> {
@@ -41,9 +41,9 @@ describe('the Raft page', function () {
     expect(html.toString()).not.to.match(/<(?:script|link|img)[^>]*(?:src|href)="(?!data:)/);
   });
 
-  it('gets no link from the simulator for a run with history', async () => {
+  it('gets a link from the simulator for a run with history', async () => {
     const { stdout } = await simulateBug('early-answer', '--with', 'history', '--no-shrink');
-    expect(stdout).to.contain('VIOLATION').and.not.contain('#s1.');
+    expect(stdout).to.contain('VIOLATION').and.contain('#s1.');
   });
 
   describe('in Chromium', () => {
@@ -154,11 +154,13 @@ describe('the Raft page', function () {
       await page.close();
     });
 
-    it('replays runs of the simulator as Node.js does, although code is left out of the page', async () => {
+    it('replays runs of the simulator as Node.js does', async () => {
       const sets: (readonly Condition[])[] = [
         ['revisions', 'levels'],
         ['revisions', 'members'],
         allConditions.filter((condition) => condition !== 'history' && condition !== 'etcd'),
+        ['history'],
+        ['etcd'],
       ];
       for (const [index, conditions] of sets.entries()) {
         const plan = generatePlan(index + 1, { conditions, chaosMs: 8_000 });
@@ -171,15 +173,6 @@ describe('the Raft page', function () {
         expect(await page.locator('p', { hasText: 'Nothing is broken' }).count()).to.equal(1);
         await page.close();
       }
-    });
-
-    it('says that it cannot replay a run with history', async () => {
-      const plan = generatePlan(1, { conditions: ['history'] });
-      const page = await raft.open({}, raft.address + (await linkToRun({ plan })));
-      await page
-        .locator('.notice', { hasText: 'cannot replay a run with the condition "history"' })
-        .waitFor();
-      await page.close();
     });
 
     it('keeps story, step and guess over a reload, Back, and a link that is sent', async () => {
