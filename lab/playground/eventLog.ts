@@ -5,7 +5,8 @@ import type { Entry, Message, NodeId } from '../../src/raft/types.js';
 import type { SimProcess, SimServer } from '../sim/simServer.js';
 import { KEY } from './calls.js';
 import { TICK_MS } from './setup.js';
-import { messageWords, type RunEvent, type ServerPicture, type ServerState } from './view.js';
+import { messageName } from './messageText.js';
+import type { RunEvent, ServerPicture, ServerState } from './view.js';
 
 /** The displayed state of the servers, and the event log, in which each line records what the event changed. */
 export class EventLog {
@@ -47,7 +48,7 @@ export class EventLog {
     this.note(
       'lost',
       message.from,
-      `${messageWords(message)} from server ${message.from} to server ${message.to} is lost`,
+      `the ${messageName(message)} from server ${message.from} to server ${message.to} is lost`,
     );
   }
 

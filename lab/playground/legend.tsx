@@ -7,10 +7,10 @@ import { MessageSign, signOf, type Sign } from './ring.js';
 const seen = new WeakMap<object, Map<string, Sign>>();
 
 function wordsFor({ shape, hollow, no, pre }: Sign): string {
-  if (shape === 'vote' && pre) return 'pre-vote';
-  if (shape === 'vote') return hollow ? (no ? 'no vote' : 'vote') : 'asks for a vote';
-  if (hollow) return no ? 'rejection' : 'answer';
-  return { append: 'entries', beat: 'heartbeat', snapshot: 'snapshot' }[shape];
+  if (shape === 'vote' && pre) return 'PreVote';
+  if (shape === 'vote') return hollow ? (no ? 'vote refused' : 'vote granted') : 'RequestVote';
+  if (hollow) return no ? 'rejection' : 'reply';
+  return { append: 'AppendEntries', beat: 'heartbeat', snapshot: 'InstallSnapshot' }[shape];
 }
 
 /** The signs of the messages that have occurred. */
@@ -27,7 +27,7 @@ export function Legend({ model }: { model: PageModel }): JSX.Element {
           <svg viewBox="-12 -12 24 24" aria-hidden="true">
             <MessageSign {...sign} />
           </svg>
-          <Prose text={text === 'entries' && !model.has('logs') ? 'from the leader' : text} />
+          <Prose text={text} />
         </li>
       ))}
     </ul>

@@ -1,12 +1,12 @@
 import type { JSX } from 'preact';
-import type { Message, NodeId } from '../../src/raft/types.js';
+import type { NodeId } from '../../src/raft/types.js';
 import { Prose } from '../../src/dashboard/prose.js';
 import { partition, type Action } from './actions.js';
 import { choicesFor, serverOf, type Choice } from './choices.js';
 import { Button } from './controls.js';
 import type { PageModel } from './model.js';
 import type { Selection } from './permalink.js';
-import { messageWords } from './view.js';
+import { messageFields, messageName } from './messageText.js';
 
 const headings = { ask: 'Ask it', harm: 'Harm it', repair: 'Repair' } as const;
 
@@ -177,29 +177,6 @@ function aboutMessage({ world }: PageModel, number: number): string {
   const flight = world.flights.find((each) => each.number === number);
   if (flight === undefined) return 'It is no longer in flight.';
   const { message, heldMs, isCopy } = flight;
-  const what = messageWords(message).replace(/^the /, '');
-  return `${isCopy ? 'Copy of the ' : ''}${what} from ${message.from} to ${message.to}, term ${message.term}${heldMs === null ? '' : ', held'}${detailOf(message)}`;
-}
-
-function detailOf(message: Message): string {
-  switch (message.type) {
-    case 'appendEntries':
-      return `: after entry ${message.prevLogIndex} of term ${message.prevLogTerm}, committed up to ${message.leaderCommit}`;
-    case 'appendEntriesResponse':
-      return message.success ? `: has up to ${message.matchIndex}` : ': no';
-    case 'preVote':
-    case 'requestVote':
-      return `: its log ends with entry ${message.lastLogIndex} of term ${message.lastLogTerm}`;
-    case 'preVoteResponse':
-    case 'requestVoteResponse':
-      return message.granted ? ': granted' : ': refused';
-    case 'installSnapshot':
-      return `: piece ${message.chunk + 1} of ${message.chunkCount}, up to entry ${message.last.index}`;
-    case 'heartbeat':
-      return `: committed up to ${message.commit.index}`;
-    case 'heartbeatResponse':
-    case 'installSnapshotResponse':
-    case 'refusal':
-      return '';
-  }
+  const route = `from ${message.from} to ${message.to}${heldMs === null ? '' : ', held'}`;
+  return `${isCopy ? 'Copy of the ' : ''}${messageName(message)} ${route} (${messageFields(message)})`;
 }

@@ -1,10 +1,11 @@
 import { majorityOf } from '../../src/raft/config.js';
 import type { TraceRecord } from '../../src/raft/output.js';
-import type { Message, NodeId } from '../../src/raft/types.js';
+import { isRequest, type Message, type NodeId } from '../../src/raft/types.js';
 import { seconds } from '../../src/dashboard/format.js';
+import { messageName } from './messageText.js';
 import { reasons, type Reason } from './reasons.js';
 import { TICK_MS } from './setup.js';
-import { listedInOrder, messageWords, named, type Flight, type RunEvent, type Scene } from './view.js';
+import { listedInOrder, named, type Flight, type RunEvent, type Scene } from './view.js';
 
 /** The weights of sentences. A detail is shown only while stepping; at a key event, a film waits for the reader. */
 const DETAIL = 0;
@@ -151,7 +152,7 @@ function sentenceOfRecord(
     case 'campaign': {
       const isCandidate = own.some((other) => other.kind === 'role' && other.role === 'candidate');
       const asks = isCandidate
-        ? `It asks the others for their vote in term ${term + 1}`
+        ? `It sends RequestVote to ask the others for their vote in term ${term + 1}`
         : 'Before it raises its term, it asks whether it would win: a pre-vote';
       return [`${who} ${causeOf(record)}. ${asks}`, KEY_EVENT];
     }
@@ -159,7 +160,7 @@ function sentenceOfRecord(
       if (record.role === 'follower' && record.leader !== null)
         return [`${who} hears from leader ${record.leader}, and follows it`, DETAIL, [record.leader]];
       if (record.role !== 'candidate' || own.some(({ kind }) => kind === 'campaign')) return undefined;
-      return [`a majority would vote for ${who}. It asks for their vote in term ${term}`, KEY_EVENT];
+      return [`a majority would vote for ${who}. It sends RequestVote for term ${term}`, KEY_EVENT];
     case 'newerTerm': {
       const learns = `${who} learns from server ${record.from} that term ${term} has begun`;
       if (change?.before.role === 'leader') return [`${learns}, and steps down`, KEY_EVENT, [record.from]];
@@ -185,7 +186,7 @@ function sentenceOfRecord(
       return [`${who} finds its connections to leader ${record.leader} closed`, NOTABLE, [record.leader]];
     case 'appendRejected':
       return [
-        `${who} rejects the new entries: it lacks the one before them, entry ${record.previous.index} of term ${record.previous.term}`,
+        `${who} rejects AppendEntries: its log has no entry at prevLogIndex ${record.previous.index} with prevLogTerm ${record.previous.term}`,
         KEY_EVENT,
         [record.leader],
       ];
@@ -195,7 +196,7 @@ function sentenceOfRecord(
         KEY_EVENT,
       ];
     case 'probe':
-      return [`${who} tries the log of server ${record.peer} from entry ${record.nextIndex} on`, DETAIL];
+      return [`${who} lowers nextIndex for server ${record.peer} to ${record.nextIndex}`, DETAIL];
     case 'votesAskedAgain':
     case 'quorum':
       return [`${who} ${text}`, DETAIL];
@@ -254,21 +255,20 @@ function flightLine(flights: readonly Flight[]): NarrationLine | undefined {
 }
 
 function flightWords(message: Message, to: string): readonly [string, Reason, number?] {
-  const votes = reasons.ballot;
-  if ('granted' in message) return [`sends its ${message.granted ? 'yes' : 'no'} to ${to}`, votes];
-  if ('lastLogIndex' in message)
-    return [`asks ${to} for a ${message.type === 'preVote' ? 'pre-' : ''}vote`, votes];
-  if (message.type === 'appendEntriesResponse' && message.success)
-    return [`tells ${to} that it has stored entry ${message.matchIndex}`, reasons.append, message.matchIndex];
+  const sends = `sends ${isRequest(message) ? '' : 'its '}${messageName(message)} to ${to}`;
+  if ('granted' in message) return [`${sends}: voteGranted is ${message.granted}`, reasons.ballot];
+  if ('lastLogIndex' in message) return [sends, reasons.ballot];
+  if (message.type === 'appendEntriesResponse')
+    return message.success
+      ? [`${sends}: it has stored entry ${message.matchIndex}`, reasons.append, message.matchIndex]
+      : [`${sends}: success is false`, reasons.appendRejected];
   const indexes = message.type === 'appendEntries' ? message.entries.map(({ index }) => index) : [];
   const last = indexes.at(-1);
   if (last !== undefined) {
     const entries = indexes.length > 3 ? `${indexes[0] ?? last} to ${last}` : listedInOrder(indexes);
-    return [`sends ${indexes.length === 1 ? 'entry' : 'entries'} ${entries} to ${to}`, reasons.append, last];
+    return [`${sends}, with ${indexes.length === 1 ? 'entry' : 'entries'} ${entries}`, reasons.append, last];
   }
-  if (message.type === 'heartbeat' || message.type === 'appendEntries')
-    return [`sends a heartbeat to ${to}: it still leads`, reasons.heartbeat];
-  if (message.type === 'heartbeatResponse') return [`answers the heartbeat of ${to}`, reasons.heartbeat];
-  const isSnapshot = message.type.startsWith('installSnapshot');
-  return [`sends ${messageWords(message)} to ${to}`, isSnapshot ? reasons.snapshotSent : reasons.append];
+  if (message.type === 'appendEntries') return [`${sends}, without entries: a heartbeat`, reasons.heartbeat];
+  if (message.type.startsWith('heartbeat')) return [sends, reasons.heartbeat];
+  return [sends, message.type.startsWith('installSnapshot') ? reasons.snapshotSent : reasons.append];
 }

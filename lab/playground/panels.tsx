@@ -119,9 +119,9 @@ export function Events({ model }: { model: PageModel }): JSX.Element {
 
 const stateWords: Readonly<Record<keyof ServerState, string>> = {
   role: 'role',
-  term: 'term',
-  votedFor: 'voted for',
-  commitIndex: 'committed up to',
+  term: 'currentTerm',
+  votedFor: 'votedFor',
+  commitIndex: 'commitIndex',
   lastIndex: 'log ends at',
 };
 
@@ -187,8 +187,8 @@ export function LogsPanel({
     ['pale', 'not on disk yet', views.some(({ log, durable }) => durable < log.length)],
     ['block', 'in the snapshot', views.some(({ firstIndex }) => firstIndex > 1)],
     ['', 'no-op: a new leader’s empty entry', entries.some(({ kind }) => kind !== 'command')],
-    ['', '● the leader knows that the log matches up to here', hasPointers],
-    ['', '△ it sends this entry next', hasPointers],
+    ['', '● matchIndex: the log matches up to here', hasPointers],
+    ['', '△ nextIndex: the leader sends this entry next', hasPointers],
   ] as const;
   return (
     <section

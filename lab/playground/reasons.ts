@@ -10,7 +10,7 @@ export interface Reason {
 
 export const reasons: Readonly<Record<RunEvent['kind'] | 'heartbeat' | 'append', Reason>> = {
   heartbeat: {
-    rule: 'A leader sends heartbeats well within the election timeout. Each one restarts the timer of a follower, so nobody begins an election.',
+    rule: 'A leader sends heartbeats, AppendEntries without entries, well within the election timeout. Each one restarts the timer of a follower, so nobody begins an election.',
     section: 'section 5.2',
     file: 'src/raft/leader.ts',
   },
@@ -65,7 +65,7 @@ export const reasons: Readonly<Record<RunEvent['kind'] | 'heartbeat' | 'append',
     file: 'src/raft/leader.ts',
   },
   appendRejected: {
-    rule: 'A follower takes entries only if its log holds the entry before them.',
+    rule: 'A follower takes entries only if its log holds the entry before them, which prevLogIndex and prevLogTerm identify.',
     section: 'section 5.3, the consistency check',
     file: 'src/raft/follower.ts',
   },
@@ -95,7 +95,7 @@ export const reasons: Readonly<Record<RunEvent['kind'] | 'heartbeat' | 'append',
     file: 'src/raft/snapshot.ts',
   },
   commit: {
-    rule: 'An entry of the leader’s own term is committed once a majority holds it, and all entries before it with it.',
+    rule: 'An entry of the leader’s own term is committed once a majority holds it, and all entries before it with it. Followers learn of this from leaderCommit in the next AppendEntries.',
     section: 'sections 5.3 and 5.4.2',
     file: 'src/raft/leader.ts',
   },

@@ -208,7 +208,7 @@ function More({ model }: { model: PageModel }): JSX.Element {
             checked={hasPointers.value}
             onChange={() => (hasPointers.value = !hasPointers.value)}
           />{' '}
-          Mark the leader’s match index and next index in the logs
+          Mark the leader’s matchIndex and nextIndex in the logs
         </label>
       </div>
       <h3>Keys</h3>

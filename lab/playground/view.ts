@@ -3,7 +3,7 @@ import type { Entry, Message, NodeId, Role } from '../../src/raft/types.js';
 import type { Property } from '../sim/safety.js';
 import type { OnLink } from './actions.js';
 import type { JsonValue } from '../../src/protocol/command.js';
-import { counted, listed } from '../../src/util/format.js';
+import { listed } from '../../src/util/format.js';
 
 /** A message in flight. */
 export interface Flight {
@@ -139,26 +139,6 @@ export interface Scene {
   isCut(from: NodeId, to: NodeId): boolean;
   isSlow(from: NodeId, to: NodeId): boolean;
   isLossy(from: NodeId, to: NodeId): boolean;
-}
-
-const messageNames: Readonly<Record<Message['type'], string>> = {
-  preVote: 'the request for a pre-vote',
-  preVoteResponse: 'the answer to the request for a pre-vote',
-  requestVote: 'the request for a vote',
-  requestVoteResponse: 'the answer to the request for a vote',
-  appendEntries: 'the append',
-  appendEntriesResponse: 'the answer to the append',
-  heartbeat: 'the heartbeat',
-  heartbeatResponse: 'the answer to the heartbeat',
-  installSnapshot: 'the piece of a snapshot',
-  installSnapshotResponse: 'the answer to the piece of a snapshot',
-  refusal: 'the refusal',
-};
-
-/** A message by its kind, for a sentence. */
-export function messageWords(message: Message): string {
-  const count = message.type === 'appendEntries' ? message.entries.length : 0;
-  return count === 0 ? messageNames[message.type] : `the append of ${counted(count, 'entry', 'entries')}`;
 }
 
 /** `0, 1 and 3` */

@@ -21,15 +21,8 @@ import { propertyBrokenBy } from './reasons.js';
 import { EventLog } from './eventLog.js';
 import { CLOCK_SKEW, diskOf, settingsOf, TICK_MS, type WorldSetup, beginWith } from './setup.js';
 import type { Start } from '../../src/protocol/pageLinks.js';
-import {
-  messageWords,
-  type CallPicture,
-  type Flight,
-  type RunEvent,
-  type Scene,
-  type ServerPicture,
-  type BrokenRule,
-} from './view.js';
+import { messageName } from './messageText.js';
+import type { CallPicture, Flight, RunEvent, Scene, ServerPicture, BrokenRule } from './view.js';
 import { Wire } from './wire.js';
 
 /**
@@ -222,7 +215,7 @@ export class World implements Scene {
     this.eventLog.note(
       'fault',
       null,
-      `${messageWords(message)} from ${message.from} to ${message.to} ${words}`,
+      `the ${messageName(message)} from ${message.from} to ${message.to} ${words}`,
     );
   }
 
