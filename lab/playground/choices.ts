@@ -8,6 +8,7 @@ import {
   type OnServer,
 } from './actions.js';
 import type { PageModel } from './model.js';
+import { diskOf, type WorldSetup } from './setup.js';
 import type { Scene, ServerPicture } from './view.js';
 
 /** Something that can be done to what is selected. */
@@ -48,7 +49,7 @@ function allChoices(model: PageModel): Choice[] {
     case 'server': {
       const view = world.views()[selection.id];
       if (view === undefined) return [];
-      return [...calls(model, view.id), ...onProcess(view), ...onLinksOf(world, view.id), ...onAll(world)];
+      return [...calls(model, view.id), ...onProcess(view, model.setup), ...onLinksOf(world, view.id), ...onAll(world)];
     }
     case 'link':
       return onLink(world, selection.from, selection.to);
@@ -80,7 +81,8 @@ function calls({ client, world }: PageModel, server: NodeId): Choice[] {
   ];
 }
 
-function onProcess({ id: server, condition, role }: ServerPicture): Choice[] {
+function onProcess(view: ServerPicture, setup: WorldSetup): Choice[] {
+  const { id: server, condition, role } = view;
   const choice = (
     group: Choice['group'],
     label: string,
@@ -94,7 +96,7 @@ function onProcess({ id: server, condition, role }: ServerPicture): Choice[] {
     group,
     actions: [{ kind, server }],
   });
-  const stop = choice('harm', 'Stop', 'only its disk stays', 's', 'stop');
+  const stop = choice('harm', 'Stop', stopHint(view, setup), 's', 'stop');
   switch (condition) {
     case 'stopped':
       return [choice('repair', 'Resume', 'from its disk', 's', 'start')];
@@ -113,6 +115,11 @@ function onProcess({ id: server, condition, role }: ServerPicture): Choice[] {
         choice('more', 'Crash', 'runs, refuses all calls', 'c', 'crash'),
       ];
   }
+}
+
+function stopHint({ log, durable }: ServerPicture, setup: WorldSetup): string {
+  if (durable >= log.length) return 'only its disk stays';
+  return diskOf(setup).finishesWrites === true ? 'after its disk write' : 'may lose its disk write';
 }
 
 function onLinksOf(world: Scene, server: NodeId): Choice[] {

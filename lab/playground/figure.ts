@@ -10,7 +10,7 @@ const DENSITY = 2;
 const LINK_CHARS = 150;
 /** A figure is read without the page and its legend. */
 const LOG_WORDS = [
-  'border solid: committed, dotted: not committed · pale: not on the disk yet · colour: term',
+  'border solid: committed, dotted: not committed · pale: being written to disk · colour: term',
   'below a log: up to where the leader knows it (dot), and what it sends next (triangle)',
 ];
 

@@ -4,6 +4,7 @@ import { Address } from './address.js';
 import { BugPanel, Comparison, isCompared } from './bugPanel.js';
 import { Clients } from './clients.js';
 import { settings, Transport } from './controls.js';
+import { Departures } from './departures.js';
 import { StartMenu } from './startMenu.js';
 import { onKey } from './keys.js';
 import { Legend } from './legend.js';
@@ -55,6 +56,7 @@ function Page(): JSX.Element {
           <Timeline model={model} />
           {compares ? <Comparison model={model} /> : <LogsPanel model={model} line={line} />}
           {compares || <Clients model={model} />}
+          {isBare || model.isRecorded || <Departures mode={setup.mode} />}
           {isBare || <Events model={model} />}
           {isBare || <Forks model={model} />}
         </div>

@@ -184,9 +184,9 @@ export function LogsPanel({
   const signs = [
     ['committed', 'committed', isCommitKnown],
     ['uncommitted', 'not committed', isCommitKnown],
-    ['pale', 'not on disk yet', views.some(({ log, durable }) => durable < log.length)],
+    ['pale', 'being written to disk', views.some(({ log, durable }) => durable < log.length)],
     ['block', 'in the snapshot', views.some(({ firstIndex }) => firstIndex > 1)],
-    ['', 'no-op: a new leader’s empty entry', entries.some(({ kind }) => kind !== 'command')],
+    ['', 'no-op: a new leader’s empty entry (section 8)', entries.some(({ kind }) => kind !== 'command')],
     ['', '● matchIndex: the log matches up to here', hasPointers],
     ['', '△ nextIndex: the leader sends this entry next', hasPointers],
   ] as const;

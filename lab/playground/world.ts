@@ -1,4 +1,4 @@
-import type { Message, NodeId } from '../../src/raft/types.js';
+import type { EntryId, Message, NodeId } from '../../src/raft/types.js';
 import { entryLabel } from '../../src/server/stateMachine/commandText.js';
 import { hashOf, Trace } from '../sim/trace.js';
 import { Prng } from '../sim/prng.js';
@@ -22,7 +22,7 @@ import { EventLog } from './eventLog.js';
 import { CLOCK_SKEW, diskOf, settingsOf, TICK_MS, type WorldSetup, beginWith } from './setup.js';
 import type { Start } from '../../src/protocol/pageLinks.js';
 import { messageName } from './messageText.js';
-import type { CallPicture, Flight, RunEvent, Scene, ServerPicture, BrokenRule } from './view.js';
+import { named, type CallPicture, type Flight, type RunEvent, type Scene, type ServerPicture, type BrokenRule } from './view.js';
 import { Wire } from './wire.js';
 
 /**
@@ -220,11 +220,27 @@ export class World implements Scene {
   }
 
   private call(action: OnClient): void {
-    const { process, id } = this.server(action.server);
-    const call = this.calls.ask(action, process);
+    const server = this.server(action.server);
+    const lastIndex = server.log.length;
+    const call = this.calls.ask(action, server.process);
     // An answer that came at once has said it all.
-    if (call?.outcome === 'waiting')
-      this.eventLog.note('call', id, `${questionWords(call)}${action.kind === 'retry' ? ' once more' : ''}`);
+    if (call?.outcome !== 'waiting') return;
+    const again = action.kind === 'retry' ? ' once more' : '';
+    const delay = this.setup.mode === 'paper' && server.log.length > lastIndex ? this.delayWords(server) : '';
+    this.eventLog.note('call', server.id, questionWords(call) + again + delay);
+  }
+
+  /** Explains why a leader has not sent its new entry to all reachable followers at once, as figure 2 would. */
+  private delayWords({ id: leader, log }: SimServer): string {
+    const sentTo = this.flights
+      .map(({ message }) => message)
+      .filter((message) => message.type === 'appendEntries' && message.from === leader && message.entries.at(-1)?.index === log.length)
+      .map(({ to }) => to);
+    const delayed = this.servers
+      .filter(({ id, isDown }) => id !== leader && !isDown && !sentTo.includes(id))
+      .map(({ id }) => id)
+      .filter((id) => !this.isCut(leader, id) && !this.isLossy(leader, id));
+    return delayed.length === 0 ? '' : `; ${named(delayed)} must first answer the previous AppendEntries`;
   }
 
   private actOn(kind: OnServer['kind'], server: SimServer): void {
@@ -237,11 +253,7 @@ export class World implements Scene {
         process?.host.perform(() => process.node.restore());
         break;
       case 'stop':
-        if (process === undefined) return;
-        this.eventLog.note('fault', id, 'is stopped: only the disk stays');
-        server.kill();
-        this.network.endOf(id);
-        this.calls.connectionLost(id);
+        if (process !== undefined) this.stop(server);
         break;
       case 'start':
         if (process !== undefined) return;
@@ -262,6 +274,18 @@ export class World implements Scene {
         process?.host.perform(() => process.node.campaign());
         break;
     }
+  }
+
+  private stop(server: SimServer): void {
+    const { id } = server;
+    const last = server.log.at(-1);
+    const isStored = ({ index, term }: EntryId): boolean => server.durableLog[index - 1]?.term === term;
+    const isWriting = last !== undefined && !isStored(last);
+    server.kill();
+    const when = isWriting ? ` ${isStored(last) ? 'after' : 'before'} entry ${last.index} is written` : '';
+    this.eventLog.note('fault', id, `is stopped${when}: only the disk stays`);
+    this.network.endOf(id);
+    this.calls.connectionLost(id);
   }
 
   private becameLeader(id: NodeId, term: number): void {
