@@ -49,7 +49,12 @@ function allChoices(model: PageModel): Choice[] {
     case 'server': {
       const view = world.views()[selection.id];
       if (view === undefined) return [];
-      return [...calls(model, view.id), ...onProcess(view, model.setup), ...onLinksOf(world, view.id), ...onAll(world)];
+      return [
+        ...calls(model, view.id),
+        ...onProcess(view, model.setup),
+        ...onLinksOf(world, view.id),
+        ...onAll(world),
+      ];
     }
     case 'link':
       return onLink(world, selection.from, selection.to);

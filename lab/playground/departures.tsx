@@ -14,7 +14,8 @@ const inBothModes: Readonly<Record<string, string>> = {
     'If it forms a majority with the servers known to have an entry, the leader lets it commit that entry once it is stored.',
   'Replies carry more than success.':
     'They report matchIndex, or where the logs differ, so that nextIndex can go back a term at a time (section 5.3). Until the logs match, the leader sends one entry at a time.',
-  'Reads are not logged.': 'The leader answers once a majority has confirmed that it still leads (section 8).',
+  'Reads are not logged.':
+    'The leader answers once a majority has confirmed that it still leads (section 8).',
 };
 
 const departures: Readonly<Record<Mode, typeof inBothModes>> = {

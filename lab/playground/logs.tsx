@@ -1,3 +1,4 @@
+import { computed } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { Entry } from '../../src/raft/types.js';
 import { entryLabel } from '../../src/server/stateMachine/commandText.js';
@@ -6,8 +7,12 @@ import { isPhone } from './controls.js';
 import type { ServerPicture } from './view.js';
 import type { NarrationLine } from './narration.js';
 
-const CELL = 54;
-const ROW = 46;
+/** The size of a cell, and the positions of its texts. A phone has one line per cell, so that five logs fit. */
+const grid = computed(() =>
+  isPhone.value
+    ? { cell: 76, rowHeight: 28, baseline: 18, termAt: { x: 15, y: 18 }, labelAt: { x: 47, y: 18 } }
+    : { cell: 54, rowHeight: 46, baseline: 28, termAt: { x: 25, y: 19 }, labelAt: { x: 25, y: 35 } },
+);
 const HEAD = 24;
 const LEFT = 62;
 /** Room for the contents of the state machine. */
@@ -23,7 +28,7 @@ const TOLD_CHARS = 200;
 const labels = new WeakMap<Entry, string>();
 /** A longer label is narrowed to the width of its box. */
 const LABEL_FITS = 5;
-const LABEL_WIDTH = CELL - 12;
+const LABEL_WIDTH = 42;
 
 interface LogsProps {
   readonly id: string;
@@ -40,12 +45,13 @@ interface LogsProps {
 /** The logs of all servers side by side: what is committed has a solid border, what is not a dotted one. */
 export function Logs(props: LogsProps): JSX.Element {
   const { views, isRecorded = false, hasPointers = false, line } = props;
+  const { cell, rowHeight, baseline } = grid.value;
   const longest = Math.max(...views.map(({ log }) => log.length));
   const most = isPhone.value ? COLUMNS_ON_PHONE : COLUMNS_MAX;
   const columns = Math.min(most, props.columns ?? Math.max(COLUMNS_MIN, longest));
   const first = Math.max(1, longest - columns + 1);
-  const width = LEFT + columns * CELL + RIGHT;
-  const height = HEAD + views.length * ROW + 4;
+  const width = LEFT + columns * cell + RIGHT;
+  const height = HEAD + views.length * rowHeight + 4;
   const indexes = Array.from({ length: columns }, (_, column) => first + column);
   const spoken = views.map(
     ({ id, log, commitIndex }) => `server ${id}: ${log.length} entries, ${commitIndex} committed`,
@@ -64,26 +70,26 @@ export function Logs(props: LogsProps): JSX.Element {
         entry
       </text>
       {indexes.map((index, column) => (
-        <text class="index" x={LEFT + column * CELL + CELL / 2 - 2} y={16}>
+        <text class="index" x={LEFT + column * cell + cell / 2 - 2} y={16}>
           {index}
         </text>
       ))}
-      <text class="index" x={LEFT + columns * CELL + RIGHT / 2} y={16}>
+      <text class="index" x={LEFT + columns * cell + RIGHT / 2} y={16}>
         value
       </text>
       {views.map((view, row) => (
-        <g class="log" data-log={view.id} transform={`translate(0 ${HEAD + row * ROW})`}>
+        <g class="log" data-log={view.id} transform={`translate(0 ${HEAD + row * rowHeight})`}>
           {line?.servers.includes(view.id) === true && <Lit column={(line.entry ?? 0) - first} />}
-          <text class={`who ${view.condition}`} x={LEFT - 10} y={28}>
+          <text class={`who ${view.condition}`} x={LEFT - 10} y={baseline}>
             {(view.hasLed ?? view.role === 'leader') ? '♛ ' : view.condition === 'running' ? '' : '✕ '}S
             {view.id}
           </text>
           {indexes.map((index, column) =>
-            index < view.firstIndex ? null : <Cell view={view} index={index} x={LEFT + column * CELL} />,
+            index < view.firstIndex ? null : <Cell view={view} index={index} x={LEFT + column * cell} />,
           )}
           <SnapshotBlock view={view} first={first} />
           {hasPointers && <Pointers view={view} views={views} first={first} columns={columns} />}
-          <text class="state-value" x={LEFT + columns * CELL + RIGHT / 2} y={28}>
+          <text class="state-value" x={LEFT + columns * cell + RIGHT / 2} y={baseline}>
             {isRecorded ? appliedWords(view) : valueWords(view)}
           </text>
         </g>
@@ -94,8 +100,9 @@ export function Logs(props: LogsProps): JSX.Element {
 
 /** Behind an entry, or behind the name of the server. */
 function Lit({ column }: { column: number }): JSX.Element {
-  const [x, width] = column < 0 ? [2, LEFT - 6] : [LEFT + column * CELL - 4, CELL + 4];
-  return <rect class="lit" x={x} y={-1} width={width} height={ROW} rx="8" />;
+  const { cell, rowHeight } = grid.value;
+  const [x, width] = column < 0 ? [2, LEFT - 6] : [LEFT + column * cell - 4, cell + 4];
+  return <rect class="lit" x={x} y={-1} width={width} height={rowHeight} rx="8" />;
 }
 
 /** The one value that clients of a world write. */
@@ -109,8 +116,10 @@ function appliedWords({ lastApplied }: ServerPicture): string {
 }
 
 function Cell({ view, index, x }: { view: ServerPicture; index: number; x: number }): JSX.Element {
+  const { cell, rowHeight, termAt, labelAt } = grid.value;
   const entry = view.log[index - 1];
-  if (entry === undefined) return <rect class="empty" x={x} y={3} width={CELL - 4} height={ROW - 8} rx="4" />;
+  if (entry === undefined)
+    return <rect class="empty" x={x} y={3} width={cell - 4} height={rowHeight - 8} rx="4" />;
   const isCommitted = index <= view.commitIndex;
   const isOnDisk = index <= view.durable;
   const label = labelOf(entry);
@@ -121,15 +130,15 @@ function Cell({ view, index, x }: { view: ServerPicture; index: number; x: numbe
       style={{ color: termColour(entry.term) }}
       data-entry={index}
     >
-      <rect x={x + 1} y={4} width={CELL - 6} height={ROW - 10} rx="4" />
-      <text class="entry-term" x={x + CELL / 2 - 2} y={19}>
-        <tspan class="term-word">term </tspan>
+      <rect x={x + 1} y={4} width={cell - 6} height={rowHeight - 10} rx="4" />
+      <text class="entry-term" x={x + termAt.x} y={termAt.y}>
+        <tspan class="term-word">{isPhone.value ? 't' : 'term '}</tspan>
         {entry.term}
       </text>
       <text
         class="entry-label"
-        x={x + CELL / 2 - 2}
-        y={35}
+        x={x + labelAt.x}
+        y={labelAt.y}
         {...(label.length > LABEL_FITS ? { textLength: LABEL_WIDTH, lengthAdjust: 'spacingAndGlyphs' } : {})}
       >
         {short(label)}
@@ -164,12 +173,13 @@ function short(label: string): string {
 
 /** The entries that only the snapshot still holds. */
 function SnapshotBlock({ view, first }: { view: ServerPicture; first: number }): JSX.Element | null {
+  const { cell, rowHeight, baseline } = grid.value;
   const cells = view.firstIndex - first;
   if (cells <= 0) return null;
   return (
     <g class="snapshot-block">
-      <rect x={LEFT + 1} y={4} width={cells * CELL - 6} height={ROW - 10} rx="4" />
-      <text class="entry-label" x={LEFT + (cells * CELL) / 2 - 2} y={28}>
+      <rect x={LEFT + 1} y={4} width={cells * cell - 6} height={rowHeight - 10} rx="4" />
+      <text class="entry-label" x={LEFT + (cells * cell) / 2 - 2} y={baseline}>
         {cells < 2 ? `to ${view.firstIndex - 1}` : `snapshot to ${view.firstIndex - 1}`}
       </text>
     </g>
@@ -183,18 +193,23 @@ function Pointers(props: {
   first: number;
   columns: number;
 }): JSX.Element | null {
+  const { cell, rowHeight } = grid.value;
   const leader = props.views
     .filter(({ role, condition }) => role === 'leader' && condition === 'running')
     .sort((a, b) => b.term - a.term)[0];
   const peer = leader?.peers.find(({ id }) => id === props.view.id);
   if (peer === undefined) return null;
-  const x = (index: number): number => LEFT + (index - props.first) * CELL + CELL / 2 - 2;
+  const x = (index: number): number => LEFT + (index - props.first) * cell + cell / 2 - 2;
   const isShown = (index: number): boolean => index >= props.first && index < props.first + props.columns;
   return (
     <>
-      {isShown(peer.match) && <circle class="match" cx={x(peer.match)} cy={ROW - 3} r="2.8" />}
+      {isShown(peer.match) && <circle class="match" cx={x(peer.match)} cy={rowHeight - 3} r="2.8" />}
       {isShown(peer.next) && (
-        <path class="next" d="M-4.5 4L0 -4L4.5 4Z" transform={`translate(${x(peer.next)} ${ROW - 3})`} />
+        <path
+          class="next"
+          d="M-4.5 4L0 -4L4.5 4Z"
+          transform={`translate(${x(peer.next)} ${rowHeight - 3})`}
+        />
       )}
     </>
   );

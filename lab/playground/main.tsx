@@ -40,8 +40,8 @@ function Page(): JSX.Element {
         <div class="picture">
           <div class="stage">
             <Ring model={model} line={line} />
-            <Legend model={model} />
           </div>
+          <Legend model={model} />
           <Narration model={model} line={line} />
         </div>
         <div class="side" role="region" aria-label="About the run" tabIndex={0}>

@@ -5,10 +5,10 @@ import { roleNames } from '../../src/raft/output.js';
 import type { Message } from '../../src/raft/types.js';
 import { Crown, RoleShape, termColour } from '../../src/dashboard/roleShape.js';
 import { serverOf } from './choices.js';
-import { onActivation } from './controls.js';
+import { isPhone, onActivation } from './controls.js';
 import type { PageModel } from './model.js';
 import { RingClients } from './ringClients.js';
-import { layoutOf, placeOf, type Point } from './ringLayout.js';
+import { labelPlaceOf, layoutOf, placeOf, type Point } from './ringLayout.js';
 import type { Flight, ServerPicture } from './view.js';
 import type { NarrationLine } from './narration.js';
 
@@ -48,7 +48,6 @@ export function Ring({ model, line }: { model: PageModel; line: NarrationLine | 
       aria-label="The servers of the cluster"
     >
       <Links model={model} count={views.length} />
-      <RingClients model={model} />
       <g aria-hidden="true">
         {world.flights.map((flight) => (
           <MessageInFlight
@@ -60,6 +59,7 @@ export function Ring({ model, line }: { model: PageModel; line: NarrationLine | 
           />
         ))}
       </g>
+      <RingClients model={model} />
       {views.map((view) => (
         <Server
           key={view.id}
@@ -150,7 +150,7 @@ function MessageInFlight(props: {
     <g
       class={`flight ${isSelected ? 'selected' : ''} ${heldMs === null ? '' : 'held'}`}
       data-message={number}
-      transform={`translate(${x.toFixed(1)} ${y.toFixed(1)}) scale(1.35)`}
+      transform={`translate(${x.toFixed(1)} ${y.toFixed(1)}) scale(${isPhone.value ? 1.1 : 1.35})`}
       style={{ color: termColour(message.term) }}
       onPointerDown={() => model.selectFlight(number)}
     >
@@ -241,10 +241,8 @@ function Server(props: {
   const voted = tally ?? (votedFor === null ? '' : `voted for S${votedFor}`);
   // Of a real server nobody knows its vote; its log is not drawn, so this is how far it is committed.
   const below = model.replay === undefined ? voted : `committed: ${view.commitIndex}`;
-  // All links of the top server pass below it, so its words stand beside it.
-  const aside = view.id === 0 && count > 1 && count < 8 ? 'aside' : '';
-  const labelAt = (row: number): Point =>
-    aside === '' ? { x: 0, y: 80 + 19 * row } : { x: 70, y: 19 * row - 4 };
+  const [nameAt, voteAt] = [labelPlaceOf(view.id, count, 0), labelPlaceOf(view.id, count, 1)];
+  const aside = nameAt.isAside ? 'aside' : '';
   const select = (): void => {
     model.selection.value = isSelected ? null : { kind: 'server', id: view.id };
   };
@@ -277,10 +275,10 @@ function Server(props: {
       <text class="term" y={votes ? 26 : 20}>
         term {view.term}
       </text>{' '}
-      <text class={`name ${aside}`} {...labelAt(0)}>
+      <text class={`name ${aside}`} x={nameAt.x} y={nameAt.y}>
         {word}
       </text>{' '}
-      <text class={`vote ${aside} ${votes ? 'tally' : ''}`} {...labelAt(1)}>
+      <text class={`vote ${aside} ${votes ? 'tally' : ''}`} x={voteAt.x} y={voteAt.y}>
         {below}
       </text>
       {view.condition === 'paused' && <path class="pause-mark" d="M36 -54V-38M44 -54V-38" />}

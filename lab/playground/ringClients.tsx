@@ -9,8 +9,8 @@ const CHIP = 42;
 const LETTER = 11;
 /** The most requests of one client that are drawn while they wait. */
 const WAITING_MAX = 3;
-/** The distance from the centre of a server at which a request waits. */
-const DOOR = 84;
+/** The distance from the centre of a server at which a request waits, clear of the messages that are leaving. */
+const DOOR = 108;
 
 /**
  * The clients that have made a call, or are about to, in the middle of the ring. A request travels to its server and

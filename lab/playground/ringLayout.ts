@@ -5,6 +5,9 @@ export interface Point {
   readonly y: number;
 }
 
+/** How far a server's label extends from its centre on a phone, before scaling. */
+const LABELS_REACH = 112;
+
 interface RingLayout {
   readonly width: number;
   readonly height: number;
@@ -23,10 +26,26 @@ export function layoutOf(count: number): RingLayout {
     const scale = count <= 3 ? 1.2 : Math.min(1, 5.8 / count);
     return { width: 600, height: 600, centre, radius: { x: 212, y: 212 }, scale };
   }
-  const height = count <= 3 ? 340 : count <= 5 ? 400 : 540;
-  const y = count === 1 ? 0 : (height - 152) / (1 + lowest);
-  const scale = Math.min(0.85, 6 / count);
-  return { width: 520, height, centre: { x: 260, y: 64 + y }, radius: { x: 180, y }, scale };
+  const height = count <= 5 ? 344 : 540;
+  const scale = count <= 3 ? 0.85 : Math.min(0.7, 6 / count);
+  const bottom = LABELS_REACH * scale;
+  const top = isTopLabelAside(count) || count === 1 ? 64 : bottom;
+  const y = count === 1 ? 0 : (height - top - bottom) / (1 + lowest);
+  return { width: 520, height, centre: { x: 260, y: top + y }, radius: { x: 180, y }, scale };
+}
+
+function isTopLabelAside(count: number): boolean {
+  return count > 1 && count < (isPhone.value ? 4 : 8);
+}
+
+/** The position of a row of a server's label, relative to the server: outside the ring, where no message passes. */
+export function labelPlaceOf(id: number, count: number, row: number): Point & { readonly isAside: boolean } {
+  const offset = row * (isPhone.value ? 22 : 19);
+  if (id === 0 && isTopLabelAside(count)) return { x: 70, y: offset - 14, isAside: true };
+  const isAbove = count > 1 && Math.min(id, count - id) <= count / 4;
+  if (!isAbove) return { x: 0, y: 80 + offset, isAside: false };
+  const outwards = id === 0 || isPhone.value ? 0 : Math.sign(count / 2 - id);
+  return { x: 20 * outwards, y: -76 - offset, isAside: false };
 }
 
 export function placeOf(id: number, count: number): Point {

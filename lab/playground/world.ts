@@ -22,7 +22,15 @@ import { EventLog } from './eventLog.js';
 import { CLOCK_SKEW, diskOf, settingsOf, TICK_MS, type WorldSetup, beginWith } from './setup.js';
 import type { Start } from '../../src/protocol/pageLinks.js';
 import { messageName } from './messageText.js';
-import { named, type CallPicture, type Flight, type RunEvent, type Scene, type ServerPicture, type BrokenRule } from './view.js';
+import {
+  named,
+  type CallPicture,
+  type Flight,
+  type RunEvent,
+  type Scene,
+  type ServerPicture,
+  type BrokenRule,
+} from './view.js';
 import { Wire } from './wire.js';
 
 /**
@@ -234,7 +242,12 @@ export class World implements Scene {
   private delayWords({ id: leader, log }: SimServer): string {
     const sentTo = this.flights
       .map(({ message }) => message)
-      .filter((message) => message.type === 'appendEntries' && message.from === leader && message.entries.at(-1)?.index === log.length)
+      .filter(
+        (message) =>
+          message.type === 'appendEntries' &&
+          message.from === leader &&
+          message.entries.at(-1)?.index === log.length,
+      )
       .map(({ to }) => to);
     const delayed = this.servers
       .filter(({ id, isDown }) => id !== leader && !isDown && !sentTo.includes(id))

@@ -1,0 +1,58 @@
+import { expect } from 'chai';
+import type { Page } from 'playwright-core';
+import { EXERCISES, stories } from '../../../lab/playground/stories.js';
+import { behind, button, RaftPage } from './raftPage.js';
+
+/** The labels of servers that a message would touch anywhere on a link. */
+function labelsOnLinks(page: Page): Promise<string[]> {
+  return page.evaluate<string[]>(`{
+    const points = [...document.querySelectorAll('.wire')].flatMap((wire) =>
+      Array.from({ length: 50 }, (_, step) =>
+        wire.getPointAtLength((wire.getTotalLength() * step) / 50).matrixTransform(wire.getScreenCTM())));
+    const radius = 12 * document.querySelector('.ring').getScreenCTM().a;
+    [...document.querySelectorAll('.server .name, .server .vote')].filter((label) => {
+      const { left, right, top, bottom } = label.getBoundingClientRect();
+      return points.some(({ x, y }) => x > left - radius && x < right + radius && y > top - radius && y < bottom + radius);
+    }).map((label) => label.textContent).filter(Boolean);
+  }`);
+}
+
+/** The pixels by which the logs extend beneath the controls. */
+function hiddenHeight(page: Page): Promise<number> {
+  return page.evaluate<number>(
+    `scrollY + document.querySelector('.logs').getBoundingClientRect().bottom -
+      document.querySelector('footer').getBoundingClientRect().top`,
+  );
+}
+
+describe('the layout of the exercises', function () {
+  this.timeout(240_000);
+  const raft = new RaftPage();
+
+  before(async function () {
+    if (!(await raft.begin())) this.skip();
+  });
+  after(() => raft.end());
+
+  for (const viewport of [
+    { width: 1280, height: 720 },
+    { width: 375, height: 667 },
+  ]) {
+    it(`shows all logs and keeps labels clear of messages at every step, at a width of ${viewport.width}`, async () => {
+      const page = await raft.open({ viewport });
+      for (const { title, steps } of stories.slice(0, EXERCISES)) {
+        await behind(page, 'Stories', title);
+        await page.locator('.check button').first().click();
+        for (const [index, step] of steps.entries()) {
+          await page.locator('.progress', { hasText: `Step ${index + 1} of` }).waitFor();
+          expect(await labelsOnLinks(page), step.text).to.deep.equal([]);
+          expect(await hiddenHeight(page), step.text).to.be.at.most(0);
+          await button(page, 'figure' in step ? 'Skip it' : 'Show me this step').click();
+        }
+      }
+      await page.getByText('Differences from figure 2').click();
+      await page.getByText('A new leader appends a no-op.').waitFor();
+      await page.close();
+    });
+  }
+});
