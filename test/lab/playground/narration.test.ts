@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import { filmOf, paceOf, readingMs } from '../../../lab/playground/film.js';
 import { History } from '../../../lab/playground/history.js';
 import { FREE_PLAY, PageModel } from '../../../lab/playground/model.js';
+import { messageFields, messageName } from '../../../lab/playground/messageText.js';
 import { reasons } from '../../../lab/playground/reasons.js';
 import { Script } from '../../../lab/playground/script.js';
 import { StoryRun } from '../../../lab/playground/storyRun.js';
@@ -53,6 +54,39 @@ describe('the narration of the page', () => {
     expect(said(led().divide(0, 1))).to.equal('Servers 0 and 1 are cut off from servers 2, 3 and 4.');
     expect(said(led().cutOff(3))).to.equal('Server 3 is cut off from servers 0, 1, 2 and 4.');
     expect(said(led().stop(4, 2))).to.equal('Servers 2 and 4 are stopped: only the disk stays.');
+  });
+
+  it('says whether an entry that is being written survives a stop', () => {
+    const stopped = (script: Script): string =>
+      `${script.request(0).stop(0).world.views()[0]?.log.length}: ${said(script)}`;
+    const kept = '2: Server 0 is stopped after entry 2 is written: only the disk stays.';
+    const lost = '1: Server 0 is stopped before entry 2 is written: only the disk stays.';
+    expect(stopped(led())).to.equal(kept);
+    const withBug = [1, 2, 3, 4, 5, 6, 7, 8].map((seed) =>
+      stopped(new Script(new History({ ...FREE_PLAY, seed, bug: 'reads-alone' })).elect(0).settled()),
+    );
+    expect([...new Set(withBug)]).to.have.members([kept, lost]);
+  });
+
+  it('names the followers that do not get a new entry at once', () => {
+    const script = new Script(new History({ ...FREE_PLAY, mode: 'paper' })).elect(0).settled();
+    script.until((world) => world.flights.length === 0);
+    expect(said(script.request(0))).to.equal('Client A asks server 0 to write x=1.');
+    expect(said(script.stop(4).wait(1).request(0))).to.equal(
+      'Client A asks server 0 to write x=2; servers 1, 2 and 3 must first answer the previous AppendEntries.',
+    );
+  });
+
+  it('names messages and their arguments as figure 2 does', () => {
+    const script = new Script(new History({ ...FREE_PLAY, mode: 'paper' }));
+    const inFlight = (): string[] =>
+      script.world.flights.map(({ message }) => `${messageName(message)} ${messageFields(message)}`);
+    script.act({ kind: 'timeout', server: 0 }).until((world) => world.flights.length > 0);
+    expect(inFlight()).to.include('RequestVote term: 1, candidateId: 0, lastLogIndex: 0, lastLogTerm: 0');
+    script.until((world) => world.views()[0]?.role === 'leader');
+    expect(inFlight()).to.include(
+      'AppendEntries term: 1, leaderId: 0, prevLogIndex: 0, prevLogTerm: 0, entries: [entry 1], leaderCommit: 0',
+    );
   });
 
   it('narrates the tour as its screens describe it: three elections won and one lost, and writes that their leaders commit', () => {
