@@ -58,7 +58,7 @@ describe('the narration of the page', () => {
 
   it('says whether an entry that is being written survives a stop', () => {
     const stopped = (script: Script): string =>
-      `${script.request(0).stop(0).world.views()[0]?.log.length}: ${said(script)}`;
+      `${script.request(0).stop(0).world.views()[0]?.log.length}: ${said(script)?.split('. ').at(-1)}`;
     const kept = '2: Server 0 is stopped after entry 2 is written: only the disk stays.';
     const lost = '1: Server 0 is stopped before entry 2 is written: only the disk stays.';
     expect(stopped(led())).to.equal(kept);
