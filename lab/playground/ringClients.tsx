@@ -11,6 +11,8 @@ const LETTER = 11;
 const WAITING_MAX = 3;
 /** The distance from the centre of a server at which a request waits, clear of the messages that are leaving. */
 const DOOR = 108;
+/** With up to three servers, no link passes near that place. */
+const NEAR_DOOR = 84;
 
 /**
  * The clients that have made a call, or are about to, in the middle of the ring. A request travels to its server and
@@ -26,6 +28,7 @@ export function RingClients({ model }: { model: PageModel }): JSX.Element | null
     .filter(({ id, calls }) => calls.length > 0 || (isDue && id === model.client));
   const hasAnswers = clients.some(({ calls }) => (calls.at(-1)?.outcome ?? 'waiting') !== 'waiting');
   const { centre, scale } = layoutOf(setup.servers);
+  const door = setup.servers <= 3 ? NEAR_DOOR : DOOR;
   const top = centre.y + (setup.servers === 1 ? 180 : 0) - (ROW * (clients.length - 1)) / 2;
   return (
     <g aria-hidden="true">
@@ -36,7 +39,7 @@ export function RingClients({ model }: { model: PageModel }): JSX.Element | null
         const slot = { x: home.x + (CHIP + widthOf(answer)) / 2, y: home.y };
         const doorOf = ({ server }: CallPicture, queued = 0): Point => {
           const { x, y } = placeOf(server ?? 0, setup.servers);
-          const share = (DOOR * scale) / Math.hypot(home.x - x, home.y - y);
+          const share = (door * scale) / Math.hypot(home.x - x, home.y - y);
           return { x: x + (home.x - x) * share + 14 * queued, y: y + (home.y - y) * share + 20 * queued };
         };
         const waiting = calls.filter(({ outcome }) => outcome === 'waiting').slice(-WAITING_MAX);
