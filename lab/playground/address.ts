@@ -1,7 +1,7 @@
 import { effect, signal } from '@preact/signals';
 import type { Replay } from '../runRecord.js';
 import { readTraceLink, TRACE_PREFIX } from '../explore/traceLink.js';
-import { readRunLink, RUN_PREFIX } from '../sim/runLink.js';
+import { canPageReplay, readRunLink, RUN_PREFIX } from '../sim/runLink.js';
 import { unpack } from '../../src/protocol/pageLinks.js';
 import { recordingOfTrace } from './explored.js';
 import { FREE_PLAY, type PageModel } from './model.js';
@@ -92,6 +92,10 @@ export class Address {
         model.openReplay((await unpack(replay)) as Replay, atMs || 0);
       } else if (hash.startsWith(RUN_PREFIX)) {
         const run = await readRunLink(hash);
+        if (!canPageReplay(run.plan))
+          throw new Error(
+            'This page cannot replay a run with the condition "etcd". Use surfstore sim --open LINK.',
+          );
         // The page can be used while the run is played; a run that the user leaves never ends.
         const ended = model.openRun(run);
         this.shown = run;

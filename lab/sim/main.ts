@@ -15,7 +15,7 @@ import { checkClientHistory } from './historyCheck.js';
 import { generatePlan } from './generatePlan.js';
 import { bugNamed, conditionsFlag, exitOnBadUsage, wholeNumber } from './flagValues.js';
 import { runPlan, type RunOptions, type RunResult } from './run.js';
-import { isPlan, linkToRun } from './runLink.js';
+import { canPageReplay, isPlan, linkToRun } from './runLink.js';
 import { shrinkPlan } from './shrink.js';
 import { Summary } from './summary.js';
 
@@ -163,6 +163,7 @@ function print({ violation }: RunResult): void {
 
 /** The whole run is in the link. */
 async function printLink({ plan }: RunResult): Promise<void> {
+  if (!canPageReplay(plan)) return;
   const link = await linkToRun({ plan, bug });
   process.stdout.write(`or view it in a browser: ${raftPage.href}${link}\n`);
 }

@@ -29,6 +29,11 @@ export interface LinkedRun {
 /** The beginning of a link to a run, which distinguishes it from other links. */
 export const RUN_PREFIX = '#s1.';
 
+/** The transactions of the condition `etcd` compare values with `Buffer`, which browsers lack. */
+export function canPageReplay(plan: Plan): boolean {
+  return plan.revisions?.history?.etcd === undefined;
+}
+
 /** The URL fragment with which the Raft page opens this run. */
 export async function linkToRun({ plan, bug, position }: LinkedRun): Promise<string> {
   return RUN_PREFIX + (await pack([plan, bug ?? '', ...(position === undefined ? [] : [position])]));

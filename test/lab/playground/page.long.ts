@@ -160,7 +160,6 @@ describe('the Raft page', function () {
         ['revisions', 'members'],
         allConditions.filter((condition) => condition !== 'history' && condition !== 'etcd'),
         ['history'],
-        ['etcd'],
       ];
       for (const [index, conditions] of sets.entries()) {
         const plan = generatePlan(index + 1, { conditions, chaosMs: 8_000 });
@@ -173,6 +172,13 @@ describe('the Raft page', function () {
         expect(await page.locator('p', { hasText: 'Nothing is broken' }).count()).to.equal(1);
         await page.close();
       }
+    });
+
+    it('says that it cannot replay a run with etcd transactions', async () => {
+      const plan = generatePlan(1, { conditions: ['etcd'] });
+      const page = await raft.open({}, raft.address + (await linkToRun({ plan })));
+      await page.locator('.notice', { hasText: 'cannot replay a run with the condition "etcd"' }).waitFor();
+      await page.close();
     });
 
     it('keeps story, step and guess over a reload, Back, and a link that is sent', async () => {
