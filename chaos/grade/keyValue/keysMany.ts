@@ -139,11 +139,13 @@ async function checkHistory(
     problems[0] === undefined ? undefined : `${figures}; ${problems[0]}.`,
     `${figures}; each acknowledged string is in its list exactly once.`,
   );
-  results.check(
-    'reads-plausible',
-    implausible[0] === undefined ? undefined : `${implausible[0]}.`,
-    'Each list that was read is a prefix of the final list.',
-  );
+  if (!gets.some(isAnswered)) results.notReached(['reads-plausible'], 'No GET was answered.');
+  else
+    results.check(
+      'reads-plausible',
+      implausible[0] === undefined ? undefined : `${implausible[0]}.`,
+      'Each list that was read is a prefix of the final list.',
+    );
   if (harness.consistency === 'linearizable')
     checkLinearizable(results, operations, (line) => harness.addTrace(line));
 }

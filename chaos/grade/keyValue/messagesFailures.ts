@@ -76,13 +76,15 @@ async function kept(
   newest: number,
 ): Promise<void> {
   const missing = await missingOf(harness, written);
-  results.check(
-    'kept',
-    missing === undefined
-      ? undefined
-      : `${written.length} keys were acknowledged, the leader was killed, and ${missing}.`,
-    `All ${written.length} keys are there.`,
-  );
+  if (written.length === 0) results.notReached(['kept'], 'No PUT was acknowledged.');
+  else
+    results.check(
+      'kept',
+      missing === undefined
+        ? undefined
+        : `${written.length} keys were acknowledged, the leader was killed, and ${missing}.`,
+      `All ${written.length} keys are there.`,
+    );
   if (newest < 0) {
     results.notReached(['newest-kept'], 'No PUT was acknowledged.');
     return;

@@ -144,7 +144,8 @@ class ManyClients {
     }
     const figures = `${acknowledged.length} of ${puts.length} PUTs succeeded while two leaders were killed`;
     const problem = problems[0] === undefined ? undefined : `${figures}; ${problems[0]}.`;
-    results.check('nothing-lost', problem, `${figures}; each key has the last of its values.`);
+    if (acknowledged.length === 0) results.notReached(['nothing-lost'], 'No PUT was acknowledged.');
+    else results.check('nothing-lost', problem, `${figures}; each key has the last of its values.`);
     const { reply } = await this.harness.get('first');
     results.check(
       'second-leader',
