@@ -3,6 +3,11 @@ export function hundredthsOf(points: number): number {
   return Math.round(points * 100);
 }
 
+/** A share of so many hundredths, rounded down. The small addend absorbs errors such as 100 * 0.29 < 29. */
+export function shareOf(hundredths: number, share: number): number {
+  return Math.floor(hundredths * share + 1e-6);
+}
+
 /** Whole numbers in proportion to the weights that add up to `total`, by the largest remainder method. */
 export function apportion(total: number, weights: readonly number[]): number[] {
   const sum = weights.reduce((all, weight) => all + weight, 0);

@@ -7,6 +7,8 @@ import { readInputFile } from './inputFile.js';
 /** The points and weights. An instructor's file may change any of them; the rest stays as in the assignment. */
 export interface Rubric {
   readonly assignment: Assignment;
+  /** Selects the defaults. A file that names no version has version 1. */
+  readonly version: 1 | 2;
   /** Points of each part. */
   readonly points: Readonly<Record<string, number>>;
   /** By assertion: its share of the points of its part. With 0 it is only a remark. */
@@ -14,13 +16,18 @@ export interface Rubric {
   readonly caps: readonly Cap[];
 }
 
-export function defaultRubric(assignment: Assignment): Rubric {
+export function defaultRubric(assignment: Assignment, version: Rubric['version'] = 2): Rubric {
   const { parts, assertions, caps } = assignment;
+  const overrides = version === 1 ? assignment.version1 : undefined;
   return {
     assignment,
+    version,
     points: Object.fromEntries(parts.map(({ id, points }) => [id, points])),
-    weights: Object.fromEntries(assertions.map(({ id, weight }) => [id, weight])),
-    caps,
+    weights: {
+      ...Object.fromEntries(assertions.map(({ id, weight }) => [id, weight])),
+      ...overrides?.weights,
+    },
+    caps: overrides?.caps ?? caps,
   };
 }
 
@@ -48,13 +55,16 @@ export function parseRubric(text: string, file: string, assignment: Assignment):
   };
   const top = structOf(value ?? {}, 'the rubric', fail);
   for (const name of Object.keys(top))
-    if (!['points', 'weights', 'caps'].includes(name))
-      fail(`there is no ${shown(name)} in a rubric: it has points, weights and caps`);
-  const usual = defaultRubric(assignment);
+    if (!['version', 'points', 'weights', 'caps'].includes(name))
+      fail(`there is no ${shown(name)} in a rubric: it has version, points, weights and caps`);
+  const { version = 1 } = top;
+  if (version !== 1 && version !== 2) return fail(`version must be 1 or 2, not ${valueText(version)}`);
+  const usual = defaultRubric(assignment, version);
   const points = numbersOf(top['points'] ?? {}, 'points', Object.keys(usual.points), fail);
   const weights = numbersOf(top['weights'] ?? {}, 'weights', Object.keys(usual.weights), fail);
   return {
     assignment,
+    version,
     points: { ...usual.points, ...points },
     weights: { ...usual.weights, ...weights },
     caps: top['caps'] === undefined ? usual.caps : capsOf(top['caps'], assignment, fail),
@@ -62,24 +72,30 @@ export function parseRubric(text: string, file: string, assignment: Assignment):
 }
 
 /** A warning for each default cap that the rubric's own list of caps leaves out. */
-export function omittedCapsText({ assignment, caps }: Rubric): string {
-  return assignment.caps
-    .filter((usual) => !caps.some(({ unless, part }) => unless === usual.unless && part === usual.part))
-    .map(
-      ({ unless, part, atMost }) =>
-        `Warning: the rubric's caps replace the default caps, so ${part} is not capped when ${unless} fails. ` +
-        `To keep that cap, add to caps: { unless: ${unless}, part: ${part}, atMost: ${atMost} }\n`,
-    )
-    .join('');
+export function omittedCapsText({ assignment, version, caps }: Rubric): string {
+  const warningOf = (usual: Cap): string => {
+    const kept = caps.filter(({ part }) => part === usual.part).flatMap(assertionIdsOf);
+    const omitted = assertionIdsOf(usual).filter((id) => !kept.includes(id));
+    if (omitted.length === 0) return '';
+    return (
+      `Warning: the rubric's caps replace the default caps, so ${usual.part} is not capped when ${omitted.join(' or ')} fails. ` +
+      `To keep that cap, add to caps: ${stringify(usual, { collectionStyle: 'flow', lineWidth: 0 })}`
+    );
+  };
+  return defaultRubric(assignment, version).caps.map(warningOf).join('');
+}
+
+function assertionIdsOf(cap: Cap): readonly string[] {
+  return 'unless' in cap ? [cap.unless] : cap.ifFails;
 }
 
 /** The rubric as a file that an instructor can start from. */
-export function rubricText({ points, weights, caps }: Rubric): string {
+export function rubricText({ version, points, weights, caps }: Rubric): string {
   const head =
     '# What each assertion is worth: its weight, relative to the other weights of its part.\n' +
-    '# A weight of 0 makes it a remark. Omitted values keep their defaults. docs/grading.md describes each assertion.\n' +
+    '# A weight of 0 makes it a remark. Omitted values keep their defaults. docs/grader.md describes each assertion.\n' +
     '# A list of caps replaces all default caps.\n';
-  return head + stringify({ points, weights, caps });
+  return head + stringify({ version, points, weights, caps });
 }
 
 type Fail = (why: string) => never;
@@ -120,17 +136,28 @@ function valueText(value: unknown): string {
   return /^\d+,\d+$/.test(value) ? `${shown(value)}: write ${value.replace(',', '.')}` : shown(value);
 }
 
-function capsOf(value: unknown, { parts, assertions }: Assignment, fail: Fail): Cap[] {
+function capsOf(value: unknown, assignment: Assignment, fail: Fail): Cap[] {
   if (!Array.isArray(value)) return fail('caps must be a list');
-  return value.map((each: unknown, place) => {
-    const what = `caps[${place}]`;
-    const { unless, part, atMost } = structOf(each, what, fail);
-    const assertion = assertions.find(({ id }) => id === unless);
-    if (assertion === undefined)
-      return fail(`${what}.unless must be the id of an assertion, not ${valueText(unless)}`);
-    const known = parts.find(({ id }) => id === part);
-    if (known === undefined)
-      return fail(`${what}.part must be ${parts.map(({ id }) => id).join(' or ')}, not ${valueText(part)}`);
-    return { unless: assertion.id, part: known.id, atMost: numberOf(atMost, `${what}.atMost`, fail) };
-  });
+  return value.map((each: unknown, place) => capOf(each, `caps[${place}]`, assignment, fail));
+}
+
+function capOf(value: unknown, what: string, { parts, assertions }: Assignment, fail: Fail): Cap {
+  const { unless, ifFails, part, atMost, share } = structOf(value, what, fail);
+  if (unless !== undefined && ifFails !== undefined) fail(`${what} cannot have both unless and ifFails`);
+  if (atMost !== undefined && share !== undefined) fail(`${what} cannot have both atMost and share`);
+  const idOf = (given: unknown, name: string): string =>
+    assertions.find(({ id }) => id === given)?.id ??
+    fail(`${what}.${name} must be the id of an assertion, not ${valueText(given)}`);
+  const condition =
+    ifFails === undefined
+      ? { unless: idOf(unless, 'unless') }
+      : { ifFails: [ifFails].flat().map((id) => idOf(id, 'ifFails')) };
+  const known = parts.find(({ id }) => id === part);
+  if (known === undefined)
+    return fail(`${what}.part must be ${parts.map(({ id }) => id).join(' or ')}, not ${valueText(part)}`);
+  if (share === undefined)
+    return { ...condition, part: known.id, atMost: numberOf(atMost, `${what}.atMost`, fail) };
+  const fraction = numberOf(share, `${what}.share`, fail);
+  if (fraction > 1) fail(`${what}.share must be between 0 and 1, not ${fraction}`);
+  return { ...condition, part: known.id, share: fraction };
 }

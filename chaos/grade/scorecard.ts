@@ -1,6 +1,6 @@
 import { withSingleStops } from '../format.js';
 import type { Assertion, Cap, RubricPart } from './assertions/assertion.js';
-import { apportion, hundredthsOf } from './hundredths.js';
+import { apportion, hundredthsOf, shareOf } from './hundredths.js';
 import type { Rubric } from './rubric.js';
 
 // A resumed course recognizes the following texts in stored results, also in those of earlier releases.
@@ -23,7 +23,7 @@ const HARMLESS: readonly string[] = ['little-log', 'version-of-missing', 'unknow
 
 /**
  * The outcome of an assertion. `notReached`: a precondition, such as a leader, was not met, so it earns nothing.
- * `notMeasured`: it cannot be checked here, whatever the servers do, and does not count.
+ * `notMeasured`: it cannot be checked, through no fault of the servers, and does not count.
  */
 export type Status = 'pass' | 'fail' | 'notReached' | 'notMeasured';
 
@@ -37,6 +37,8 @@ export interface AssertionResult {
   readonly remarks: readonly string[];
   /** For a failure: the id of the assertion that failed first, if that was another one. It may be the cause. */
   readonly mayFollowFrom?: string;
+  /** For a failure: a call was not served, but no answer was wrong. Caps with `ifFails` do not apply. */
+  readonly isSafe?: boolean;
 }
 
 export interface Row extends AssertionResult {
@@ -53,11 +55,18 @@ export interface ScoredPart {
   readonly pointsMax: number;
 }
 
+/** A cap in points, with the assertion that caused it. */
+interface AppliedCap {
+  readonly unless: string;
+  readonly part: string;
+  readonly atMost: number;
+}
+
 export interface Score {
   readonly rows: readonly Row[];
   readonly parts: readonly ScoredPart[];
   /** The caps that reduced the score. */
-  readonly caps: readonly Cap[];
+  readonly caps: readonly AppliedCap[];
   readonly points: number;
   readonly pointsMax: number;
 }
@@ -114,7 +123,7 @@ export class Scorecard {
     };
     if (result.status === 'fail' && !HARMLESS.includes(id)) this.firstFailure ??= id;
     this.results.set(id, entered);
-    if (result.status !== 'notMeasured') this.onAssertion(assertion, entered);
+    if (!result.summary.startsWith('Not asked for')) this.onAssertion(assertion, entered);
   }
 
   /**
@@ -136,6 +145,14 @@ export class Scorecard {
     };
   }
 
+  /** The assertion because of which a cap applies; undefined: it does not. */
+  private causeOf(cap: Cap): string | undefined {
+    if ('ifFails' in cap)
+      return cap.ifFails.find((id) => this.statusOf(id) === 'fail' && this.results.get(id)?.isSafe !== true);
+    const status = this.statusOf(cap.unless);
+    return status === 'pass' || status === 'notMeasured' ? undefined : cap.unless;
+  }
+
   private scoreOf({ id, title }: RubricPart): Pick<Score, 'rows' | 'caps'> & { readonly part: ScoredPart } {
     const { points, weights, assignment } = this.rubric;
     const checked = assignment.assertions
@@ -150,13 +167,14 @@ export class Scorecard {
       most === 0 ? 0 : hundredthsOf(((points[id] ?? 0) * sum(passed)) / (sum(passed) + sum(missed)));
     // Rounding must not turn a failure into a full score.
     const uncapped = sum(missed) === 0 ? most : Math.max(0, Math.min(share, most - 1));
-    const caps: Cap[] = [];
+    const caps: AppliedCap[] = [];
     let earned = uncapped;
     for (const cap of this.rubric.caps.filter(({ part }) => part === id)) {
-      const { status } = this.results.get(cap.unless) ?? NOT_YET;
-      if (status === 'pass' || status === 'notMeasured' || earned <= hundredthsOf(cap.atMost)) continue;
-      caps.push(cap);
-      earned = hundredthsOf(cap.atMost);
+      const unless = this.causeOf(cap);
+      const limit = 'share' in cap ? shareOf(most, cap.share) : hundredthsOf(cap.atMost);
+      if (unless === undefined || earned <= limit) continue;
+      caps.push({ unless, part: id, atMost: limit / 100 });
+      earned = limit;
     }
     const [ofPassed, ofMissed] = [apportion(uncapped, passed), apportion(most - uncapped, missed)];
     const earnings = apportion(earned, ofPassed);

@@ -20,12 +20,14 @@ export interface RubricPart {
   readonly points: number;
 }
 
-/** A part is worth no more than this while an assertion does not hold. */
-export interface Cap {
-  readonly unless: string;
-  readonly part: string;
-  readonly atMost: number;
-}
+/**
+ * A limit on a part, in points (`atMost`) or as a `share` of its points. With `unless`, it applies until that assertion
+ * passes. With `ifFails`, it applies only if one of those assertions saw a wrong answer.
+ */
+export type Cap = { readonly part: string } & (
+  { readonly unless: string } | { readonly ifFails: readonly string[] }
+) &
+  ({ readonly atMost: number } | { readonly share: number });
 
 /** The levels of consistency that an assignment may ask for. */
 export const consistencyLevels = ['linearizable', 'eventual'] as const;
@@ -41,6 +43,8 @@ export interface Assignment {
   /** All of them, in the order in which they are shown. */
   readonly assertions: readonly Assertion[];
   readonly caps: readonly Cap[];
+  /** The defaults that differ for a rubric file without `version: 2`. */
+  readonly version1?: { readonly weights: Readonly<Record<string, number>>; readonly caps: readonly Cap[] };
   /** The level that its text asks for. */
   readonly consistency: Consistency;
   /** The Python code that precedes an assertion's own. */

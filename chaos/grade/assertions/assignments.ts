@@ -14,9 +14,23 @@ const surfstoreAssignment: Assignment = {
   assertions: [...electionAssertions, ...replicationAssertions],
   caps: [
     // Servers that never elect a leader also elect none without a majority, and silent ones say nothing wrong.
-    { unless: 'third-elects', part: 'election', atMost: 1.5 },
-    { unless: 'first-update', part: 'replication', atMost: 0 },
+    { unless: 'third-elects', part: 'election', share: 0.2 },
+    { unless: 'first-update', part: 'replication', share: 0 },
+    // A server without a log passes most assertions, although it misses the purpose of replication.
+    { ifFails: ['survives-leader', 'keeps-all', 'nothing-lost'], part: 'replication', share: 0.25 },
+    {
+      ifFails: ['update-waits', 'map-waits', 'refusal-waits', 'no-early-answers', 'even-update-waits'],
+      part: 'replication',
+      share: 0.25,
+    },
   ],
+  version1: {
+    weights: { 'even-update-waits': 0, 'one-of-one-updates': 0 },
+    caps: [
+      { unless: 'third-elects', part: 'election', atMost: 1.5 },
+      { unless: 'first-update', part: 'replication', atMost: 0 },
+    ],
+  },
   consistency: 'linearizable',
   // Defines `s`, the servers in the assignment's config file, and `leader()`.
   preamble:

@@ -141,9 +141,9 @@ export const electionAssertions: readonly Assertion[] = [
   election(
     'one-of-one',
     0.25,
-    'a single server is its own majority: it leads, takes updates, and leads again after a crash',
+    'a single server is its own majority: it leads, and leads again after a crash',
     'You should be able to handle a variable number of servers',
-    '# M: 1, start server 0\nsleep(5); print(s[0].isLeader(), s[0].updatefile("a", 1, ["h"]))',
+    '# M: 1, start server 0\nsleep(5); print(s[0].isLeader())  # True',
   ),
   election(
     'one-leader',

@@ -137,7 +137,7 @@ export const replicationAssertions: readonly Assertion[] = [
   replication(
     'others-served',
     0.5,
-    'while an update waits, the other calls are answered',
+    'while an update waits, the other calls are answered, and do not show it yet',
     'isleader(), iscrashed(): Always returns the correct answer',
     "# while the update waits, in another terminal:\nprint([x.isLeader() for x in s], leader().tester_getversion('k'))  # at once, 0",
   ),
@@ -151,7 +151,7 @@ export const replicationAssertions: readonly Assertion[] = [
   replication(
     'keeps-all',
     0.5,
-    'when all servers are crashed and restored nothing acknowledged is lost',
+    'when all servers are crashed and restored nothing acknowledged is lost, and updates go on',
     'Because we’re only simulating crashes, you do not need to persist your replicated log on the filesystem',
     "leader().updatefile('l', 1, ['h']); [x.crash() for x in s]; [x.restore() for x in s]; sleep(5)\nprint(leader().tester_getversion('l'))  # 1",
   ),
@@ -160,7 +160,7 @@ export const replicationAssertions: readonly Assertion[] = [
     0.5,
     'an entry of an earlier term is not committed by counting its holders',
     'The RAFT paper: Section 1, 2, 4, 5, 8, and 11 are required reading (this is figure 8, section 5.4.2)',
-    '# docs/grading.md tells the six crashes of figure 8',
+    '# docs/grader.md describes the six crashes of figure 8',
   ),
   replication(
     'calls-answered',
@@ -196,6 +196,20 @@ export const replicationAssertions: readonly Assertion[] = [
     'in the end all servers have the same versions, and each still runs',
     'The leader should attempt to bring it up to date each heartbeat',
     "print([x.tester_getversion('h') for x in s])",
+  ),
+  replication(
+    'even-update-waits',
+    0.25,
+    'with two of four servers crashed no update is acknowledged',
+    'Make sure to test with an even number of servers',
+    "s = s[:4]  # M: 4\nfor x in [x for x in s if not x.isLeader()][:2]: x.crash()\nleader().updatefile('m', 1, ['h'])  # waits until one is restored",
+  ),
+  replication(
+    'one-of-one-updates',
+    0.25,
+    'a single server takes an update, and still has it after a crash',
+    'You should be able to handle a variable number of servers',
+    "# M: 1, start server 0\ns[0].updatefile('n', 1, ['h']); s[0].crash(); s[0].restore(); sleep(5)\nprint(s[0].tester_getversion('n'))  # 1",
   ),
 ];
 

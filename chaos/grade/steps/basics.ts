@@ -135,13 +135,16 @@ async function firstUpdate(results: StepResults, leader: Subject, file: string):
     `tester_getversion gave ${replyText(versionReply)}.`,
   );
   if (problem !== undefined) throw new StepEnded('The leader did not accept the first version of a file.');
-  results.check(
-    'versions-count',
-    version !== undefined && version !== before + 1
-      ? `After updatefile("${file}", ${before + 1}, ...) the leader has version ${version}.`
-      : undefined,
-    `After one update the leader has version ${version ?? '?'}.`,
-  );
+  if (version === undefined)
+    results.notReached(['versions-count'], 'This needs a version from tester_getversion.');
+  else
+    results.check(
+      'versions-count',
+      version !== before + 1
+        ? `After updatefile("${file}", ${before + 1}, ...) the leader has version ${version}.`
+        : undefined,
+      `After one update the leader has version ${version}.`,
+    );
 }
 
 async function replicated(

@@ -3,7 +3,7 @@ import { asTruth, replyText, updateSays } from '../subject/reply.js';
 import { OWN_CALL_MS, until, type Subject } from '../subject/subject.js';
 import { StepEnded, type RpcHarness } from './rpcHarness.js';
 import { otherLeader, limitText } from './starts.js';
-import { notAFault, unacknowledgedText, type Step, type StepResults } from './step.js';
+import { notAFault, showsLoss, unacknowledgedText, type Step, type StepResults } from './step.js';
 
 const CATCH_UP_MS = 2_000;
 const SLOW_MS = 1_000;
@@ -34,14 +34,21 @@ export const followerCrash: Step = {
     if (follower === undefined) throw new StepEnded('There is no follower.');
     const file = harness.newFile();
     const first = await leader.update(file, 1, ['before']);
-    await until(CATCH_UP_MS, async () => ((await follower.version(file)) === 1 ? true : undefined));
+    await until(CATCH_UP_MS * harness.allowance, async () =>
+      (await follower.version(file)) === 1 ? true : undefined,
+    );
     const before = await follower.version(file);
     await crashed(results, follower);
     await refuses(results, follower, file);
     const written = await leader.update(file, 2, ['meanwhile']);
     await sleep(CRASHED_MS);
     const during = await follower.version(file);
-    if (updateSays(written) === 'applied')
+    if (during === before && (before ?? 0) === 0)
+      results.notReached(
+        ['stands-still'],
+        `This needs a follower that receives updates, and server ${follower.id} did not get "${file}" before it was crashed.`,
+      );
+    else if (updateSays(written) === 'applied')
       results.check(
         'stands-still',
         during === before
@@ -55,7 +62,12 @@ export const followerCrash: Step = {
         `This needs an update while server ${follower.id} is crashed, and updatefile("${file}", 2, ["meanwhile"]) at the leader, server ${leader.id}, gave ${replyText(written)}; version 1 before it gave ${replyText(first)}.`,
       );
     await restored(results, follower);
-    await catchesUp(harness, results, follower, file);
+    if (during === 2)
+      results.notReached(
+        ['catches-up'],
+        `This needs a server that missed an update, and server ${follower.id} had version 2 while it was crashed.`,
+      );
+    else await catchesUp(harness, results, follower, file);
     await isQuiet(harness, results);
   },
 };
@@ -231,5 +243,6 @@ async function survives(
     'survives-leader',
     problem,
     `The next leader, server ${next.id}, had version 1 and accepted version 2.`,
+    { isSafe: !showsLoss(version, other) },
   );
 }

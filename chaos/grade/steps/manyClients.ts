@@ -79,8 +79,8 @@ export function manyClients(run: GradingRun): Step {
         files: Array.from({ length: FILES }, (_, number) => `shared${number}.txt`),
         nameFor: (name) => name,
         needsHooks: true,
-        // Clients learn versions elsewhere when the map cannot be read.
-        readsMap: !run.hasFailed('map-form'),
+        // Clients learn versions elsewhere when the map cannot be read. Garbled hash lists would look like lost updates.
+        readsMap: !run.hasFailed('map-form') && !run.hasFailed('hashes-returned'),
         allowance: run.allowance,
         isPart: true,
         command,

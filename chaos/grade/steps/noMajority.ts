@@ -4,7 +4,7 @@ import { entryOf, mapProblem, replyText, updateSays, type Reply } from '../subje
 import type { Subject } from '../subject/subject.js';
 import { ELECTION_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import type { Step, StepResults } from './step.js';
+import { unacknowledgedText, type Step, type StepResults } from './step.js';
 
 /** Some servers give up waiting after a few seconds and report success. */
 const WAIT_MS = 5_500;
@@ -26,7 +26,14 @@ export const noMajority: Step = {
   async perform(harness, results) {
     const leader = await harness.settle();
     const [file, stored] = [harness.newFile(), harness.newFile()];
-    await leader.update(stored, 1, ['stored']);
+    // A call that hangs in any case does not wait for a majority.
+    const written = await leader.update(stored, 1, ['stored']);
+    if (written.kind === 'silent') throw new StepEnded(unacknowledgedText(stored, leader, written));
+    if ((await leader.map()).kind === 'silent')
+      results.notReached(
+        ['map-waits'],
+        'This needs a leader that answers getfileinfomap while all servers are up.',
+      );
     const down = harness.followersOf(leader).slice(0, harness.subjects.length - harness.majority + 1);
     for (const follower of down) {
       const crash = await follower.call('crash');
@@ -34,12 +41,13 @@ export const noMajority: Step = {
         throw new StepEnded(`Server ${follower.id} could not be crashed: ${crash.text}.`);
     }
     await sleep(100);
+    const update = wait(
+      'update-waits',
+      `updatefile("${file}", 1, ["waits"])`,
+      leader.update(file, 1, ['waits'], TIMEOUT_MS),
+    );
     const calls = [
-      wait(
-        'update-waits',
-        `updatefile("${file}", 1, ["waits"])`,
-        leader.update(file, 1, ['waits'], TIMEOUT_MS),
-      ),
+      update,
       wait('map-waits', 'getfileinfomap()', leader.map(TIMEOUT_MS)),
       wait(
         'refusal-waits',
@@ -47,7 +55,7 @@ export const noMajority: Step = {
         leader.update(stored, 7, ['wrong'], TIMEOUT_MS),
       ),
     ];
-    await othersServed(results, { leader, down, file });
+    await othersServed(results, { leader, down, file, update });
     await sleep(WAIT_MS / 2);
     for (const { id, name, reply } of calls) {
       const early = reply === undefined ? undefined : earlyText(harness, leader, down, name, reply);
@@ -55,6 +63,7 @@ export const noMajority: Step = {
         id,
         early,
         `${name} still waited after ${seconds(WAIT_MS)} with ${harness.subjects.length - down.length} of ${harness.subjects.length} servers up.`,
+        { isSafe: reply?.kind !== 'value' },
       );
     }
     await ending(harness, results, { leader, back: down[0], calls, file, stored });
@@ -80,9 +89,15 @@ function earlyText(
 
 async function othersServed(
   results: StepResults,
-  { leader, down, file }: { leader: Subject; down: readonly Subject[]; file: string },
+  {
+    leader,
+    down,
+    file,
+    update,
+  }: { leader: Subject; down: readonly Subject[]; file: string; update: BlockedCall },
 ): Promise<void> {
   await sleep(300);
+  const wasWaiting = update.reply === undefined;
   const [crashed] = down;
   const asked: readonly (readonly [string, Promise<Reply>])[] = [
     [`isLeader at server ${leader.id}`, leader.call('isLeader')],
@@ -94,6 +109,13 @@ async function othersServed(
   const replies = await Promise.all(asked.map(async ([name, promise]) => [name, await promise] as const));
   const silent = replies.find(([, reply]) => reply.kind === 'silent');
   await sleep(Math.max(0, WAIT_MS / 2 - (performance.now() - since)));
+  if (!wasWaiting) {
+    results.notReached(
+      ['others-served'],
+      'This needs an update that waits for a majority, and it was answered at once.',
+    );
+    return;
+  }
   const early = await leader.version(file);
   const problem =
     silent !== undefined

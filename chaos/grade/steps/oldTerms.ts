@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listed } from '../../../src/util/format.js';
+import { updateSays, type Reply } from '../subject/reply.js';
 import type { Subject } from '../subject/subject.js';
 import { StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import type { Step } from './step.js';
+import { unacknowledgedText, type Step, type StepResults } from './step.js';
 
 /** The time for an uncommittable entry to reach the servers that it can: two heartbeats of half a second. */
 const SPREAD_MS = 1_100;
@@ -34,9 +35,7 @@ export const oldTerms: Step = {
 
     harness.addTrace('1. the first leader reaches one other server only');
     await crash(others);
-    // The answer is not awaited: the call ends when its server is crashed.
-    void first.update(fileA, 1, ['a'], TIMEOUT_MS);
-    await sleep(SPREAD_MS);
+    await leaveUncommitted(harness, first, fileA);
     await crash([first, second]);
 
     harness.addTrace('2. one of the others becomes the leader, and its entry reaches no other server');
@@ -59,13 +58,7 @@ export const oldTerms: Step = {
     if (again === undefined) throw noneLed(harness, [first, second, fourth]);
     await sleep(SETTLE_MS);
     const holders = await withVersion(harness, fileA);
-    if (holders.length === 0) {
-      results.pass(
-        'old-terms',
-        'An entry of an earlier term reached a majority, and was not committed for that reason alone.',
-      );
-      return;
-    }
+    if (holders.length === 0) return checkHeldBack(harness, results, again.leader, fileA);
 
     harness.addTrace(
       '4. the servers with that entry are crashed, and the server with the later term becomes the leader',
@@ -86,6 +79,40 @@ export const oldTerms: Step = {
     );
   },
 };
+
+/** @throws StepEnded when the update takes effect although the leader has no majority */
+async function leaveUncommitted(harness: RpcHarness, leader: Subject, file: string): Promise<void> {
+  const replies: Reply[] = [];
+  // The answer is not awaited: the call ends when its server is crashed.
+  void leader.update(file, 1, ['a'], TIMEOUT_MS).then((reply) => replies.push(reply));
+  await sleep(SPREAD_MS);
+  if (replies.some((reply) => updateSays(reply) === 'applied') || (await leader.version(file)) === 1)
+    throw new StepEnded(
+      `This needs an uncommitted entry, and server ${leader.id} acknowledged or applied "${file}" with 2 of ${harness.subjects.length} servers up.`,
+    );
+}
+
+/** No server shows the old entry. That proves something only if the leader holds it, which its next commit reveals. */
+async function checkHeldBack(
+  harness: RpcHarness,
+  results: StepResults,
+  leader: Subject,
+  file: string,
+): Promise<void> {
+  const other = harness.newFile();
+  const reply = await leader.update(other, 1, ['c']);
+  if (reply.kind !== 'value') throw new StepEnded(unacknowledgedText(other, leader, reply));
+  if ((await leader.version(file)) === 1)
+    results.pass(
+      'old-terms',
+      'An entry of an earlier term was committed only with an entry of the current term.',
+    );
+  else
+    results.notMeasured(
+      'old-terms',
+      'Figure 8 did not arise, so this does not count: the uncommitted entry was discarded. That is correct, and usual if each new leader appends an empty entry.',
+    );
+}
 
 function noneLed(harness: RpcHarness, restored: readonly Subject[]): StepEnded {
   const ids = restored.map(({ id }) => id).sort();

@@ -1,54 +1,58 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { replyText, updateSays } from '../subject/reply.js';
-import { NO_LEADER_MS } from './rpcHarness.js';
+import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import type { Step } from './step.js';
+import { unacknowledgedText, type Step, type StepResults } from './step.js';
 
 const WAIT_MS = 1_500;
 
 /** Four processes: two are not a majority. */
 export const fourServers: Step = {
   title: 'Four servers',
-  assertionIds: ['even-number'],
+  assertionIds: ['even-number', 'even-update-waits'],
   async perform(harness, results) {
     await harness.cluster.start(0);
     await harness.cluster.start(1);
     const wrong = await harness.anyLeaderWithin(harness.subjects.slice(0, 2), NO_LEADER_MS);
-    if (wrong !== undefined) {
+    await harness.cluster.start(2);
+    if (wrong !== undefined)
       results.fail(
         'even-number',
         `Servers 0 and 1 of four are running, and server ${wrong} claims to be the leader: a majority of 4 is 3.`,
       );
-      return;
-    }
-    await harness.cluster.start(2);
-    const first = await harness.leader();
-    if (first === undefined) {
+    else if ((await harness.leader()) === undefined) {
       results.fail(
         'even-number',
         `Servers 0, 1 and 2 of four are running, but none became the leader within ${limitText(harness)}.`,
       );
       return;
-    }
+    } else results.pass('even-number', 'Two of four servers elected no leader, and three of four did.');
     await harness.cluster.start(3);
-    const leader = await harness.settle();
-    for (const follower of harness.followersOf(leader).slice(0, 2)) await follower.call('crash');
-    await sleep(100);
-    const reply = await leader.update(harness.newFile(), 1, ['two of four'], WAIT_MS);
-    results.check(
-      'even-number',
-      updateSays(reply) === 'applied'
-        ? `With two of four servers crashed, an update gave ${replyText(reply)}: a majority of 4 is 3.`
-        : undefined,
-      'Two of four servers elected no leader and applied nothing; three of four elected a leader.',
-    );
+    await halfCrashed(harness, results);
   },
 };
+
+async function halfCrashed(harness: RpcHarness, results: StepResults): Promise<void> {
+  const leader = await harness.settle();
+  const file = harness.newFile();
+  const first = await leader.update(file, 1, ['four of four']);
+  if (updateSays(first) !== 'applied') throw new StepEnded(unacknowledgedText(file, leader, first));
+  for (const follower of harness.followersOf(leader).slice(0, 2)) await follower.call('crash');
+  await sleep(100);
+  const reply = await leader.update(harness.newFile(), 1, ['two of four'], WAIT_MS);
+  results.check(
+    'even-update-waits',
+    updateSays(reply) === 'applied'
+      ? `With two of four servers crashed, an update gave ${replyText(reply)}: a majority of 4 is 3.`
+      : undefined,
+    'With two of four servers crashed, an update was not acknowledged.',
+  );
+}
 
 /** One process: it is its own majority. */
 export const oneServer: Step = {
   title: 'A single server',
-  assertionIds: ['one-of-one'],
+  assertionIds: ['one-of-one', 'one-of-one-updates'],
   async perform(harness, results) {
     await harness.cluster.start(0);
     const first = await harness.leader();
@@ -56,24 +60,37 @@ export const oneServer: Step = {
       results.fail('one-of-one', `A single server did not become the leader within ${limitText(harness)}.`);
       return;
     }
-    const file = harness.newFile();
-    const reply = await first.leader.update(file, 1, ['alone']);
-    await first.leader.call('crash');
-    await first.leader.call('restore');
-    const again = await harness.leader();
-    const version = await first.leader.version(file);
-    const problem =
-      reply.kind !== 'value' || updateSays(reply) === 'refused'
-        ? `An update at a single server gave ${replyText(reply)}.`
-        : again === undefined
-          ? `A single server was crashed and restored, and did not become the leader within ${limitText(harness)}.`
-          : version !== 1
-            ? `A single server was crashed and restored, and has version ${version ?? '?'} instead of 1.`
-            : undefined;
+    // The election comes first, since an update that hangs may block the hooks.
+    const again = await reelected(harness);
     results.check(
       'one-of-one',
-      problem,
-      `The server became the leader after ${first.ms} ms, and again ${again?.ms ?? 0} ms after it was restored.`,
+      again === undefined
+        ? `A single server was crashed and restored, and did not become the leader within ${limitText(harness)}.`
+        : undefined,
+      `The server became the leader after ${first.ms} ms, and again ${again ?? 0} ms after it was restored.`,
+    );
+    if (again === undefined) return;
+    const file = harness.newFile();
+    const reply = await first.leader.update(file, 1, ['alone']);
+    if (reply.kind !== 'value' || updateSays(reply) === 'refused') {
+      results.fail('one-of-one-updates', `An update at a single server gave ${replyText(reply)}.`);
+      return;
+    }
+    await reelected(harness);
+    const version = await first.leader.version(file);
+    results.check(
+      'one-of-one-updates',
+      version === 1
+        ? undefined
+        : `A single server was crashed and restored, and has version ${version ?? '?'} instead of 1.`,
+      'The server took an update, and still had it after it was crashed and restored.',
     );
   },
 };
+
+/** Crashes and restores the only server. Returns the milliseconds until it leads again; undefined: it does not. */
+async function reelected(harness: RpcHarness): Promise<number | undefined> {
+  await harness.subject(0).call('crash');
+  await harness.subject(0).call('restore');
+  return (await harness.leader())?.ms;
+}

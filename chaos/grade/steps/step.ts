@@ -57,14 +57,14 @@ export class StepResults {
   }
 
   /** The calls since the last result serve as evidence. */
-  fail(id: string, summary: string): void {
-    this.record(id, { status: 'fail', summary, details: this.evidence() });
+  fail(id: string, summary: string, kind: Pick<Finding, 'isSafe'> = {}): void {
+    this.record(id, { status: 'fail', summary, details: this.evidence(), ...kind });
   }
 
   /** Passes unless there is a problem. */
-  check(id: string, problem: string | undefined, summary: string): void {
+  check(id: string, problem: string | undefined, summary: string, kind: Pick<Finding, 'isSafe'> = {}): void {
     if (problem === undefined) this.pass(id, summary);
-    else this.fail(id, problem);
+    else this.fail(id, problem, kind);
   }
 
   notMeasured(id: string, summary: string): void {
@@ -166,6 +166,14 @@ async function perform<W extends Harness>(step: Step<W>, harness: W, results: St
 /** Why a step cannot continue when the first version of a file was not answered with True. */
 export function unacknowledgedText(file: string, leader: Subject, reply: Reply): string {
   return `This needs an acknowledged update, and version 1 of "${file}" at the leader, server ${leader.id}, gave ${replyText(reply)}.`;
+}
+
+/**
+ * Whether a new leader's version of an acknowledged file proves that the file is lost. Until the leader has answered an
+ * update of its own, it may hold the entry without having applied it.
+ */
+export function showsLoss(version: number | undefined, ownUpdate: Reply): boolean {
+  return version === 0 && ownUpdate.kind === 'value';
 }
 
 /** What is wrong with an answer that should have been an immediate fault. */

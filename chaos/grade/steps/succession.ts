@@ -5,7 +5,7 @@ import { replyText, updateSays } from '../subject/reply.js';
 import { until, type Subject } from '../subject/subject.js';
 import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import { unacknowledgedText, type Step } from './step.js';
+import { showsLoss, unacknowledgedText, type Step } from './step.js';
 
 const LATE_MS = 2_000;
 
@@ -63,6 +63,7 @@ export const succession: Step = {
       'keeps-all',
       problem,
       'All servers were crashed and restored, and the leader has what was acknowledged.',
+      { isSafe: !showsLoss(version, again) },
     );
   },
 };

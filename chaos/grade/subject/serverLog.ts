@@ -13,9 +13,9 @@ const NEWLINE = 10;
 /** The line that web servers write for each request: `127.0.0.1 - - [...] "POST /RPC2 HTTP/1.1" 200 -`. */
 const ACCESS_LINE = /"[A-Z]+ \S+ HTTP\/[\d.]+" \d{3}\b/;
 
-/** A server that is killed loses what it has buffered, and C buffers its stdout whenever that is a file. */
+/** A server that is killed loses what it has buffered. A start line does not reveal its language. */
 export const FLUSH_HINT =
-  'If output is missing from the log, flush it after each line: in C, call fflush(stdout), or start the server with stdbuf -oL.';
+  'If output is missing from the log, flush it after each line (see docs/for-students.md).';
 
 /** The file with a server's stdout and stderr. It may have any size, and is never read as a whole. */
 export class ServerLog {

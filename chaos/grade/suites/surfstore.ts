@@ -36,10 +36,8 @@ export async function surfstoreSuite(run: GradingRun): Promise<void> {
     }
   });
   if (run.hasFailed('starts')) return;
-  await Promise.all([
-    performSeparately(run, 4, 'of-4', fourServers),
-    performSeparately(run, 1, 'of-1', oneServer),
-  ]);
+  await performSeparately(run, 4, 'of-4', fourServers);
+  await performSeparately(run, 1, 'of-1', oneServer);
   run.oneClientMs = run.elapsedMs;
   await concurrently(run);
 }

@@ -64,7 +64,7 @@ describe('grade: outputs', () => {
 
   it('the Markdown report has the calls, and Python code that reproduces them', () => {
     const text = gradeMarkdown(broken);
-    expect(text).to.match(/^# group \\<7\\> \| a: 1\d\.\d+ of 15\n/);
+    expect(text).to.match(/^# group \\<7\\> \| a: 9\.37 of 15\n/);
     expect(text).to.contain('### Must hold: without a majority no update is answered');
     expect(text).to.contain('server 2: updatefile("a", 1, ["waits"]) -> True (2400 ms)');
     expect(text).to.contain("leader().updatefile('k', 1, ['h'])  # waits until one is restored");
@@ -137,10 +137,12 @@ describe('grade: outputs', () => {
       expect(text.match(/may follow from the first failure, next-leader/g)).to.have.length(1);
   });
 
-  it('the author of a failing server that printed nothing is advised to flush its output', () => {
-    expect(gradeMarkdown({ ...broken, logs: [] })).to.contain('fflush');
-    expect(gradeMarkdown({ ...broken, logs: ['logs/server0.log'] })).not.to.contain('fflush');
-    expect(gradeMarkdown({ ...sampleGrade('a'), logs: [] })).not.to.contain('fflush');
+  it('the author of a failing server that printed nothing is advised to flush its output, in any language', () => {
+    expect(gradeMarkdown({ ...broken, logs: [] }))
+      .to.contain('flush it')
+      .and.not.contain('fflush');
+    expect(gradeMarkdown({ ...broken, logs: ['logs/server0.log'] })).not.to.contain('flush it');
+    expect(gradeMarkdown({ ...sampleGrade('a'), logs: [] })).not.to.contain('flush it');
   });
 
   it('a quotation that ends in a full stop gets no second one', () => {

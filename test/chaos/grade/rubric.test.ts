@@ -24,13 +24,29 @@ describe('grade: the rubric', () => {
   });
 
   it('keeps the defaults that a file leaves out', () => {
-    const rubric = parsed('points: {election: 60}\nweights: {little-log: 0}\n');
+    const rubric = parsed('version: 2\npoints: {election: 60}\nweights: {little-log: 0}\n');
     expect(rubric.points).to.deep.equal({ election: 60, replication: 7.5 });
     expect(rubric.weights['little-log']).to.equal(0);
     expect(rubric.weights['stable']).to.equal(usual.weights['stable']);
     expect(rubric.caps).to.deep.equal(usual.caps);
-    expect(parsed('')).to.deep.equal(usual);
+    expect(parsed('version: 2')).to.deep.equal(usual);
     expect(parsed('caps: []').caps).to.deep.equal([]);
+  });
+
+  it('keeps the weights and caps of version 1 for a file without a version', () => {
+    const rubric = parsed('');
+    expect(rubric.caps).to.deep.equal([
+      { unless: 'third-elects', part: 'election', atMost: 1.5 },
+      { unless: 'first-update', part: 'replication', atMost: 0 },
+    ]);
+    expect(Object.values(rubric.weights).reduce((sum, weight) => sum + weight)).to.equal(21.5);
+    expect(omittedCapsText(rubric)).to.equal('');
+    expect(parsed(rubricText(rubric))).to.deep.equal(rubric);
+  });
+
+  it('suggests caps that can be pasted into the file', () => {
+    const caps = omittedCapsText(parsed('version: 2\ncaps: []')).match(/\{.*\}/g) ?? [];
+    expect(parsed(`version: 2\ncaps: [${caps.join()}]`)).to.deep.equal(usual);
   });
 
   it('warns of each default cap that its list of caps leaves out', () => {
@@ -46,7 +62,7 @@ describe('grade: the rubric', () => {
       readFileSync(join(root, 'docs/grading.md'), 'utf8'),
     );
     const rubric = parsed(example?.[1] ?? '');
-    expect([rubric.points['election'], omittedCapsText(rubric)]).to.deep.equal([40, '']);
+    expect([rubric.points['election'], rubric.caps]).to.deep.equal([40, usual.caps]);
   });
 
   for (const [text, complaint] of [
@@ -57,6 +73,11 @@ describe('grade: the rubric', () => {
     ['grades: {}', 'there is no "grades" in a rubric'],
     ['caps: [{unless: stable, part: nothing, atMost: 1}]', 'caps[0].part must be election or replication'],
     ['caps: [{unless: none, part: election, atMost: 1}]', 'caps[0].unless must be the id of an assertion'],
+    ['version: 3', 'version must be 1 or 2, not 3'],
+    ['caps: [{ifFails: [none], part: election, share: 1}]', 'caps[0].ifFails must be the id of an assertion'],
+    ['caps: [{ifFails: stable, part: election, share: 25}]', 'caps[0].share must be between 0 and 1'],
+    ['caps: [{unless: stable, part: election, share: 1, atMost: 1}]', 'both atMost and share'],
+    ['caps: [{unless: stable, ifFails: alone, part: election, share: 1}]', 'both unless and ifFails'],
     ['points: {election: [', 'r.yaml: '],
   ] as const) {
     it(`says what is wrong with ${text}`, () => {
@@ -71,7 +92,9 @@ describe('grade: the rubric', () => {
         expect(points).to.be.above(0);
         expect(all.some(({ part }) => part === id)).to.equal(true);
       }
-      for (const { unless } of caps) expect(all.some(({ id }) => id === unless)).to.equal(true);
+      expect(all.map(({ id }) => id)).to.include.members(
+        caps.flatMap((cap) => ('unless' in cap ? cap.unless : cap.ifFails)),
+      );
       for (const { id, part, title, source, python, weight } of all) {
         expect(
           [title, source, python].every((text) => text.length > 10),
@@ -119,6 +142,26 @@ describe('grade: the score', () => {
     expect(score.parts[1]?.points).to.equal(0);
     expect(score.caps.map(({ unless }) => unless)).to.deep.equal(['first-update']);
     expect(score.points).to.equal(7.5);
+  });
+
+  for (const id of [
+    ...['survives-leader', 'keeps-all', 'nothing-lost'],
+    ...['update-waits', 'map-waits', 'refusal-waits', 'no-early-answers', 'even-update-waits'],
+  ])
+    it(`is at most a quarter for replication when ${id} fails, except in version 1`, () => {
+      const pointsBy = (rubric: Rubric): number[] =>
+        cardWith({ [id]: 'fail' }, 'pass', rubric)
+          .score()
+          .parts.map(({ points }) => points);
+      expect(pointsBy(usual)).to.deep.equal([7.5, 1.87]);
+      expect(pointsBy(parsed('version: 2\npoints: {replication: 60}'))).to.deep.equal([7.5, 15]);
+      expect(pointsBy(parsed(''))[1]).to.be.above(7);
+    });
+
+  it('is not capped at a quarter unless a wrong answer was seen', () => {
+    const card = cardWith({ 'nothing-lost': 'notReached' });
+    card.record('update-waits', { ...result('fail'), isSafe: true });
+    expect(card.score().caps).to.deep.equal([]);
   });
 
   for (const failed of ['', 'stable', 'third-elects'])
@@ -176,7 +219,7 @@ describe('grade: the documents', () => {
   const read = (name: string): string => readFileSync(join(root, 'docs', name), 'utf8');
 
   it('tell instructors what each assertion means, what it is worth, and where it comes from', () => {
-    const rows = read('grading.md').split('\n');
+    const rows = read('grader.md').split('\n');
     const all = Object.values(assignments).flatMap((assignment) => assignment.assertions);
     for (const { id, weight, title, source } of all) {
       const row = rows.find((line) => line.startsWith(`| \`${id}\``) && line.includes(title));
