@@ -80,7 +80,11 @@ describe('grade: the grader', function () {
       execFileSync('python3', [join(servers, file), '--list'], { encoding: 'utf8' })
         .trim()
         .split('\n');
-    const names = [...listed('variants.py'), ...listed('keys_variants.py').map((name) => `keys:${name}`)];
+    const names = [
+      ...listed('variants.py'),
+      ...listed('hurried.py'),
+      ...listed('keys_variants.py').map((name) => `keys:${name}`),
+    ];
     const broken = Object.entries(subjects).filter(([, { expected }]) => expected.length > 0);
     expect(names).to.have.members(broken.map(([name]) => name));
     for (const [name, { assignment, expected }] of broken)
@@ -123,6 +127,22 @@ describe('grade: the grader', function () {
     );
     expect(await summaryOf(allLead, 'first-update')).to.contain(
       'servers 0, 1, 2, 3 and 4 claim to be the leader at the same time',
+    );
+  });
+
+  it('passes no assertion whose situation never arose, and charges early answers to replication alone', async () => {
+    const noLog = (ids: string): GraderRun =>
+      grade('python3 hurried.py no-log {config} {id}', servers, '--only', ids);
+    const [five, fewer] = [
+      noLog('others-served,old-terms'),
+      noLog('even-number,even-update-waits,one-of-one'),
+    ];
+    await Promise.all([five.program.closed, fewer.program.closed]);
+    expect(idsWith('notReached', resultIn(five.out))).to.deep.equal(['others-served', 'old-terms']);
+    expect(idsWith('pass', resultIn(fewer.out))).to.deep.equal(['even-number', 'one-of-one']);
+    expect(idsWith('fail', resultIn(fewer.out))).to.deep.equal(['even-update-waits']);
+    expect(fewer.program.stdout).to.match(
+      /Four servers[^]*✓ with four[^]*A single server[^]*✓ a single server/,
     );
   });
 

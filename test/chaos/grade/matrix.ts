@@ -1,4 +1,5 @@
 import type { AssignmentName } from '../../../chaos/grade/assertions/assertion.js';
+import type { GradeResult } from '../../../chaos/grade/result.js';
 
 /** Each broken server, and the assertions of which at least one must fail. */
 type Expectations = Readonly<Record<string, readonly string[]>>;
@@ -11,6 +12,7 @@ const surfstore: Expectations = {
   'empty-map-on-followers': ['followers-refuse'],
   'stores-refused-hashes': ['versions-checked'],
   'answers-without-majority': ['update-waits', 'map-waits'],
+  'fault-without-majority': ['update-waits'],
   'commits-old-terms': ['old-terms'],
   'applies-twice': ['versions-count'],
   'even-majority': ['even-number'],
@@ -41,6 +43,29 @@ const surfstore: Expectations = {
   hangs: ['alone', 'third-elects'],
   'does-not-start': ['starts'],
 };
+
+/** Servers that lose acknowledged updates, or answer without a majority. */
+const hurried: Expectations = {
+  'no-log': ['update-waits'],
+  'sends-once': ['update-waits'],
+  'election-only': ['survives-leader'],
+  'reads-from-memory': ['map-waits'],
+  'forgets-at-crash': ['keeps-all'],
+};
+
+/** Servers whose only fault endangers no data. */
+const minor: readonly string[] = [
+  'term-grows-while-crashed',
+  'busy-loops',
+  'floods-log',
+  'many-rpcs',
+  'dies-on-unknown-method',
+  'returns-none',
+  'map-as-two-dicts',
+  'hash-list-as-string',
+  'no-version-of-missing-file',
+  'fault-without-majority',
+];
 
 const keys: Expectations = {
   'keeps-to-itself': ['put-reaches-all'],
@@ -75,6 +100,10 @@ const ours = 'node dist/src/cli/main.js server {config} {id}';
 /** By name. */
 export const subjects: Readonly<Record<string, Subject>> = {
   honest: right('surfstore', 'python3 test/chaos/grade/servers/honest.py {config} {id}'),
+  'without-empty-entry': right(
+    'surfstore',
+    'python3 test/chaos/grade/servers/without_empty_entry.py {config} {id}',
+  ),
   // The others are reached through counting proxies, so that each server has another config file.
   ours: right('surfstore', ours),
   'keys:honest': right('keys', 'python3 test/chaos/grade/servers/keys.py {config} {id}'),
@@ -82,6 +111,26 @@ export const subjects: Readonly<Record<string, Subject>> = {
   'messages:ours': right('messages', ours),
   ...Object.fromEntries([
     ...broken('surfstore', 'variants.py', surfstore),
+    ...broken('surfstore', 'hurried.py', hurried),
     ...broken('keys', 'keys_variants.py', keys),
   ]),
 };
+
+/**
+ * What is wrong with the scores of these full runs. A hurried server must get all points for its election, at most a
+ * quarter of those for replication, and fewer in total than every server with a minor fault.
+ */
+export function rankingProblems(results: readonly GradeResult[]): string[] {
+  return results
+    .filter(({ name }) => name in hurried)
+    .flatMap(({ name, points, parts }) => [
+      ...parts
+        .filter((part) =>
+          part.id === 'election' ? part.points < part.pointsMax : part.points > part.pointsMax / 4,
+        )
+        .map((part) => `${name} has ${part.points} of ${part.pointsMax} for ${part.id}`),
+      ...results
+        .filter((other) => minor.includes(other.name) && other.points <= points)
+        .map((other) => `${name} has ${points} points, and ${other.name} only ${other.points}`),
+    ]);
+}

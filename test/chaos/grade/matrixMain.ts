@@ -3,10 +3,11 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { durationText, type GradeResult } from '../../../chaos/grade/result.js';
-import { subjects } from './matrix.js';
+import { rankingProblems, subjects } from './matrix.js';
 
 // Grades the servers of test/chaos/grade/servers and ours. Reports whether each broken server failed an expected
-// assertion, and whether the correct ones got the full score.
+// assertion, whether the correct ones got the full score, and, without --quick, whether grave faults cost more than
+// minor ones.
 //
 //   npm run grade-matrix -- [--quick] [--parallel N] [--runs N] [--spin N] [--budget TIME] [NAME...]
 //
@@ -40,6 +41,7 @@ const budget = optionOf('--budget') ?? '4m';
 const named = process.argv.slice(2).filter((word) => !/^(--|\d)/.test(word));
 const variants = named.length > 0 ? named : Object.keys(subjects);
 const out = mkdtempSync(join(tmpdir(), 'surfstore-matrix-'));
+const fullRuns: GradeResult[] = [];
 
 async function grade({ variant, run }: Plan): Promise<Line> {
   const since = performance.now();
@@ -56,6 +58,7 @@ async function grade({ variant, run }: Plan): Promise<Line> {
   if (!existsSync(join(folder, 'grade.json')))
     return { variant, run, ok: false, text: 'the grader left no result', seconds };
   const result = JSON.parse(readFileSync(join(folder, 'grade.json'), 'utf8')) as GradeResult;
+  if (only.length === 0) fullRuns.push({ ...result, name: variant });
   const idsOf = (status: string): string[] =>
     result.rows.filter((row) => row.status === status).map(({ assertion }) => assertion.id);
   const failed = idsOf('fail');
@@ -92,4 +95,6 @@ writeFileSync(join(out, 'matrix.json'), `${JSON.stringify(lines, null, 2)}\n`);
 process.stdout.write(
   `${lines.filter(({ ok }) => ok).length} of ${lines.length} as expected; results in ${out}\n`,
 );
-process.exitCode = lines.every(({ ok }) => ok) ? 0 : 1;
+const problems = rankingProblems(fullRuns);
+for (const problem of problems) process.stdout.write(`NOT ranked as expected: ${problem}\n`);
+process.exitCode = problems.length === 0 && lines.every(({ ok }) => ok) ? 0 : 1;

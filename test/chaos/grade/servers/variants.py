@@ -9,6 +9,7 @@ import random
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from xmlrpc.client import Fault
 
 from honest import Listener, Raft
@@ -113,6 +114,14 @@ class AnswersWithoutMajority(Raft):
         with self.lock:
             self.check_leads()
             return self.apply(["map"])
+
+
+@variant("fault-without-majority")
+class FaultWithoutMajority(Raft):
+    """Gives up waiting for a majority after a while, and says so."""
+
+    def propose(self, operation):
+        return ThreadPoolExecutor(1).submit(super().propose, operation).result(timeout=4)
 
 
 @variant("commits-old-terms")
