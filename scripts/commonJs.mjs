@@ -39,5 +39,7 @@ await build({
   platform: 'node',
   target: 'node20',
   format: 'cjs',
+  // Jest runs `import()` only with an experimental flag.
+  supported: { 'dynamic-import': false },
   logLevel: 'error',
 });

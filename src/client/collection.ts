@@ -6,7 +6,7 @@ import { isAttributesEntry } from '../protocol/treeNames.js';
 import type { RevertStore } from '../revert/store.js';
 import { cancellable } from './cancellation.js';
 import { abortError, conflict, revisionMismatch } from './errors.js';
-import type { FairLock } from './fairLock.js';
+import type { FairLock } from './lock.js';
 import { requireOptions } from './strictOptions.js';
 import type { MetadataClient } from './metadataClient.js';
 import type { OperationOptions } from './operation.js';

@@ -9,6 +9,7 @@ import { ClientError, isLeaseNotFound } from './errors.js';
 import { CALLER, HELD, RENEWALS } from './internals.js';
 import { KeepAlive, USABLE_SHARE } from './keepAlive.js';
 import {
+  type FairLock,
   type Lock,
   type LockOptions,
   LockWait,
@@ -21,12 +22,6 @@ import {
 } from './lock.js';
 import type { MetadataClient } from './metadataClient.js';
 import type { OperationOptions } from './operation.js';
-
-/** The result of {@link Client.lock}. Pass it as the option `lock` of each write that it protects. */
-export interface FairLock extends Lock {
-  /** The conditions that the option `lock` adds to a write. They are true for as long as the lock is held. */
-  readonly fence: readonly KeyStep[];
-}
 
 /** Waits until the lock is acquired. A waiter that loses its lease, as in an outage, queues again. @throws ClientError */
 export async function acquireFairLock(

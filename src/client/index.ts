@@ -31,7 +31,6 @@ export { connect, type Client, type RevertOptions } from './connect.js';
 export type { KeyEntry, Keys, SetOptions } from './keys.js';
 export type { FileContent, Files } from './files.js';
 export type { Change, Collection, Progress, ReadOptions, WatchOptions, WriteOptions } from './collection.js';
-export type { FairLock } from './fairLock.js';
 export type { RevertFlags } from '../revert/request.js';
 export type { RevertResult } from '../revert/result.js';
 export type { Addresses, ClientSettings, ClusterLocation, SurfStoreClientOptions } from './options.js';
@@ -48,7 +47,7 @@ export {
 } from './metadataClient.js';
 export type { WatchBatch } from './feed.js';
 export type { Lease } from './lease.js';
-export type { Lock, LockOptions } from './lock.js';
+export type { FairLock, Lock, LockOptions } from './lock.js';
 export {
   ClientError,
   isCompacted,

@@ -71,6 +71,12 @@ export interface Lock {
   release(options?: OperationOptions): Promise<boolean>;
 }
 
+/** The result of {@link Client.lock}. Pass it as the option `lock` of each write that it protects. */
+export interface FairLock extends Lock {
+  /** The conditions that the option `lock` adds to a write. They are true for as long as the lock is held. */
+  readonly fence: readonly KeyStep[];
+}
+
 /** What a lock needs from its client. */
 export interface LockClient {
   transact(steps: readonly KeyStep[], options: OperationOptions): Promise<TransactionOutcome>;

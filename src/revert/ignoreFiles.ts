@@ -1,5 +1,4 @@
 // A revert never publishes an ignored file: it removes no ignore rule, and restores no file that a newer rule ignores.
-import ignore from 'ignore';
 import { liveRecord, type NamedRecord } from '../protocol/records.js';
 import {
   CONFLICT_COPY,
@@ -50,7 +49,7 @@ export async function respectIgnoreRules(
     }
     if (now === undefined) {
       // Only a file that is deleted now can become public again.
-      for (const name of [...plan.steps.keys()].filter(matcherOf(file, ['*'])))
+      for (const name of [...plan.steps.keys()].filter(await matcherOf(file, ['*'])))
         if (liveRecord(present.records.get(name)) === undefined)
           refuse(
             plan,
@@ -60,7 +59,7 @@ export async function respectIgnoreRules(
       continue;
     }
     if (now.join('\n') === then?.join('\n')) continue;
-    const [isIgnored, wasIgnored] = [matcherOf(file, now), matcherOf(file, then ?? [])];
+    const [isIgnored, wasIgnored] = [await matcherOf(file, now), await matcherOf(file, then ?? [])];
     const rule = `a rule in ${JSON.stringify(file)}`;
     if (plan.steps.has(file))
       for (const name of plan.newer.filter((each) => wasIgnored(each) && !isIgnored(each)))
@@ -99,7 +98,9 @@ export function ignoresAllOf(next: Rules, rules: Rules): boolean {
   });
 }
 
-function matcherOf(file: string, rules: Rules): (name: string) => boolean {
+async function matcherOf(file: string, rules: Rules): Promise<(name: string) => boolean> {
+  // The client library needs no other package, so this one is loaded on first use.
+  const { default: ignore } = await import('ignore');
   const folder = directoryOf(file) === '' ? '' : `${directoryOf(file)}/`;
   const matcher = ignore().add(rules);
   return (name) => {

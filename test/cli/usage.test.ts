@@ -136,7 +136,7 @@ describe('command line: the default cluster', () => {
 
 describe('command line: mistakes', () => {
   for (const [line, message] of [
-    ['kv add', 'Did you mean kv put?'],
+    ['kv add', 'Did you mean kv set?'],
     ['ls', 'Did you mean files?'],
     ['statsu', 'Did you mean status?'],
     [

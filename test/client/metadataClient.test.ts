@@ -253,6 +253,7 @@ describe('the client for records, feeds and transactions', () => {
 
   describe('a lock', () => {
     const write = [{ key: 'k', ifRevision: 0, value: null, ttl_ms: 60_000 }];
+    const noContenders = page(6, true);
 
     it('waits for the removal of its own key, acts on every page, and is released on its token', async () => {
       await start([
@@ -262,15 +263,25 @@ describe('the client for records, feeds and transactions', () => {
           page(4, true, '-k2@4'),
           page(5, true, '-k@5'),
           applied(6),
+          noContenders,
           applied(7),
         ],
       ]);
       const lock = await client.lock('k', { ttlMs: 60_000 });
+      await until('contenders are listed', () => sent('prefix').includes('k/'));
       expect([lock.revision, lock.signal.aborted]).to.deep.equal([6, false]);
       expect(await lock.release()).to.equal(true);
       expect(lock.signal.aborted).to.equal(true);
       const release = [{ key: 'k', ifRevision: 6, delete: true }];
-      expect(sent('steps')).to.deep.equal([write, undefined, undefined, undefined, write, release]);
+      expect(sent('steps')).to.deep.equal([
+        write,
+        undefined,
+        undefined,
+        undefined,
+        write,
+        undefined,
+        release,
+      ]);
     });
 
     it('is tried again if the key was removed before the listing, and is lost when the client is closed', async () => {
@@ -287,11 +298,11 @@ describe('the client for records, feeds and transactions', () => {
     });
 
     it('is renewed, also after a refusal, and is lost when the condition of a renewal fails', async () => {
-      await start([[applied(4), { page: 400 }, applied(5), conflict]]);
+      await start([[applied(4), noContenders, { page: 400 }, applied(5), conflict]]);
       const { signal } = await client.lock('k', { ttlMs: 1_500 });
       await once(signal, 'abort');
       expect(String(signal.reason)).to.include('its key has expired, or was changed');
-      expect(sent('steps').slice(1)).to.deep.equal(Array(3).fill([{ key: 'k', ifRevision: 4, renew: true }]));
+      expect(sent('steps').slice(2)).to.deep.equal(Array(3).fill([{ key: 'k', ifRevision: 4, renew: true }]));
     });
 
     it('is lost when no renewal is answered in time', async () => {

@@ -151,7 +151,7 @@ describe('the package', function () {
         cpSync(join(root, path), join(folder, 'node_modules', 'surfstore', path));
       const files = readPages()
         .flatMap(blocksOf)
-        .filter(({ language }) => language === 'ts')
+        .filter(({ language, notRun = '' }) => language === 'ts' && !notRun.startsWith('an excerpt of'))
         .map(({ page, line, text }) => {
           const file = join(folder, `${page.replaceAll('/', '-')}-${line}.mts`);
           writeFileSync(file, text);

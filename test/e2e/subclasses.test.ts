@@ -85,6 +85,8 @@ for (const [build, folder, load] of [
           new (...args: string[]) => object
         >;
         for (const [name, members] of declaredMembers(pathOf(entry, '.d.ts'))) {
+          // A class that is exported only as a type has no subclasses, whose members could collide with its own.
+          if (!(name in exported)) continue;
           seen.push(name);
           const [hidden, open] = [true, false].map((isHidden) =>
             members

@@ -69,7 +69,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a snapshot of level 1 leaves the old format',
     storage,
-    "        await this.makeFitFor(this.levelIn(snapshot.chunks.at(0) ?? ''));\n",
+    '        await this.makeFitFor(this.levelIn(first));\n',
     '',
   ],
   [

@@ -1,6 +1,8 @@
 import { expect } from 'chai';
 import { burstText } from '../../../src/protocol/activity.js';
-import { type ActivityQuery, summarize } from '../../../src/server/revisions/activity.js';
+import { type ActivityQuery, activityOf } from '../../../src/server/revisions/activity.js';
+import { buildAnswer } from '../../../src/server/service/answerMemory.js';
+import { NEVER_HANGS_UP } from '../../../src/server/service/context.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { stateWithHistory, transact } from '../stateMachine/revisedStates.js';
 import { put, remove } from '../stateMachine/serviceStates.js';
@@ -10,10 +12,10 @@ const second = (seconds: number): Command => ({ type: 'dateHistory', atMs: 1_000
 /** The first command has revision 3. */
 async function linesOf(commands: Command[], query: Partial<ActivityQuery> = {}, prefixes = ['']) {
   const state = stateWithHistory(1_000_000, ...commands);
-  const { bursts, more, truncated } = await summarize(
-    state,
-    { of: 'keys', prefix: '', since: undefined, limit: 30, ...query },
-    prefixes,
+  const { bursts, more, truncated } = await buildAnswer(NEVER_HANGS_UP, (reserve) =>
+    activityOf(state, { of: 'keys', prefix: '', since: undefined, limit: 30, ...query }, prefixes, reserve, {
+      caller: NEVER_HANGS_UP,
+    }),
   );
   return [
     ...bursts.map((burst) => `${burst.before} ${burstText('keys', burst)}`),
