@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes a folder and the store equal, once: the client of the course, see docs/sync.md. Installs and builds first when
+# Makes a folder and the store equal, once: the client of the course, see docs/teams/files.md. Installs and builds first when
 # needed.
 
 usage='usage: run-client.sh HOST:PORT BASEDIR BLOCKSIZE [flags...]

@@ -4,7 +4,7 @@
 usage='usage: run-tester.sh --start LINE [--cwd DIR] [flags...]
   LINE   how one server is started, with {config} and {id} in it:
          ./run-tester.sh --cwd ~/my-project --start '"'"'python3 server.py {config} {id}'"'"'
-  flags  run-tester.sh --help lists them; docs/for-students.md and docs/grader.md explain them'
+  flags  run-tester.sh --help lists them; docs/course/students.md and docs/reference/grader.md explain them'
 
 # Follows links to this script, to find the tree that it belongs to.
 self=${BASH_SOURCE:-$0}

@@ -11,11 +11,11 @@ info:
 
     Later versions may add members of any type to the objects in the answers: ignore those that you do not know.
 
-    The dashboard at `/ui/` is a page for people (docs/monitoring.md); what it asks for may change with it.
-    The routes under `/v3/` follow the specification of etcd's JSON gateway (docs/etcd.md).
+    The dashboard at `/ui/` is a page for people (docs/teams/monitoring.md); what it asks for may change with it.
+    The routes under `/v3/` follow the specification of etcd's JSON gateway (docs/teams/etcd.md).
 
     A server with `--tokens` answers a request without a valid token with 401, and one whose token is too low or
-    lacks the prefix with 403, each with a line of text that begins with `notAllowed` (see docs/reference.md).
+    lacks the prefix with 403, each with a line of text that begins with `notAllowed` (see docs/reference/interfaces.md).
 
     Only `/keys`, `/values` and `/files` evaluate `If-Match` and `If-None-Match` in a write.
     Any other such condition, and
@@ -225,7 +225,7 @@ paths:
       operationId: getRecords
       summary: The records of up to 1,000 files and keys, all as of one revision
       description: |
-        Linearizable, on any server, from feature level 2 on (docs/revisions.md).
+        Linearizable, on any server (docs/reference/revisions.md).
       requestBody:
         required: true
         content:
@@ -347,7 +347,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/Deleted' }
@@ -378,7 +378,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/VersionPage' }
@@ -403,7 +403,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/HistoryStatus' }
@@ -432,7 +432,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/HistoryStatus' }
@@ -460,7 +460,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/HistoryStatus' }
@@ -489,7 +489,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/Hold' }
@@ -517,7 +517,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/LeasePage' }
@@ -546,7 +546,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/Lease' }
@@ -574,7 +574,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/Lease' }
@@ -601,7 +601,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema:
@@ -633,7 +633,7 @@ paths:
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
-          description: The result; see docs/history.md.
+          description: The result; see docs/reference/history.md.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/Deleted' }
@@ -1227,7 +1227,7 @@ paths:
             default: 10000
       responses:
         '200':
-          description: The lines of a backup (docs/reference.md). Only the last one shows that the answer is whole.
+          description: The lines of a backup (docs/reference/interfaces.md). Only the last one shows that the answer is whole.
           content:
             application/jsonl:
               schema:
@@ -1379,7 +1379,7 @@ components:
         enum: ['*']
   headers:
     ETag:
-      description: The revision of the key in double quotes, from feature level 2 on.
+      description: The revision of the key in double quotes.
       schema:
         type: string
   responses:
@@ -1673,7 +1673,7 @@ components:
           type: integer
           description: The position, from 0, of the first step whose condition has failed.
     Moment:
-      description: A revision, or a time in ISO 8601 with its zone. Needs history (docs/history.md).
+      description: A revision, or a time in ISO 8601 with its zone. Needs history (docs/reference/history.md).
       oneOf: [{ type: integer }, { type: string }]
     LeaseId: { type: string, description: A number of up to 63 bits. }
     Deleted:

@@ -1,4 +1,4 @@
-"""A client of SurfStore that needs only the standard library. Copy it; recipes.md shows its use."""
+"""A client of SurfStore that needs only the standard library. Copy it; teams/recipes.md shows its use."""
 import http.client
 import json
 import os

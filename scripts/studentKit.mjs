@@ -8,8 +8,8 @@ import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'no
 import { dirname, join, resolve } from 'node:path';
 import { build } from 'esbuild';
 
-const GUIDE = 'docs/for-students.md';
-const PAGES = [GUIDE, 'docs/grader.md'];
+const GUIDE = 'docs/course/students.md';
+const PAGES = [GUIDE, 'docs/reference/grader.md'];
 const COPIED = [
   ...PAGES,
   'dist/web/raft.html',

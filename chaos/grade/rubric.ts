@@ -93,7 +93,7 @@ function assertionIdsOf(cap: Cap): readonly string[] {
 export function rubricText({ version, points, weights, caps }: Rubric): string {
   const head =
     '# What each assertion is worth: its weight, relative to the other weights of its part.\n' +
-    '# A weight of 0 makes it a remark. Omitted values keep their defaults. docs/grader.md describes each assertion.\n' +
+    '# A weight of 0 makes it a remark. Omitted values keep their defaults. docs/reference/grader.md describes each assertion.\n' +
     '# A list of caps replaces all default caps.\n';
   return head + stringify({ version, points, weights, caps });
 }

@@ -19,7 +19,7 @@ const EXIT = { pass: 0, fail: 1, usage: 2, unknown: 3 } as const;
 
 const HELP = `
 The history is JSON Lines: a header, then one operation per line. The chaos
-monkey writes such a file as history.jsonl. chaos/README.md defines the format.
+monkey writes such a file as history.jsonl. docs/reference/chaos.md defines the format.
 
 Exit codes:
   0  linearizable

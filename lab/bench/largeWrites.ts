@@ -1,4 +1,4 @@
-/** Measures how the largest writes that a server accepts disturb a cluster: see docs/performance.md. */
+/** Measures how the largest writes that a server accepts disturb a cluster: see docs/internals/performance.md. */
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Argument, Command } from 'commander';

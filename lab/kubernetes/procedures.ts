@@ -1,4 +1,4 @@
-// The procedures of "On Kubernetes" in docs/operating.md, while a client writes.
+// The procedures of docs/teams/kubernetes.md, while a client writes.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -95,7 +95,7 @@ async function runJob(site: Installation, name: string): Promise<string> {
 
 /** The first block of commands under a heading of the manual. A script of the manifests runs with our `kubectl`. */
 function commandsUnder(heading: string, ...scriptArguments: readonly string[]): string {
-  const [, section = ''] = readFileSync(join(root, 'docs', 'operating.md'), 'utf8').split(`\n${heading}\n`);
+  const [, section = ''] = readFileSync(join(root, 'docs/teams/kubernetes.md'), 'utf8').split(`${heading}\n`);
   const commands = /```sh\n(.*?)```/s.exec(section)?.[1] ?? assert.fail(`no commands under ${heading}`);
   return commands.replace('sh roll.sh', `(set -- ${scriptArguments.join(' ')}; . ./roll.sh)`);
 }
@@ -113,7 +113,7 @@ async function outlastsFailures(site: Installation, job: string): Promise<void> 
 }
 
 async function install(site: Installation): Promise<void> {
-  await site.change(commandsUnder('## On Kubernetes'));
+  await site.change(commandsUnder('# On Kubernetes'));
   await site.reconcile();
   await assert.rejects(
     site.admit('plain', { containers: [{ name: 'plain', image: 'plain' }] }),
@@ -140,17 +140,17 @@ async function upgradeWithServerDown(site: Installation): Promise<void> {
     kubectl -n surfstore wait statefulset/surfstore --for 'jsonpath={.spec.updateStrategy.rollingUpdate.partition}=0'
     sed -i 's/newTag: [^ ]*/newTag: next/' kustomization.yaml`);
   await site.stop(0);
-  await assert.rejects(site.rollOut(commandsUnder('### Update the pods', '5s')), /ended with 1/);
+  await assert.rejects(site.rollOut(commandsUnder('## Update the pods', '5s')), /ended with 1/);
   // The script stops at the first pod if that one is down, and at the health check if another one is.
   await site.start(0);
   await site.ready(0);
   await site.stop(1);
-  await assert.rejects(site.rollOut(commandsUnder('### Update the pods', '5s')), /degraded/);
+  await assert.rejects(site.rollOut(commandsUnder('## Update the pods', '5s')), /degraded/);
   await site.start(1);
 }
 
 async function upgrade(site: Installation): Promise<void> {
-  await site.rollOut(commandsUnder('### Update the pods'));
+  await site.rollOut(commandsUnder('## Update the pods'));
   for (const index of ALL) assert.match(site.pod(index).template.spec.containers[0].image, /:next$/);
 }
 

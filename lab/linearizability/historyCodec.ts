@@ -20,13 +20,13 @@ export class HistoryFormatError extends Error {
   constructor(
     readonly line: number,
     readonly problem: string,
-    readonly fix = 'chaos/README.md lists the members of each kind of operation',
+    readonly fix = 'docs/reference/chaos.md lists the members of each kind of operation',
   ) {
     super(`line ${line}: ${problem}`);
   }
 }
 
-/** The history as JSON Lines (`chaos/README.md`): a header, then one operation per line, each line ended. */
+/** The history as JSON Lines (`docs/reference/chaos.md`): a header, then one operation per line, each line ended. */
 export function encodeHistory(operations: readonly Operation[]): string {
   return `${headerLine}\n${operations.map((operation) => `${JSON.stringify(operation)}\n`).join('')}`;
 }

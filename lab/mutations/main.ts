@@ -7,7 +7,7 @@ import { listing, report, resultLine } from './report.js';
 import { isKilled, runMutations } from './runner.js';
 import { allSuites, explorer, revisionSimulator, type Suite } from './suites.js';
 
-// Injects bugs, one at a time, and expects the tests to detect each. See docs/verification.md.
+// Injects bugs, one at a time, and expects the tests to detect each. See docs/internals/verification.md.
 
 const usage = `usage: npm run mutations -- [--list] [--only ID,...] [--sample N [--seed N]] [--jobs N] [--seeds N] [--suites NAME,...]
   --list    list the mutations with their sources, and run none

@@ -3,7 +3,7 @@ import { LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { until } from '../cluster/waiting.js';
 import type { Testbed } from './testbed.js';
 
-/** Inspects and changes the cluster through its public commands, as docs/operating.md describes. */
+/** Inspects and changes the cluster through its public commands, as docs/teams/operating.md describes. */
 export class Operator {
   /** Set while a second fault is in progress, during which the cluster may be unavailable. Resolves at its end. */
   disturbance: Promise<void> | undefined;

@@ -3,7 +3,7 @@ import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { FoldersRun, type FoldersPlan } from './folders/foldersRun.js';
 import { stopEverything } from '../cluster/cluster.js';
 
-// Two real folders on a real cluster: their clients are killed, or their servers are crashed. See docs/verification.md.
+// Two real folders on a real cluster: their clients are killed, or their servers are crashed. See docs/internals/verification.md.
 
 interface Flags extends Omit<FoldersPlan, 'faults' | 'say'> {
   readonly chaos?: string;

@@ -1,4 +1,4 @@
-# See "On Kubernetes" in docs/operating.md. The host names in cluster.txt contain the namespace.
+# See docs/teams/kubernetes.md. The host names in cluster.txt contain the namespace.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: surfstore

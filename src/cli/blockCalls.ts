@@ -66,7 +66,7 @@ export class BlockCallError extends Error {
 }
 
 /**
- * Requests about blocks that a command sends to individual servers (docs/blocks.md). A request has no deadline as long
+ * Requests about blocks that a command sends to individual servers (docs/reference/blocks.md). A request has no deadline as long
  * as its server answers liveness probes.
  */
 export class BlockCalls {

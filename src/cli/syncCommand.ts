@@ -87,7 +87,7 @@ interface SyncJob extends SyncArguments {
 export function syncCommand(program: Command): void {
   program
     .command('sync')
-    .description('synchronize a folder with the store in both directions; see docs/sync.md')
+    .description('synchronize a folder with the store in both directions; see docs/teams/files.md')
     .argument('<server>', CLUSTER_HELP)
     .argument('<folder>', 'the folder; its subfolders are skipped without --tree')
     .argument('[blocksize]', 'block size in bytes', parseBlockSize, SYNC_BLOCK_BYTES)

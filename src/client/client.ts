@@ -141,7 +141,7 @@ export class SurfStoreClient {
    * Like {@link updateFile}, with a request id chosen by the caller. The update takes effect once, however often it is
    * sent with this id, even by another client or after a restart.
    *
-   * The option `epoch` is the epoch of [block garbage collection](../../docs/blocks.md) that the servers reported before the file's
+   * The option `epoch` is the epoch of [block garbage collection](../../docs/reference/blocks.md) that the servers reported before the file's
    * blocks were sent. If the epoch has changed, the update is `refused` with a message that begins with `epochMoved`.
    *
    * @param request a unique string, such as a UUID
@@ -276,7 +276,7 @@ export class SurfStoreClient {
    * Returns the members of the cluster according to the leader. With the option `server`, asks only that server, which
    * answers from its own log even without a majority.
    *
-   * @throws {@link ClientError} for which {@link isUnsupported} is true if the servers run an earlier release
+   * @throws {@link ClientError} for which {@link isUnsupported} is true if the servers must be upgraded first
    */
   members({
     server,
@@ -379,7 +379,7 @@ export type KeyValueClientOptions = SurfStoreClientOptions;
 
 /** The options of {@link KeyValueClient.delete}. */
 export interface DeleteOptions extends OperationOptions {
-  /** Writes only if the key has this [revision](../../docs/revisions.md); 0 means that the key must not exist. */
+  /** Writes only if the key has this [revision](../../docs/reference/revisions.md); 0 means that the key must not exist. */
   readonly ifRevision?: number;
 }
 
@@ -470,7 +470,7 @@ export class KeyValueClient {
    */
   put(key: string, value: Storable, options?: OperationOptions): Promise<void>;
   /**
-   * Stores a value under a condition, or with a time to live. Both need feature level 2.
+   * Stores a value under a condition, or with a time to live.
    *
    * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
    */
@@ -502,7 +502,7 @@ export class KeyValueClient {
    */
   delete(key: string, options?: OperationOptions): Promise<boolean>;
   /**
-   * Deletes a key under a condition, which needs feature level 2.
+   * Deletes a key under a condition.
    *
    * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
    */

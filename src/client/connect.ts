@@ -30,7 +30,7 @@ export interface RevertOptions extends RevertFlags, OperationOptions {
 
 /**
  * Returns a client of the cluster at these addresses. The client connects at its first call.
- * [Getting started](../../docs/start.md#from-javascript-or-typescript) has an example.
+ * [Getting started](../../docs/teams/start.md#from-javascript-or-typescript) has an example.
  *
  * @throws TypeError for a malformed address
  * @group The client
@@ -75,7 +75,7 @@ export class Client {
   }
 
   /**
-   * Acquires a [fair lock](../../docs/locks.md), which serves waiters in order, and also excludes etcd's clients and plain
+   * Acquires a [fair lock](../../docs/teams/locks.md), which serves waiters in order, and also excludes etcd's clients and plain
    * locks. `ttlMs` is 10,000 by default. Without `deadlineMs`, the call waits for other holders and through outages.
    *
    * @throws {@link ClientError} for which {@link isConflict} is true if the lock is still held after `deadlineMs`
@@ -88,7 +88,7 @@ export class Client {
   }
 
   /**
-   * [Reverts](../../docs/undo.md) files or keys to a past moment, by writing new versions. A revert is not atomic: check
+   * [Reverts](../../docs/teams/undo.md) files or keys to a past moment, by writing new versions. A revert is not atomic: check
    * `isComplete`, and repeat a revert that has failed. `deadlineMs` applies to each request.
    */
   async revert(name: string, options: RevertOptions): Promise<RevertResult> {

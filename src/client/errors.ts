@@ -54,8 +54,8 @@ export class ClientError extends Error {
 shareAcrossBuilds(ClientError, 'ClientError');
 
 /**
- * Returns whether a call of a {@link MetadataClient}, or a call about the members, failed because a server runs an
- * earlier release, or because the cluster has not reached the feature level of the call yet.
+ * Returns whether a call of a {@link MetadataClient}, or a call about the members, failed because the cluster must
+ * be [upgraded](../../docs/reference/upgrading.md) first.
  */
 export function isUnsupported(error: unknown): boolean {
   return isRefusedWith(error, 'levelTooLow');

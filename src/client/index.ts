@@ -12,7 +12,7 @@
  * or that the answer did not come from a SurfStore server. The lower-level clients ignore an unknown option or an
  * extra argument, with a process warning of the type `SurfStoreWarning`.
  *
- * A client follows [membership changes](../../docs/operating.md#add-and-remove-servers). It learns of a change from
+ * A client follows [membership changes](../../docs/teams/members.md#add-and-remove-servers). It learns of a change from
  * its next call, and an idle client asks once a minute, so one of the servers that it knows must still run by then.
  *
  * A subclass of a client may give its own members any names that are not documented here, and a client works behind a
@@ -23,7 +23,7 @@
  * not affect the clients.
  *
  * The examples are TypeScript, and use the servers of `myconfig.txt`. To run an example, save it as `example.mts`, and
- * type `npx tsx example.mts`. [Recipes](../../docs/recipes.md) has longer examples, also in Python.
+ * type `npx tsx example.mts`. [Recipes](../../docs/teams/recipes.md) has longer examples, also in Python.
  *
  * @module surfstore
  */

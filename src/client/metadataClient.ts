@@ -90,13 +90,13 @@ interface Names {
   readonly keys?: readonly string[] | undefined;
 }
 
-/** The options of a listing or a watch that belong to feature level 3. Repeat these members with each cursor. */
+/** The options of a listing or a watch that concern the history. Repeat these members with each cursor. */
 export interface HistoryQuery {
   /** Lists the names as they were at this moment. No changes follow that listing, except with `everyChange`. */
   readonly at?: Moment | undefined;
   /** Reports every change after the listing, instead of only the newest state of each name. */
   readonly everyChange?: boolean | undefined;
-  /** Includes the keys with [binary names](../../docs/history.md#binary-names). */
+  /** Includes the keys with [binary names](../../docs/reference/history.md#binary-names). */
   readonly binaryNames?: boolean | undefined;
 }
 
@@ -104,7 +104,7 @@ export interface HistoryQuery {
 export interface TransactionOptions extends OperationOptions {
   /** As in {@link SurfStoreClient.updateFileNamed}. */
   readonly epoch?: number | undefined;
-  /** A unique string such as a UUID, or [a session and its sequence number](../../docs/key-value.md#writes-that-take-effect-once). */
+  /** A unique string such as a UUID, or [a session and its sequence number](../../docs/reference/key-value.md#writes-that-take-effect-once). */
   readonly request?: string | { readonly clientId: string; readonly sequence: number } | undefined;
 }
 
@@ -118,9 +118,8 @@ interface Deleted {
 const CONTENDER_SEARCH = { limit: 20, deadlineMs: 2_000 };
 
 /**
- * A client for the calls that use [revisions](../../docs/revisions.md): consistent reads of several files and keys, listings, change
- * feeds, transactions and locks. The cluster must be at feature level 2, and at level 3 for history, leases, binary
- * values and the deletion of a prefix; see {@link isUnsupported}.
+ * A client for the calls that use [revisions](../../docs/reference/revisions.md): consistent reads of several files and keys, listings, change
+ * feeds, transactions and locks.
  *
  * @example
  * ```ts

@@ -70,7 +70,6 @@ export interface HistorySettings {
   readonly files_bytes?: number | undefined;
   readonly keys_bytes?: number | undefined;
   readonly files_for_ms?: number | undefined;
-  /** Needs feature level 4. */
   readonly keys_for_ms?: number | undefined;
 }
 

@@ -33,9 +33,9 @@ export interface KeyRecord extends NamedChange {
   readonly value: JsonValue;
   /** The time to live that the key was written with, not the time that is left. */
   readonly ttl_ms?: number;
-  /** From feature level 3: the revision that created the key. */
+  /** The revision that created the key. */
   readonly created?: number;
-  /** From feature level 3: the number of writes since the key was created, starting at 1. */
+  /** The number of writes since the key was created, starting at 1. */
   readonly version?: number;
   /** The id of the lease that the key is attached to. */
   readonly lease?: string;
@@ -109,7 +109,7 @@ export interface KeyStep extends BaseStep {
   readonly lease?: string;
   /** Says that `value` is the Base64 of bytes. Bytes that are valid UTF-8 are stored as a string. */
   readonly encoding?: 'base64';
-  /** Allows `key` to be a [binary name](../../docs/history.md#binary-names). */
+  /** Allows `key` to be a [binary name](../../docs/reference/history.md#binary-names). */
   readonly binary_name?: true;
   /** Restarts the key's time to live, and keeps its revision. Needs `ifRevision`. */
   readonly renew?: true;

@@ -117,13 +117,13 @@ describe('the source tree', () => {
     expect(pathsMatching(/\/(?:home|Users)\/\w|\/root\/|\b[A-Z]:\\Users\\/)).to.deep.equal([]);
   });
 
-  it('lists every package in docs/dependencies.md', () => {
+  it('lists every package in docs/internals/dependencies.md', () => {
     const read = (file: string): string => readFileSync(join(root, file), 'utf8');
     const manifest = JSON.parse(read('package.json')) as Readonly<Record<string, object>>;
     const names = ['dependencies', 'optionalDependencies', 'devDependencies'].flatMap((kind) =>
       Object.keys(manifest[kind] ?? {}),
     );
-    const rows = read('docs/dependencies.md')
+    const rows = read('docs/internals/dependencies.md')
       .split('\n')
       .filter((line) => line.startsWith('|'));
     expect(names.filter((name) => !rows.some((row) => row.includes(`\`${name}\``)))).to.deep.equal([]);

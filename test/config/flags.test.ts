@@ -10,8 +10,8 @@ function writingsOf(value: number | string): string[] {
   return [String(value), value.toLocaleString('en-US'), `${value / MIB} MiB`];
 }
 
-describe('the flags of a server in docs/reference.md', () => {
-  const page = readFileSync(new URL('../../docs/reference.md', import.meta.url), 'utf8');
+describe('the flags of a server in docs/reference/interfaces.md', () => {
+  const page = readFileSync(new URL('../../docs/reference/interfaces.md', import.meta.url), 'utf8');
   const section = page.split(/^## /m).find((part) => part.startsWith('Flags of a server')) ?? '';
   /** A row may hold several flags, with their defaults in the same order. */
   const documented = section

@@ -6,7 +6,7 @@ export type Contract = ReadonlyMap<string, readonly string[]>;
 
 export const contractFile = join(root, 'docs', 'contract.txt');
 
-const INTRODUCTION = `What programs and data can rely on, line by line. docs/guarantees.md says what it means.
+const INTRODUCTION = `What programs and data can rely on, line by line. docs/reference/guarantees.md says what it means.
 
 Made from the product by \`npm run contract\`, which adds lines and never removes or changes one. \`npm test\` compares.
 `;

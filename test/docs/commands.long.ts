@@ -18,12 +18,14 @@ import { OPERATING, Workplace } from './session.js';
 
 const LANGUAGES = ['sh', 'console', 'python', 'ts'];
 /** The store has no files yet when it begins: those of other pages name blocks that nobody has. */
-const FIRST = 'docs/sync.md';
+const FIRST = 'docs/teams/files.md';
 /**
  * Forges the next log entry, so it comes last, and gets new servers: once another page has turned history on, the leader
  * appends entries of its own.
  */
-const LAST = 'docs/answers.md';
+const LAST = 'docs/course/answers.md';
+/** Starts its servers one by one. */
+const STRAWMAN = 'docs/course/assignment.md';
 const turnOf = (path: string): number => (path === FIRST ? 0 : path === LAST ? 2 : 1);
 const PAGE_MS = 120_000;
 /** Longer than usual: on a busy machine nobody is to campaign unasked, since the pages say who leads. */
@@ -38,7 +40,7 @@ describe('documents: their commands', function () {
     const run = blocksOf(page).filter(
       ({ language, notRun }) => LANGUAGES.includes(language) && notRun === undefined,
     );
-    if (run.length > 0 && page.path !== OPERATING) commands.set(page.path, run);
+    if (run.length > 0 && !OPERATING.includes(page.path)) commands.set(page.path, run);
   }
 
   let shared: Workplace;
@@ -116,11 +118,14 @@ describe('documents: their commands', function () {
           await own.run(session, PAGE_MS);
           // The tutorial says that it can continue on these servers.
           own.pretendToStartServers();
-          await own.run(commands.get('docs/start.md') ?? expect.fail(), PAGE_MS);
+          await own.run(commands.get('docs/teams/start.md') ?? expect.fail(), PAGE_MS);
           await servers.kill();
         } finally {
           own.remove();
         }
+      } else if (page === STRAWMAN) {
+        const own = await Workplace.make();
+        await own.run(blocks, PAGE_MS).finally(() => own.remove());
       } else {
         if (page === LAST) await stopShared().then(startShared);
         await leadBy(1);

@@ -11,7 +11,7 @@ describe('documents: the reference of the library', () => {
   it('is what the doc comments generate', () => {
     const file = join(temporaryFolder(), 'library.md');
     execFileSync(process.execPath, [join(root, 'scripts', 'libraryReference.mjs'), file], { cwd: root });
-    const page = readFileSync(join(root, 'docs', 'library.md'), 'utf8');
+    const page = readFileSync(join(root, 'docs', 'reference', 'library.md'), 'utf8');
     expect(page, 'run npm run library-reference').to.equal(readFileSync(file, 'utf8'));
   });
 });

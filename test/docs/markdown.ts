@@ -22,7 +22,7 @@ export interface Page {
 
 /** The pages for readers, the README first. */
 export function readPages(): Page[] {
-  const docs = readdirSync(join(root, 'docs'))
+  const docs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .sort()
     .map((name) => `docs/${name}`);

@@ -4,13 +4,12 @@ import { OPERATING, Workplace } from './session.js';
 /** A dozen restarts, and three waits for the servers to read their certificates. */
 const PAGE_MS = 600_000;
 
-describe('documents: the page for operators', function () {
+describe('documents: the pages for operators', function () {
   this.timeout(PAGE_MS + 10_000);
 
   it('can be typed as written, with the commands of the systemd unit', async function () {
     if (process.platform !== 'linux') this.skip();
-    const blocks = readPages()
-      .filter(({ path }) => path === OPERATING)
+    const blocks = OPERATING.flatMap((page) => readPages().filter(({ path }) => path === page))
       .flatMap(blocksOf)
       .filter(({ language, notRun }) => language !== '' && notRun === undefined);
     const place = await Workplace.make();

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { parse } from 'yaml';
 import { checkHistory, decodeHistory } from '../../lab/linearizability/index.js';
 import { blocksOf, brokenLinks, readPages, root, wideLines, type Block, type Page } from './markdown.js';
@@ -37,13 +37,26 @@ describe('documents: their form', () => {
     const seen = new Set(['README.md']);
     for (const path of seen) {
       const text = pages.find((one) => one.path === path)?.text ?? '';
-      for (const { path: other } of pages) {
-        const name = other.slice(other.lastIndexOf('/') + 1);
-        if (text.includes(`${other})`) || text.includes(`(${name})`) || text.includes(`(${name}#`))
-          seen.add(other);
-      }
+      for (const [, target = ''] of text.matchAll(/\]\(([\w./-]+\.md)/g))
+        seen.add(join(dirname(path), target));
     }
-    expect(pages.map(({ path }) => path).filter((path) => !seen.has(path))).to.deep.equal([]);
+    // Released programs print most of these names, so each leads to its new page.
+    const moved = ['architecture', 'for-students', 'grading', 'guarantees', 'operating', 'sync'];
+    expect(pages.map(({ path }) => path).filter((path) => !seen.has(path))).to.deep.equal(
+      moved.map((name) => `docs/${name}.md`),
+    );
+  });
+
+  it('has short guides, which leave the edge cases to the reference', () => {
+    for (const { path, text } of pages.filter(
+      (one) => !/^(?:docs\/(?:reference|internals)|lab)\//.test(one.path),
+    ))
+      expect(text.trim().split(/\s+/).length, path).to.be.at.most(path === 'README.md' ? 900 : 1_500);
+  });
+
+  it('mentions earlier releases only on the page about upgrading', () => {
+    const mentioning = pages.filter(({ text }) => /releases?\s0\.\d|feature\slevel\s\d/i.test(text));
+    expect(mentioning.map(({ path }) => path)).to.deep.equal(['docs/reference/upgrading.md']);
   });
 
   it('has blocks in languages that are known, so that each is run, parsed or meant to be looked at', () => {
@@ -74,7 +87,7 @@ describe('documents: their form', () => {
 
   it('has an example of a history that can be read, and is linearizable', () => {
     const example = blocks.find(
-      ({ page: path, text }) => path === 'chaos/README.md' && text.startsWith('{"format"'),
+      ({ page: path, text }) => path === 'docs/reference/chaos.md' && text.startsWith('{"format"'),
     );
     const operations = decodeHistory(example?.text ?? '');
     expect(operations).to.have.length.above(3);
@@ -118,8 +131,10 @@ describe('documents: their form', () => {
       'run-client.sh',
       'run-tester.sh',
       'docs/openapi.yaml',
+      'packaging/alerts.yml',
+      'packaging/kubernetes/kustomization.yaml',
     ].flatMap((file) => {
-      const paths = readFileSync(join(root, file), 'utf8').match(/\b(?:docs|chaos)\/[\w-]+\.md\b/g) ?? [];
+      const paths = readFileSync(join(root, file), 'utf8').match(/\b(?:docs|chaos)\/[\w/-]+\.md\b/g) ?? [];
       return paths.map((path) => ({ file, path }));
     });
     expect(named).not.to.be.empty;

@@ -11,8 +11,14 @@ import { root, type Block } from './markdown.js';
 const DOCUMENTED_PORT = 9001;
 const SERVERS = 5;
 
-/** This page starts servers of its own, as an operator does. */
-export const OPERATING = 'docs/operating.md';
+/** These pages continue each other, on servers that the first page installs. */
+export const OPERATING = [
+  'teams/install',
+  'teams/operating',
+  'teams/members',
+  'teams/backups',
+  'reference/upgrading',
+].map((name) => `docs/${name}.md`);
 
 /** The parts of the tree that the commands use. */
 const LINKED = [
@@ -51,6 +57,8 @@ export class Workplace {
     for (const name of LINKED) {
       symlinkSync(join(root, name), join(this.folder, name));
     }
+    mkdirSync(join(this.folder, 'bin'));
+    symlinkSync(join(root, 'dist/src/cli/main.js'), join(this.folder, 'bin', 'surfstore'));
     const config = readFileSync(join(root, 'myconfig.txt'), 'utf8');
     writeFileSync(join(this.folder, 'myconfig.txt'), this.toReal(config));
     writeFileSync(join(this.folder, 'curl.mjs'), curl);
@@ -90,11 +98,9 @@ export class Workplace {
     writeFileSync(script, '#!/bin/sh\nexec sleep 600\n', { mode: 0o755 });
   }
 
-  /** From here on the package is installed, `/etc`, `/mnt` and `/var` are in this place, and there is one user. */
+  /** From here on `/etc`, `/mnt` and `/var` are in this place, and there is one user. */
   pretendToBeMachine(): void {
     const bin = join(this.folder, 'bin');
-    mkdirSync(bin);
-    symlinkSync(join(root, 'dist/src/cli/main.js'), join(bin, 'surfstore'));
     symlinkSync(join(root, 'test/docs/systemctl.sh'), join(bin, 'systemctl'));
     writeFileSync(join(bin, 'chown'), '#!/bin/sh\n', { mode: 0o755 });
     this.isMachine = true;

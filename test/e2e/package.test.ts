@@ -39,7 +39,7 @@ describe('the package', function () {
       'package.json',
       'chaos/README.md',
       'docs/openapi.yaml',
-      'docs/key-value.md',
+      'docs/reference/key-value.md',
       'packaging/alerts.yml',
       'packaging/surfstore@.service',
       'dist/src/cli/main.js',

@@ -160,7 +160,7 @@ export const replicationAssertions: readonly Assertion[] = [
     0.5,
     'an entry of an earlier term is not committed by counting its holders',
     'The RAFT paper: Section 1, 2, 4, 5, 8, and 11 are required reading (this is figure 8, section 5.4.2)',
-    '# docs/grader.md describes the six crashes of figure 8',
+    '# docs/reference/grader.md describes the six crashes of figure 8',
   ),
   replication(
     'calls-answered',

@@ -15,7 +15,7 @@ const ACCESS_LINE = /"[A-Z]+ \S+ HTTP\/[\d.]+" \d{3}\b/;
 
 /** A server that is killed loses what it has buffered. A start line does not reveal its language. */
 export const FLUSH_HINT =
-  'If output is missing from the log, flush it after each line (see docs/for-students.md).';
+  'If output is missing from the log, flush it after each line (see docs/course/students.md).';
 
 /** The file with a server's stdout and stderr. It may have any size, and is never read as a whole. */
 export class ServerLog {

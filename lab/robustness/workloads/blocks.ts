@@ -14,7 +14,7 @@ const CLIENTS = 8;
 const LARGE_BLOCK_BYTES = 4 * 1024 * 1024;
 
 /**
- * Uploads files by the steps of docs/blocks.md, and downloads them. Each request goes to a random server, as through a
+ * Uploads files by the steps of docs/reference/blocks.md, and downloads them. Each request goes to a random server, as through a
  * load balancer that may still list a removed server. Every acknowledged file must stay readable.
  */
 export const blocks: Workload = { start: (bed, prng) => new Uploads(bed, prng) };

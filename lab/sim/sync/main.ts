@@ -4,7 +4,7 @@ import { syncFaultKinds, type SyncFault } from './faults.js';
 import { generateSyncPlan } from './syncPlan.js';
 import { runSyncPlan, type SyncRunResult } from './syncRun.js';
 
-// Folders, clients, cluster and blocks on the simulator, from seed to seed. See docs/verification.md.
+// Folders, clients, cluster and blocks on the simulator, from seed to seed. See docs/internals/verification.md.
 
 interface Flags {
   readonly seeds: number;

@@ -4,7 +4,7 @@ import { exitOnBadUsage, wholeNumber } from '../flagValues.js';
 import { checkTriple, triples } from './planWorld.js';
 
 // Checks the sync planner on many random triples of trees. A failing triple is shrunk and printed. See
-// docs/verification.md.
+// docs/internals/verification.md.
 
 const flags = new Command('sync-plans')
   .description('check the sync planner on random triples of folder, store and base (the last synced state)')

@@ -58,7 +58,7 @@ interface Collection {
  * collection has begun, every block that is stored or queried is marked as used **before** the store looks for it, and
  * a marked block is not removed. Either the request comes first and the block stays, or the removal comes first and the
  * block is not found. The marks are in memory, so a restarted server refuses to continue a collection. Blocks that were
- * queried earlier are protected by the epoch, which is raised after the collection begins (see docs/blocks.md).
+ * queried earlier are protected by the epoch, which is raised after the collection begins (see docs/reference/blocks.md).
  */
 export class CollectedStore {
   /** Called when a block has been stored. */

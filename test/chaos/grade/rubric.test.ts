@@ -59,7 +59,7 @@ describe('grade: the rubric', () => {
 
   it("keeps all default caps in the manual's example", () => {
     const example = /## The rubric[^]*?```yaml\n([^]*?)```/.exec(
-      readFileSync(join(root, 'docs/grading.md'), 'utf8'),
+      readFileSync(join(root, 'docs/course/grading.md'), 'utf8'),
     );
     const rubric = parsed(example?.[1] ?? '');
     expect([rubric.points['election'], rubric.caps]).to.deep.equal([40, usual.caps]);
@@ -219,7 +219,7 @@ describe('grade: the documents', () => {
   const read = (name: string): string => readFileSync(join(root, 'docs', name), 'utf8');
 
   it('tell instructors what each assertion means, what it is worth, and where it comes from', () => {
-    const rows = read('grader.md').split('\n');
+    const rows = read('reference/grader.md').split('\n');
     const all = Object.values(assignments).flatMap((assignment) => assignment.assertions);
     for (const { id, weight, title, source } of all) {
       const row = rows.find((line) => line.startsWith(`| \`${id}\``) && line.includes(title));
@@ -231,7 +231,7 @@ describe('grade: the documents', () => {
   });
 
   it('mention only existing assertions in the guide for students', () => {
-    const text = read('for-students.md');
+    const text = read('course/students.md');
     const named = [...text.matchAll(/^\*\*\d+\. [^*]*\*\*\s+\((?<ids>[^)]*)\)/gm)].flatMap((match) =>
       (match.groups?.['ids'] ?? '').split(/,\s+/).map((id) => id.replaceAll('`', '')),
     );

@@ -12,7 +12,7 @@ const buildKit = (folder: string): SpawnSyncReturns<string> =>
 describe('grade: the kit for students', function () {
   this.timeout(120_000);
 
-  const pages = ['README.md', 'docs/for-students.md', 'docs/grader.md'];
+  const pages = ['README.md', 'docs/course/students.md', 'docs/reference/grader.md'];
   let kit: string;
   const read = (path: string): string => readFileSync(join(kit, path), 'utf8');
   before(() => {

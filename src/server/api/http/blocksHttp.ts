@@ -21,7 +21,7 @@ const QUESTION_BYTES_MAX = 128 * 1024;
 const CACHED = 'private, max-age=31536000, immutable';
 
 /**
- * Raw blocks at `/blocks/HASH`, and the query for which blocks are stored (docs/blocks.md). Available on every server.
+ * Raw blocks at `/blocks/HASH`, and the query for which blocks are stored (docs/reference/blocks.md). Available on every server.
  */
 export class BlocksHttp implements Route {
   readonly needs = {

@@ -8,7 +8,7 @@ import type { Route } from '../apis.js';
 /** How long a request waits for a change by default. */
 const WAIT_MS = 30_000;
 
-/** `GET /changes?since=INDEX`: a long poll for changes to files (docs/blocks.md). */
+/** `GET /changes?since=INDEX`: a long poll for changes to files (docs/reference/blocks.md). */
 export class ChangesHttp implements Route {
   readonly needs = { 'GET /changes': 'prefix read' } as const;
 

@@ -153,7 +153,7 @@ interface MetricsSource {
   text(): Promise<string>;
 }
 
-/** `GET /metrics` for Prometheus (docs/monitoring.md). A crashed server answers it too. */
+/** `GET /metrics` for Prometheus (docs/teams/monitoring.md). A crashed server answers it too. */
 export class MetricsPage implements Route {
   readonly needs = { 'GET /metrics': 'read' } as const;
 
