@@ -60,7 +60,9 @@ class Contender {
       name: `the lock ${JSON.stringify(name)}`,
       ttlMs: options.ttlMs,
       renew: (limits: OperationOptions) => this.renew(limits),
-      onRenewal: (leftMs: number) => void (this.isHolder && options.onRenewal?.(leftMs)),
+      onRenewal: (leftMs: number) => {
+        if (this.isHolder) options.onRenewal?.(leftMs);
+      },
     };
     this.keepAlive = new KeepAlive(target, client[HELD], sentAt);
     // The lease of a holder that has lost the lock is left to expire, which gives the holder time to stop its work.

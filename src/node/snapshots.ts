@@ -196,7 +196,10 @@ export class SnapshotTaker {
     const reader: SnapshotReader = this.stateMachine.snapshot(this.policy.chunkChars);
     const { configuration } = this;
     const head = { last: { term: last.term, index: last.index }, ...(configuration && { configuration }) };
-    if (this.stream === undefined) return this.collect(head, reader);
+    if (this.stream === undefined) {
+      this.collect(head, reader);
+      return;
+    }
     // A canceled snapshot is still completed, like any that is being staged: a truncated one must never be stored.
     const giveUp = (this.giveUp = (): void => undefined);
     this.stream({ ...head, chunks: chunksOf(reader, this.defer) }, ({ chunks }) => {

@@ -77,7 +77,10 @@ function forward(
     if (incoming.isClosed || isEnded || open.isSilenced) return;
     isEnded = true;
     if (trailers === undefined) return void caller.destroy();
-    if (!isInspected) return incoming.end(blockOf(trailers));
+    if (!isInspected) {
+      incoming.end(blockOf(trailers));
+      return;
+    }
     call.argument = message('request');
     if (trailers['grpc-status'] === '0' && open.losesAnswer(message('response'))) return;
     const body = Buffer.concat(chunks.response);

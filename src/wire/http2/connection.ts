@@ -126,16 +126,23 @@ export class Http2Connection implements FrameHandler {
 
   onHeaders(id: number, fields: readonly Field[], isLast: boolean): void {
     if (id % 2 === 0) throw protocolError('a client must use odd stream ids');
-    if (id <= this.lastId) return this.onTrailers(id, fields, isLast);
+    if (id <= this.lastId) this.onTrailers(id, fields, isLast);
+    else this.onRequest(id, fields, isLast);
+  }
+
+  private onRequest(id: number, fields: readonly Field[], isLast: boolean): void {
     this.lastId = id;
     // A correct client may not have seen the GOAWAY or the settings yet.
     if (this.lastAcceptedId !== undefined || this.streams.size >= STREAMS_MAX) {
       this.writer.number(FRAME.reset, id, ERROR.refusedStream);
-      return this.countReset();
+      this.countReset();
+      return;
     }
-    if (isTooLong(fields)) return this.streamError(id, ERROR.enhanceYourCalm);
-    const headers = requestOf(fields);
-    if (headers === undefined) return this.streamError(id, ERROR.protocol);
+    const headers = isTooLong(fields) ? undefined : requestOf(fields);
+    if (headers === undefined) {
+      this.streamError(id, isTooLong(fields) ? ERROR.enhanceYourCalm : ERROR.protocol);
+      return;
+    }
     const length = headers['content-length'];
     const stream = new Http2Stream(id, this.sender, length === undefined ? undefined : Number(length));
     this.streams.add(stream);
@@ -147,10 +154,12 @@ export class Http2Connection implements FrameHandler {
     const stream = this.streamOf(id);
     if (data.length === 0 && !isLast) this.onIgnored();
     this.unacknowledged = this.acknowledge(0, this.unacknowledged + counted);
-    if (stream === undefined) return this.countReset();
-    if (stream.isComplete) return this.streamError(id, ERROR.streamClosed);
-    stream.unacknowledged = this.acknowledge(id, stream.unacknowledged + counted);
-    this.deliver(stream, data, isLast);
+    if (stream === undefined) this.countReset();
+    else if (stream.isComplete) this.streamError(id, ERROR.streamClosed);
+    else {
+      stream.unacknowledged = this.acknowledge(id, stream.unacknowledged + counted);
+      this.deliver(stream, data, isLast);
+    }
   }
 
   onReset(id: number): void {
@@ -161,7 +170,8 @@ export class Http2Connection implements FrameHandler {
   onWindowUpdate(id: number, increment: number): void {
     if (id === 0) {
       if (increment === 0) throw protocolError('a window increment of 0');
-      return requireWindow((this.sender.window += increment));
+      requireWindow((this.sender.window += increment));
+      return;
     }
     const stream = this.streamOf(id);
     if (stream === undefined) return;
@@ -214,7 +224,10 @@ export class Http2Connection implements FrameHandler {
   private deliver(stream: Http2Stream, data: Buffer, isLast: boolean): void {
     if (stream.expectedBytes !== undefined) {
       const left = (stream.expectedBytes -= data.length);
-      if (left < 0 || (isLast && left > 0)) return this.streamError(stream.id, ERROR.protocol);
+      if (left < 0 || (isLast && left > 0)) {
+        this.streamError(stream.id, ERROR.protocol);
+        return;
+      }
     }
     if (data.length > 0) stream.listener?.data(data);
     stream.isComplete = isLast;

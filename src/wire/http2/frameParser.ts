@@ -126,25 +126,32 @@ export class FrameParser {
     switch (type) {
       case FRAME.reset:
         requireSize(length === 4);
-        return handler.onReset(id);
+        handler.onReset(id);
+        break;
       case FRAME.settings:
         requireSize(isAck ? length === 0 : length % SETTING_BYTES === 0);
-        return isAck ? handler.onIgnored() : handler.onSettings(initialWindowIn(payload));
+        if (isAck) handler.onIgnored();
+        else handler.onSettings(initialWindowIn(payload));
+        break;
       case FRAME.ping:
         requireSize(length === 8);
-        return isAck ? handler.onIgnored() : handler.onPing(payload);
+        if (isAck) handler.onIgnored();
+        else handler.onPing(payload);
+        break;
       case FRAME.windowUpdate:
         requireSize(length === 4);
-        return handler.onWindowUpdate(id, payload.readInt32BE() & INT31_MAX);
+        handler.onWindowUpdate(id, payload.readInt32BE() & INT31_MAX);
+        break;
       case FRAME.continuation:
-        return this.fragment(flags, payload);
+        this.fragment(flags, payload);
+        break;
       case FRAME.pushPromise:
         throw protocolError('a client cannot push');
       default:
         requireSize(
           (type !== FRAME.priority || length === PRIORITY_BYTES) && (type !== FRAME.goAway || length >= 8),
         );
-        return handler.onIgnored();
+        handler.onIgnored();
     }
   }
 

@@ -117,7 +117,10 @@ export class Http2Stream {
     const rest = this.sendSome(piece);
     if (rest === undefined) unsent.shift();
     else unsent[0] = rest;
-    if (unsent.length > 0) return this.widen(0);
+    if (unsent.length > 0) {
+      this.widen(0);
+      return;
+    }
     this.unsent = undefined;
     if (this.trailers === undefined) this.listener?.drained();
     else this.end(this.trailers);

@@ -2,6 +2,7 @@ import { copyFile, link, mkdir, readdir, readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
+// eslint-disable-next-line no-restricted-imports -- only a type; the build bundles the package
 import type { ClassicLevel } from 'classic-level';
 import { levelDbModule } from '../../../config/builtFiles.js';
 import type { Entry, EntryId, SnapshotChunks } from '../../../raft/types.js';
