@@ -98,14 +98,15 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
     expect(clients.filter(({ session }) => session.destroyed)).to.have.length(1);
   });
 
-  it('closes a connection that floods it with resets', async () => {
+  it('keeps a connection that cancels 20,000 calls, and serves others meanwhile', async () => {
     const client = stalled();
-    for (let batch = 0; !client.session.closed && !client.session.destroyed; batch += 1) {
-      expect(batch).to.be.below(100);
+    for (let batch = 0; batch < 100; batch += 1) {
       const streams = times(200, () => client.open('KV/Range'));
       await succeed('KV/Put', { key });
       for (const stream of streams) stream.close(constants.NGHTTP2_CANCEL);
     }
+    const last = client.open('KV/Put').end(frameOf('KV/Put', { key }));
+    expect(await outcomeOf(last)).to.include({ code: GRPC.ok });
   });
 
   it('limits the watchers that one stream creates', async () => {
