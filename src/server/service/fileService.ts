@@ -39,7 +39,7 @@ export class FileService {
   ): Promise<Result> {
     requireAnyPrefix(context, 'read');
     const { files } = this.replica.state;
-    return this.linearizableRead(context).then(() => {
+    return this.routedRead(context).then(() => {
       const { principal } = context;
       if (permits(principal, 'read', 'files', '')) return present(files.list(), files.bytes);
       const permitted = files.list().filter(([name]) => isGranted(principal.grants, 'read', 'files', name));
@@ -89,7 +89,7 @@ export class FileService {
   async forgotten(context: RequestContext): Promise<{ names: number; version: number; cluster: string }> {
     requireAnyPrefix(context, 'read', 'files');
     const { node, state } = this.replica;
-    await this.linearizableRead(context);
+    await this.routedRead(context);
     const { forgotten: names, version } = state.files.forgotten;
     return { names, version, cluster: node.status.core.cluster ?? '' };
   }
@@ -121,7 +121,7 @@ export class FileService {
     return whenElsewhere === 'forward' && !this.replica.node.isLeader;
   }
 
-  private linearizableRead(context: RequestContext): Promise<unknown> {
+  private routedRead(context: RequestContext): Promise<unknown> {
     return this.forwards(context)
       ? this.log.linearizableRead(context)
       : this.log.readAsLeader(context.caller);
