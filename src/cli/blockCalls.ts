@@ -66,8 +66,8 @@ export class BlockCallError extends Error {
 }
 
 /**
- * Requests about blocks that a command sends to individual servers (docs/reference/blocks.md). A request has no deadline as long
- * as its server answers liveness probes.
+ * Requests about blocks that a command sends to individual servers (docs/reference/blocks.md). A request
+ * has no deadline as long as its server answers liveness probes.
  */
 export class BlockCalls {
   private readonly client = new HttpClient({ credentials: credentialsOf() });

@@ -141,8 +141,9 @@ export class SurfStoreClient {
    * Like {@link updateFile}, with a request id chosen by the caller. The update takes effect once, however often it is
    * sent with this id, even by another client or after a restart.
    *
-   * The option `epoch` is the epoch of [block garbage collection](../../docs/reference/blocks.md) that the servers reported before the file's
-   * blocks were sent. If the epoch has changed, the update is `refused` with a message that begins with `epochMoved`.
+   * The option `epoch` is the epoch of [block garbage collection](../../docs/reference/blocks.md) that the
+   * servers reported before the file's blocks were sent. If the epoch has changed, the update is `refused` with a
+   * message that begins with `epochMoved`.
    *
    * @param request a unique string, such as a UUID
    */

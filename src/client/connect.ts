@@ -75,8 +75,9 @@ export class Client {
   }
 
   /**
-   * Acquires a [fair lock](../../docs/teams/locks.md), which serves waiters in order, and also excludes etcd's clients and plain
-   * locks. `ttlMs` is 10,000 by default. Without `deadlineMs`, the call waits for other holders and through outages.
+   * Acquires a [fair lock](../../docs/teams/locks.md), which serves waiters in order, and also excludes etcd's
+   * clients and plain locks. `ttlMs` is 10,000 by default. Without `deadlineMs`, the call waits for other holders
+   * and through outages.
    *
    * @throws {@link ClientError} for which {@link isConflict} is true if the lock is still held after `deadlineMs`
    */
@@ -88,8 +89,8 @@ export class Client {
   }
 
   /**
-   * [Reverts](../../docs/teams/undo.md) files or keys to a past moment, by writing new versions. A revert is not atomic: check
-   * `isComplete`, and repeat a revert that has failed. `deadlineMs` applies to each request.
+   * [Reverts](../../docs/teams/undo.md) files or keys to a past moment, by writing new versions. A revert is
+   * not atomic: check `isComplete`, and repeat a revert that has failed. `deadlineMs` applies to each request.
    */
   async revert(name: string, options: RevertOptions): Promise<RevertResult> {
     const limits = requireOptions(options, ['of', 'to', 'prefix', ...REVERT_FLAGS]);

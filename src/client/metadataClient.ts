@@ -118,8 +118,8 @@ interface Deleted {
 const CONTENDER_SEARCH = { limit: 20, deadlineMs: 2_000 };
 
 /**
- * A client for the calls that use [revisions](../../docs/reference/revisions.md): consistent reads of several files and keys, listings, change
- * feeds, transactions and locks.
+ * A client for the calls that use [revisions](../../docs/reference/revisions.md): consistent reads of several
+ * files and keys, listings, change feeds, transactions and locks.
  *
  * @example
  * ```ts
