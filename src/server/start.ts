@@ -101,5 +101,10 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     await stop();
     throw error;
   }
-  return { stop, drain: () => drain(setup, replica) };
+  const drainCalls = (): Promise<void> => {
+    // gRPC clients resend a call that GOAWAY has refused, but not a write that the draining node has refused.
+    served.apis.etcd?.grpc.close();
+    return drain(setup, replica);
+  };
+  return { stop, drain: drainCalls };
 }

@@ -211,6 +211,29 @@ describe('the transports of the etcd API', function () {
     });
   });
 
+  describe('during a graceful shutdown', () => {
+    after(stopEverything);
+
+    it('send GOAWAY first, refuse new connections, and finish the writes in flight', async () => {
+      // The leadership transfer waits for the paused followers until these timeouts end.
+      const flags = '--etcd --rpc-timeout-ms 4000 --election-min-ms 5000 --election-max-ms 6000'.split(' ');
+      cluster = await Cluster.start(3, { flags, durable: true, startMs: LONG_TIMEOUT_MS });
+      const leader = await cluster.leader(LONG_TIMEOUT_MS);
+      const followers = cluster.others(leader).map((id) => cluster.process(id));
+      grpc = new RawGrpc(cluster.port(leader));
+      expect(await grpc.call('KV/Put', { key })).to.include({ code: 0 });
+      for (const follower of followers) follower.signal('SIGSTOP');
+      const writing = grpc.call('KV/Put', { key });
+      await until('the write waits', async () => (await cluster.waitingCalls(leader)) > 0);
+
+      cluster.process(leader).signal('SIGTERM');
+      await once(grpc.session, 'goaway');
+      expect((await new RawGrpc(cluster.port(leader)).call('KV/Put', { key })).code).to.be.NaN;
+      for (const follower of followers) follower.signal('SIGCONT');
+      expect(await writing).to.include({ code: 0 });
+    });
+  });
+
   describe('with tokens and TLS', () => {
     const [peer, token] = [newToken(), newToken()];
     const NO_USER = { message: 'etcdserver: user name is empty' };

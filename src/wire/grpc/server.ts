@@ -32,6 +32,7 @@ interface Calls {
 export class GrpcServer {
   private readonly connections = new Set<Http2Connection>();
   private readonly calls: Calls;
+  private isClosed = false;
 
   constructor(serve: Serve) {
     this.calls = { serve, open: 0 };
@@ -39,6 +40,11 @@ export class GrpcServer {
 
   /** @param first the bytes that have been read from the socket */
   accept(socket: Socket, first: Buffer): void {
+    if (this.isClosed) {
+      // Our settings would invite a call, and a client resends a refused call only once.
+      socket.destroy();
+      return;
+    }
     const connection = new Http2Connection(
       socket,
       (stream, headers) => new GrpcExchange(stream, headers, socket, this.calls),
@@ -53,8 +59,9 @@ export class GrpcServer {
     for (const connection of this.connections) connection.closeIfIdle();
   }
 
-  /** Sends GOAWAY. Each connection closes after its last call. */
+  /** Sends GOAWAY, and refuses new connections. Each connection closes after its last call. */
   close(): void {
+    this.isClosed = true;
     for (const connection of this.connections) connection.close();
   }
 
