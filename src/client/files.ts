@@ -1,15 +1,15 @@
 import { Readable } from 'node:stream';
 import { isUint8Array } from 'node:util/types';
 import { SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
-import { isTombstone } from '../protocol/hashLists.js';
 import type { FileRecord } from '../protocol/records.js';
 import { cancellable } from './cancellation.js';
 import type { ClientBlocks } from './clientBlocks.js';
-import { Collection, type ReadOptions, transactUnder, type WriteOptions, writeStep } from './collection.js';
+import { Collection, type ReadOptions, type WriteOptions, writeStep } from './collection.js';
 import { FILE_BYTES_MAX, readContent, splitContent, writeContent } from './contents.js';
-import { conflict, fileNotFound } from './errors.js';
+import { fileNotFound } from './errors.js';
 import { CALLER } from './internals.js';
 import type { MetadataClient } from './metadataClient.js';
+import { moveFile } from './move.js';
 import type * as Node from './nodeTypes.js';
 import type { ClientOperation } from './operation.js';
 import { requireOptions } from './strictOptions.js';
@@ -97,28 +97,6 @@ export class Files extends Collection<FileRecord> {
     if (file === undefined) throw fileNotFound(name);
     yield* readContent(this.blocks.with(options), name, file.hashlist);
   }
-}
-
-/** The condition on the old name also keeps the blocks safe from garbage collection. */
-export async function moveFile(
-  client: MetadataClient,
-  from: string,
-  to: string,
-  options: WriteOptions,
-): Promise<number> {
-  const limits = requireOptions(options, ['ifRevision', 'lock']);
-  const [file] = (await client.getRecords({ files: [from] }, limits)).files;
-  if (file === undefined || 'removed' in file || isTombstone(file.hashlist)) throw fileNotFound(from);
-  const steps = [
-    { file: from, ifRevision: file.revision, delete: true },
-    { file: to, ifRevision: 0, hashlist: file.hashlist },
-  ] as const;
-  const isExpected = (options.ifRevision ?? file.revision) === file.revision;
-  const outcome = isExpected ? await transactUnder(client, options, steps, limits) : undefined;
-  if (outcome?.applied === true) return outcome.revision;
-  const reason =
-    outcome?.failed === 1 ? `${JSON.stringify(to)} exists` : `${JSON.stringify(from)} has just changed`;
-  throw conflict('refused', `${reason}; nothing was renamed`);
 }
 
 /** Yields copies, because a source may reuse its buffer. An abort also ends the wait for a source that has stalled. */
