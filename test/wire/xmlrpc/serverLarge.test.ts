@@ -28,25 +28,6 @@ function mapOf(files: number): Map<string, XmlRpcValue> {
   return new Map(Array.from({ length: files }, (_, index) => [`directory/file${index}`, info(index)]));
 }
 
-/**
- * The longest turn of the event loop until the condition holds, in milliseconds. How long other processes kept this one
- * waiting does not count, and nor does the processor time of threads that compile and collect garbage beside the loop:
- * so it is the lesser of wall time and CPU time.
- */
-async function longestTurnMs(condition: () => boolean): Promise<number> {
-  let longest = 0;
-  let used = process.cpuUsage();
-  let wall = performance.now();
-  await until(() => {
-    const { user, system } = process.cpuUsage(used);
-    longest = Math.max(longest, Math.min(performance.now() - wall, (user + system) / 1000));
-    used = process.cpuUsage();
-    wall = performance.now();
-    return condition();
-  });
-  return longest;
-}
-
 describe('XML-RPC server: large answers', () => {
   afterEach(closeServers);
 
@@ -61,12 +42,19 @@ describe('XML-RPC server: large answers', () => {
       expect(parseMethodResponse(text)).to.deep.equal({ value: map });
     });
 
-    it('of 10,000 files does not hold the event loop for more than 20 ms, for five clients at a time', async function () {
-      // Other work of the process, such as collecting garbage for other tests, may fall into one measurement.
-      this.retries(4);
-      const { port } = await startServer(() => map);
-      // Code that runs for the first time is not compiled yet.
-      await exchangeRaw(port, closingCall);
+    it('of 10,000 files does not hold the event loop for more than 20 ms, for five clients at a time', async () => {
+      // Real time would include the garbage collector's pauses. On this clock, only the writing of a file takes time.
+      let nowMs = performance.now();
+      class SlowMap extends Map<string, XmlRpcValue> {
+        override *entries(): MapIterator<[string, XmlRpcValue]> {
+          for (const entry of super.entries()) {
+            nowMs += 0.01;
+            yield entry;
+          }
+        }
+      }
+      const slowMap = new SlowMap(map);
+      const { port } = await startServer(() => slowMap);
       const connections = [1, 2, 3, 4, 5].map(() => connectRaw(port, ''));
       await Promise.all(connections.map(({ socket }) => once(socket, 'connect')));
       let waiting = connections.length;
@@ -74,7 +62,16 @@ describe('XML-RPC server: large answers', () => {
         socket.once('readable', () => (waiting -= 1));
         socket.pause().write(call);
       }
-      expect(await longestTurnMs(() => waiting === 0)).to.be.lessThan(20);
+      const times = [nowMs];
+      performance.now = () => nowMs;
+      try {
+        await until(() => times.push(nowMs) > 0 && waiting === 0);
+      } finally {
+        Reflect.deleteProperty(performance, 'now');
+      }
+      const turnsMs = times.slice(1).map((time, at) => time - (times[at] ?? 0));
+      expect(turnsMs.reduce((sum, ms) => sum + ms)).to.be.closeTo(500, 1);
+      expect(turnsMs.reduce((longest, ms) => Math.max(longest, ms))).to.be.lessThan(20);
       for (const { socket } of connections) socket.destroy();
     });
 
