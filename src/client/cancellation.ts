@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { ClientError } from './errors.js';
+import type { Disposal } from './nodeTypes.js';
 
 /**
  * An iterator whose `return` and `throw` also end a pending `next`. A plain generator would queue them behind it.
@@ -14,17 +15,14 @@ export function cancellable<Item>(
   let isCancelled = false;
   const iterator = (async function* (): AsyncGenerator<Item, unknown> {
     const signal = callersSignal();
-    const abort = (): void => controller.abort(signal?.reason);
-    if (signal?.aborted === true) abort();
-    if (signal !== undefined) setMaxListeners(0, signal);
-    signal?.addEventListener('abort', abort);
+    const stopListening = signal && onAbort(signal, () => controller.abort(signal.reason));
     try {
       yield* generate(controller.signal);
     } catch (error) {
       if (!(isCancelled as boolean) || !(error instanceof ClientError) || error.code !== 'aborted')
         throw error;
     } finally {
-      signal?.removeEventListener('abort', abort);
+      stopListening?.();
     }
     return undefined;
   })();
@@ -39,7 +37,16 @@ export function cancellable<Item>(
   return disposable(iterator, () => iterator.return(undefined));
 }
 
-/** Supports `await using`. The type does not show it, because older compilers do not know the symbol. */
-export function disposable<T extends object>(resource: T, dispose: () => Promise<unknown>): T {
-  return Object.assign(resource, { [Symbol.asyncDispose]: dispose });
+/** Calls the listener when the signal is aborted, or at once if it has been. Returns a function that removes it. */
+export function onAbort(signal: AbortSignal, listener: () => void): () => void {
+  // Many calls may share a signal. Each removes its listener again, so Node has no leak to warn about.
+  setMaxListeners(0, signal);
+  if (signal.aborted) listener();
+  else signal.addEventListener('abort', listener);
+  return () => signal.removeEventListener('abort', listener);
+}
+
+/** Supports `await using`. */
+export function disposable<T extends object>(resource: T, dispose: () => Promise<unknown>): T & Disposal {
+  return Object.assign(resource, { [Symbol.asyncDispose]: dispose as () => Promise<void> });
 }

@@ -13,7 +13,7 @@ const SILENCE_MS = 5_000;
 /** Transfers blocks over the connections of a client. Each request is an operation with its own deadline. */
 export class ClientBlocks {
   private readonly closed = new AbortController();
-  /** Not the client's semaphore, so that transfers do not delay the renewals of locks. */
+  /** Not the client's semaphore, so that transfers do not delay its other calls. */
   private readonly semaphore = new Semaphore(REQUESTS_AT_ONCE);
   private readonly http: HttpBlocks;
 

@@ -59,6 +59,8 @@ export class ClusterCaller<Call, Answer> {
   private readonly attemptMs: number;
   private readonly operations = new Set<ClientOperation>();
   private readonly semaphore = new Semaphore(OPERATIONS_AT_ONCE);
+  /** A renewal that waited behind the client's other calls could lose its lock or lease. */
+  private readonly renewalSemaphore = new Semaphore(OPERATIONS_AT_ONCE);
   /** The calls of `writeOrUndo` and `cleanUp` that are running or being undone. */
   private readonly undoable = new Set<Promise<unknown>>();
   private readonly disconnected = new AbortController();
@@ -126,7 +128,7 @@ export class ClusterCaller<Call, Answer> {
    */
   write(callFor: (request: RequestId | undefined) => Call, options: OperationOptions): Promise<Answer> {
     return this.operate('write', options, (operation) =>
-      this.semaphore.pass(operation, () => this.numbered(callFor, operation)),
+      this.admit(operation, () => this.numbered(callFor, operation)),
     );
   }
 
@@ -160,7 +162,7 @@ export class ClusterCaller<Call, Answer> {
       operation.end();
     };
     const answer = this.operate('write', options, (operation) =>
-      this.semaphore.pass(operation, () => send(operation)),
+      this.admit(operation, () => send(operation)),
     );
     const end = (): void => {
       write?.end('unknown');
@@ -309,11 +311,15 @@ export class ClusterCaller<Call, Answer> {
     }
   }
 
+  private admit<T>(operation: ClientOperation, action: () => Promise<T>): Promise<T> {
+    return (operation.isRenewal ? this.renewalSemaphore : this.semaphore).pass(operation, action);
+  }
+
   private withPermit<T>(
     operation: ClientOperation,
     attemptAt: (server: ServerInfo) => Promise<Attempt<T>>,
   ): Promise<T> {
-    return this.semaphore.pass(operation, () => this.tryServers(operation, attemptAt));
+    return this.admit(operation, () => this.tryServers(operation, attemptAt));
   }
 
   private async tryServers<T>(

@@ -7,7 +7,7 @@ import type { RevertStore } from '../revert/store.js';
 import { cancellable } from './cancellation.js';
 import { abortError, conflict, revisionMismatch } from './errors.js';
 import type { FairLock } from './lock.js';
-import { requireOptions } from './strictOptions.js';
+import { requireName, requireOptions } from './strictOptions.js';
 import type { MetadataClient } from './metadataClient.js';
 import type { OperationOptions } from './operation.js';
 
@@ -61,7 +61,10 @@ export abstract class Collection<Entry> {
   /** Returns the entry of a name, which includes its revision, or undefined if the name does not exist. */
   async entry(name: string, options: ReadOptions = {}): Promise<Entry | undefined> {
     const limits = requireOptions(options, ['at']);
-    const found = await this.client.getRecords({ [this.of]: [name], at: options.at }, limits);
+    const found = await this.client.getRecords(
+      { [this.of]: [requireName(name, this.of)], at: options.at },
+      limits,
+    );
     const record = liveRecord(found[this.of][0]);
     return record && this.entryOf(record);
   }
@@ -103,12 +106,16 @@ export abstract class Collection<Entry> {
     name: string,
     options: OperationOptions = {},
   ): AsyncIterableIterator<Change<Entry> & { readonly time: string | undefined }> {
-    for await (const version of versionsOf(withLimits(this.client, requireOptions(options)), this.of, name))
+    const client = withLimits(this.client, requireOptions(options));
+    for await (const version of versionsOf(client, this.of, requireName(name, this.of))) {
+      if (options.signal?.aborted === true) throw abortError(options.signal, 'notDone');
       yield { ...this.changeOf(version), time: version.time };
+    }
   }
 
   /** Deletes a name, if it exists. */
   async delete(name: string, options: WriteOptions = {}): Promise<void> {
+    requireName(name, this.of);
     const step = this.of === 'keys' ? stepOnKey(name) : { file: name };
     await writeStep(this.client, { ...step, delete: true }, options);
   }

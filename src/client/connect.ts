@@ -1,9 +1,11 @@
+import { isDate } from 'node:util/types';
 import type { Moment } from '../protocol/history.js';
 import { type Step, type TransactionOutcome, type NameSpace, NOUNS } from '../protocol/records.js';
 import { isAttributesEntry } from '../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, REVERT_FLAGS, type RevertFlags } from '../revert/request.js';
 import { collectRevert, type RevertResult } from '../revert/result.js';
 import { messageOf } from '../util/errors.js';
+import { disposable } from './cancellation.js';
 import { ClientBlocks } from './clientBlocks.js';
 import { transactUnder, type WriteOptions, withLimits } from './collection.js';
 import { ClientError } from './errors.js';
@@ -13,6 +15,7 @@ import { Keys } from './keys.js';
 import type { Lease } from './lease.js';
 import type { FairLock, LockOptions } from './lock.js';
 import { MetadataClient, type TransactionOptions } from './metadataClient.js';
+import type { Disposal } from './nodeTypes.js';
 import type { OperationOptions } from './operation.js';
 import type { ClientSettings, ClusterLocation } from './options.js';
 import { revertStore } from './revertStore.js';
@@ -29,14 +32,22 @@ export interface RevertOptions extends RevertFlags, OperationOptions {
 }
 
 /**
- * Returns a client of the cluster at these addresses. The client connects at its first call.
+ * Returns a client of the cluster at these addresses. The client connects at its first call, and
+ * `await using` closes it.
  * [Getting started](../../docs/teams/start.md#from-javascript-or-typescript) has an example.
  *
  * @throws TypeError for a malformed address
  * @group The client
  */
+export function connect(addresses: ClusterLocation, options?: ClientSettings): Client & Disposal;
+/** @hidden The released signature. */
+export function connect(addresses: ClusterLocation, options?: ClientSettings): Client;
 export function connect(addresses: ClusterLocation, options?: ClientSettings): Client {
-  return new Client(new MetadataClient(addresses, options));
+  const client = new Client(new MetadataClient(addresses, options));
+  return disposable(client, () => {
+    client.close();
+    return Promise.resolve();
+  });
 }
 
 /**
@@ -70,6 +81,9 @@ export class Client {
   }
 
   /** Grants a lease that renews itself. Its keys are deleted together when the lease expires or is revoked. */
+  lease(ttlMs: number, options?: OperationOptions): Promise<Lease & Disposal>;
+  /** @hidden The released signature. */
+  lease(ttlMs: number, options?: OperationOptions): Promise<Lease>;
   async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease> {
     return this.client.lease(ttlMs, requireOptions(options));
   }
@@ -77,10 +91,13 @@ export class Client {
   /**
    * Acquires a [fair lock](../../docs/teams/locks.md), which serves waiters in order, and also excludes etcd's
    * clients and plain locks. `ttlMs` is 10,000 by default. Without `deadlineMs`, the call waits for other holders
-   * and through outages.
+   * and through outages. A lock is not re-entrant: a second call for the same name waits for the first holder.
    *
    * @throws {@link ClientError} for which {@link isConflict} is true if the lock is still held after `deadlineMs`
    */
+  lock(name: string, options?: Partial<LockOptions>): Promise<FairLock & Disposal>;
+  /** @hidden The released signature. */
+  lock(name: string, options?: Partial<LockOptions>): Promise<FairLock>;
   async lock(name: string, options: Partial<LockOptions> = {}): Promise<FairLock> {
     requireOptions(options, ['ttlMs', 'value', 'onWait', 'onRenewal']);
     if (typeof name !== 'string' || name === '')
@@ -92,10 +109,26 @@ export class Client {
    * [Reverts](../../docs/teams/undo.md) files or keys to a past moment, by writing new versions. A revert is
    * not atomic: check `isComplete`, and repeat a revert that has failed. `deadlineMs` applies to each request.
    */
-  async revert(name: string, options: RevertOptions): Promise<RevertResult> {
+  revert(
+    name: string,
+    options: Omit<RevertOptions, 'to'> & { readonly to: Moment | Date },
+  ): Promise<RevertResult>;
+  /** @hidden The released signature. */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  revert(name: string, options: RevertOptions): Promise<RevertResult>;
+  async revert(
+    name: string,
+    options: Omit<RevertOptions, 'to'> & { readonly to: Moment | Date },
+  ): Promise<RevertResult> {
     const limits = requireOptions(options, ['of', 'to', 'prefix', ...REVERT_FLAGS]);
-    const { of, to, prefix: isPrefix = false } = options;
-    if (typeof name !== 'string' || !(of in NOUNS) || !['number', 'string'].includes(typeof to))
+    const { of, prefix: isPrefix = false } = options;
+    // An invalid Date becomes null.
+    const to = isDate(options.to) ? options.to.toJSON() : options.to;
+    if (
+      typeof name !== 'string' ||
+      !Object.keys(NOUNS).includes(of) ||
+      !['number', 'string'].includes(typeof to)
+    )
       throw new TypeError("give a name, of and to, as in revert('app/port', { of: 'keys', to: 120 })");
     if (of === 'files' && isAttributesEntry(name)) throw new TypeError(NOT_REVERTIBLE);
     const store = revertStore(withLimits(this.client, limits), this.blocks.with(limits));

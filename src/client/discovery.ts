@@ -78,13 +78,20 @@ interface Reply {
   readonly status: AdminStatus | undefined;
 }
 
+/** One attempt to find the servers. */
+interface Round {
+  readonly servers: Promise<readonly DiscoveredServer[] | undefined>;
+  readonly end: () => void;
+  waiters: number;
+}
+
 /** The search for the servers of one cluster. Concurrent operations share its requests. */
 export class Discovery {
   private readonly http: HttpClient;
   /** One `https://` address means TLS for all servers, so that the token is never sent to any of them in plain text. */
   private readonly isTls: boolean;
   private silenceMs = SILENCE_MS;
-  private round: Promise<readonly DiscoveredServer[] | undefined> | undefined;
+  private round: Round | undefined;
   /** The failures of the last round. */
   private failures: readonly HttpError[] = [];
 
@@ -101,8 +108,7 @@ export class Discovery {
   async run(operation: ClientOperation): Promise<readonly DiscoveredServer[]> {
     for (;;) {
       operation.checkAborted();
-      this.round ??= this.askOnce().finally(() => (this.round = undefined));
-      const servers = await operation.within(this.round);
+      const servers = await this.join(operation);
       if (servers !== undefined) return servers;
       try {
         await operation.pause();
@@ -118,13 +124,34 @@ export class Discovery {
     this.http.close();
   }
 
-  private async askOnce(): Promise<readonly DiscoveredServer[] | undefined> {
-    const replies = await this.askGiven();
+  /** Waits for the current round. The last operation that leaves a round by an abort ends its requests. */
+  private async join(operation: ClientOperation): Promise<readonly DiscoveredServer[] | undefined> {
+    const round = (this.round ??= this.beginRound());
+    round.waiters += 1;
+    const servers = await operation.within(round.servers);
+    round.waiters -= 1;
+    if (round.waiters === 0 && operation.signal.aborted) round.end();
+    return servers;
+  }
+
+  private beginRound(): Round {
+    const ended = new AbortController();
+    const end = (): void => {
+      if (!ended.signal.aborted) this.round = undefined;
+      ended.abort();
+    };
+    return { servers: this.askOnce(ended.signal).finally(end), waiters: 0, end };
+  }
+
+  private async askOnce(signal: AbortSignal): Promise<readonly DiscoveredServer[] | undefined> {
+    const replies = await this.askGiven(signal);
     for (const fallback of this.options.fallbacks ?? [])
       if (!replies.some(isConclusive) && !includes(this.addresses, fallback))
-        replies.push(await this.ask(fallback, this.silenceMs));
+        replies.push(await this.ask(fallback, this.silenceMs, signal));
+    if (signal.aborted) return undefined;
     const first = replies.find(({ status }) => status !== undefined);
-    if (first?.status !== undefined) return this.numbered(await this.addressesFor(first.status, replies));
+    if (first?.status !== undefined)
+      return this.numbered(await this.addressesFor(first.status, replies, signal));
     // Other implementations have no status, so only the given addresses can be used, in their order.
     if (replies.some(isConclusive)) return this.numbered(new Map(replies.map(({ at }, id) => [id, at])));
     this.noteFailures(replies);
@@ -132,8 +159,8 @@ export class Discovery {
   }
 
   /** Asks all given addresses, but does not wait for those that the first status lists anyway. */
-  private askGiven(): Promise<Reply[]> {
-    return this.askAll(this.addresses, this.silenceMs, ({ status }) =>
+  private askGiven(signal: AbortSignal): Promise<Reply[]> {
+    return this.askAll(this.addresses, this.silenceMs, signal, ({ status }) =>
       this.addresses.every((at) => includes(status?.members ?? [], at)),
     );
   }
@@ -142,7 +169,11 @@ export class Discovery {
    * The address to use for each id. The servers know each other by addresses that may not work from here, or may lead
    * to another cluster: behind a proxy, in containers, or if the cluster file says `localhost`.
    */
-  private async addressesFor(status: AdminStatus, replies: readonly Reply[]): Promise<AddressesById> {
+  private async addressesFor(
+    status: AdminStatus,
+    replies: readonly Reply[],
+    signal: AbortSignal,
+  ): Promise<AddressesById> {
     const { members } = status;
     requireOneCluster(replies);
     const givenFor = (id: number): Endpoint | undefined =>
@@ -154,7 +185,7 @@ export class Discovery {
     if (replies.some(isDirect) || members.every(({ id }) => givenFor(id) !== undefined)) return merged;
 
     const isSelf = (probe: Reply): boolean => isSameProcess(probe.status, status);
-    const probes = await this.askAll(members, PROBE_SILENCE_MS, isSelf);
+    const probes = await this.askAll(members, PROBE_SILENCE_MS, signal, isSelf);
     // The given address may be that of a load balancer, which does not always lead to the same server.
     if (probes.some(isSelf)) return byId((own) => own);
     const probeOf = (id: number): Reply | undefined => probes[members.findIndex((own) => own.id === id)];
@@ -192,10 +223,12 @@ export class Discovery {
   private async askAll(
     addresses: readonly Endpoint[],
     silenceMs: number,
+    signal: AbortSignal,
     isEnough: (reply: Reply) => boolean,
   ): Promise<Reply[]> {
     const rest = new AbortController();
     setMaxListeners(0, rest.signal);
+    signal.addEventListener('abort', () => rest.abort());
     const replies = await Promise.all(
       addresses.map(async (at) => {
         const reply = await this.ask(at, silenceMs, rest.signal);
@@ -207,12 +240,9 @@ export class Discovery {
     return enough === undefined ? replies : [enough];
   }
 
-  private async ask(at: Endpoint, silenceMs: number, signal?: AbortSignal): Promise<Reply> {
+  private async ask(at: Endpoint, silenceMs: number, signal: AbortSignal): Promise<Reply> {
     const question = questionTo(this.secured(at), '/admin/status');
-    const answer = await requestWithIdleTimeout(this.http, question, {
-      silenceMs,
-      ...(signal && { signal }),
-    });
+    const answer = await requestWithIdleTimeout(this.http, question, { silenceMs, signal });
     return { at, answer, status: answer instanceof HttpError ? undefined : adminStatusIn(answer, at) };
   }
 

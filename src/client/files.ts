@@ -1,18 +1,17 @@
 import { Readable } from 'node:stream';
 import { isUint8Array } from 'node:util/types';
-import { SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
 import type { FileRecord } from '../protocol/records.js';
-import { cancellable } from './cancellation.js';
+import { cancellable, onAbort } from './cancellation.js';
 import type { ClientBlocks } from './clientBlocks.js';
 import { Collection, type ReadOptions, type WriteOptions, writeStep } from './collection.js';
 import { FILE_BYTES_MAX, readContent, splitContent, writeContent } from './contents.js';
-import { fileNotFound } from './errors.js';
+import { abortError, fileNotFound } from './errors.js';
 import { CALLER } from './internals.js';
 import type { MetadataClient } from './metadataClient.js';
 import { moveFile } from './move.js';
 import type * as Node from './nodeTypes.js';
-import type { ClientOperation } from './operation.js';
-import { requireOptions } from './strictOptions.js';
+import { Source } from './source.js';
+import { requireName, requireOptions } from './strictOptions.js';
 import { described } from './values.js';
 
 /** Text, which is stored as UTF-8, bytes, or a stream of either. */
@@ -36,19 +35,25 @@ export class Files extends Collection<FileRecord> {
   /**
    * Replaces a file atomically, and returns its new revision. If the stream or the upload fails, the old version stays.
    * A stream of more than 3 GiB needs the option `size`, its approximate length in bytes.
+   *
+   * Give each call a new stream or generator, also when you repeat a write. A paused stream is stored from its current
+   * position. The `stdout` of a child process ends normally even if the process fails, so check its exit code in a
+   * generator that first yields the output.
+   *
+   * @throws TypeError if another write, a `data` listener or a pipe has read from the stream, or if nothing is left of a
+   *   stream that has been read
    */
   async write(
     name: string,
     content: FileContent,
     options: WriteOptions & { readonly size?: number | undefined } = {},
   ): Promise<number> {
-    // The iteration reports an early error, which without a listener would end the process.
-    if (content instanceof Readable) content.on('error', () => undefined);
+    const source = new Source(content);
     try {
       const limits = requireOptions(options, ['ifRevision', 'lock', 'size']);
-      const source =
-        Symbol.asyncIterator in Object(content) ? (content as AsyncIterable<unknown>) : bytesOf(content);
-      const { size = isUint8Array(source) ? source.length : 0, ...conditions } = options;
+      const length = isUint8Array(content) ? content.length : 0;
+      const { size = typeof content === 'string' ? Buffer.byteLength(content) : length, ...conditions } =
+        options;
       if (!(size >= 0 && size <= FILE_BYTES_MAX))
         throw new TypeError(`size must be from 0 to ${FILE_BYTES_MAX} bytes, not ${described(size)}`);
       // Reports a missing leader or an invalid name before the upload.
@@ -56,11 +61,10 @@ export class Files extends Collection<FileRecord> {
       const commit = (hashlist: readonly string[], epoch: number | undefined): Promise<number> =>
         writeStep(this.client, { file: name, hashlist }, conditions, epoch);
       return await this.client[CALLER].operate('read', { ...limits, deadlineMs: Infinity }, (operation) =>
-        writeContent(this.blocks.with(limits), splitContent(chunksOf(source, operation), size), commit),
+        writeContent(this.blocks.with(limits), splitContent(source.chunks(operation), size), commit),
       );
-    } catch (error) {
-      if (content instanceof Readable) content.destroy();
-      throw error;
+    } finally {
+      source.close();
     }
   }
 
@@ -79,12 +83,20 @@ export class Files extends Collection<FileRecord> {
     const read = (signal: AbortSignal): AsyncIterable<Uint8Array> =>
       this.contentOf(name, { ...options, signal });
     const blocks = cancellable(read, () => options.signal);
-    return Readable.from(blocks, { objectMode: false });
+    const stream = Readable.from(blocks, { objectMode: false });
+    const { signal } = options;
+    // The generator would notice an abort only when the reader asks for more.
+    if (signal !== undefined)
+      stream.once(
+        'close',
+        onAbort(signal, () => stream.destroy(abortError(signal, 'notDone'))),
+      );
+    return stream;
   }
 
   /** Renames a file atomically, and returns its new revision. If the new name is in use, see {@link isConflict}. */
-  move(from: string, to: string, options: WriteOptions = {}): Promise<number> {
-    return moveFile(this.client, from, to, options);
+  async move(from: string, to: string, options: WriteOptions = {}): Promise<number> {
+    return moveFile(this.client, requireName(from, 'files'), requireName(to, 'files'), options);
   }
 
   /** @internal */
@@ -97,32 +109,4 @@ export class Files extends Collection<FileRecord> {
     if (file === undefined) throw fileNotFound(name);
     yield* readContent(this.blocks.with(options), name, file.hashlist);
   }
-}
-
-/** Yields copies, because a source may reuse its buffer. An abort also ends the wait for a source that has stalled. */
-async function* chunksOf(
-  source: Uint8Array | AsyncIterable<unknown>,
-  operation: ClientOperation,
-): AsyncIterable<Buffer> {
-  const iterator = isUint8Array(source) ? [source].values() : source[Symbol.asyncIterator]();
-  try {
-    for (;;) {
-      const pending = Promise.resolve(iterator.next());
-      let next: IteratorResult<unknown> | undefined;
-      do next = await operation.within(pending).finally(() => operation.checkAborted());
-      while (next === undefined);
-      if (next.done === true) return;
-      const bytes = bytesOf(next.value);
-      for (let at = 0; at < bytes.length; at += SYNC_BLOCK_BYTES)
-        yield Buffer.from(bytes.subarray(at, at + SYNC_BLOCK_BYTES));
-    }
-  } finally {
-    Promise.resolve(iterator.return?.()).catch(() => undefined);
-  }
-}
-
-function bytesOf(content: unknown): Uint8Array {
-  if (typeof content === 'string') return Buffer.from(content);
-  if (isUint8Array(content)) return content;
-  throw new TypeError(`the content must be text, bytes or a stream, not ${described(content)}`);
 }

@@ -4,6 +4,7 @@ import { Batches } from '../util/batches.js';
 import { WorkLimit } from '../util/concurrency.js';
 import { BLOCK_BYTES_MAX, PING } from '../protocol/blocks.js';
 import { performance } from '../util/realTime.js';
+import { onAbort } from './cancellation.js';
 import type { StoredBlocks } from './contents.js';
 import { credentialsOf } from './credentials.js';
 import { Denials } from './denials.js';
@@ -35,6 +36,10 @@ const PAUSE_MAX_MS = 1_000;
 const CONNECTIONS = 16;
 /** How long a server that was ready is used without asking again. */
 const CHOICE_MS = 2_000;
+
+interface SmallUpload extends NamedBlock {
+  readonly signal: AbortSignal;
+}
 
 /** Cycles through the servers until one has an answer; a server that failed is not asked first again. */
 export class Rounds {
@@ -90,7 +95,7 @@ export class HttpBlocks {
   private readonly rounds: Rounds;
   private choice = { made: Promise.resolve(), until: 0 };
   /** Batches small blocks. The result says whether each block was stored; a block that was not is sent individually. */
-  private readonly small = new Batches<NamedBlock, boolean>(blockBatches, (blocks) =>
+  private readonly small = new Batches<SmallUpload, boolean>(blockBatches, (blocks) =>
     this.putTogether(blocks),
   );
 
@@ -157,7 +162,7 @@ export class HttpBlocks {
 
   async put(hash: string, block: Uint8Array, signal = this.signal): Promise<void> {
     await this.limiter?.pass(block.length, signal);
-    if (block.length <= SMALL_BLOCK_BYTES && (await this.small.add({ hash, block }))) return;
+    if (block.length <= SMALL_BLOCK_BYTES && (await this.small.add({ hash, block, signal }))) return;
     const isStored = ({ status }: HttpResponse): true | undefined => {
       if (status === 408) this.uploads.halve();
       // Other 2xx statuses do not count as success: a login page answers every request with 200.
@@ -187,14 +192,20 @@ export class HttpBlocks {
     this.members.close();
   }
 
-  private async putTogether(blocks: readonly NamedBlock[]): Promise<readonly boolean[]> {
-    const server = blocks.length > 1 ? this.rounds.preferred : undefined;
-    const answer = server && (await this.ask(transferOf(server, 'batch', packBlocks(blocks))));
-    const areStored =
-      answer !== undefined &&
-      !(answer instanceof HttpError) &&
-      answer.status === 200 &&
-      'isNew' in membersOf(answer);
+  private async putTogether(blocks: readonly SmallUpload[]): Promise<readonly boolean[]> {
+    const server = this.rounds.preferred;
+    if (server === undefined || blocks.length < 2) return blocks.map(() => false);
+    // The request ends when every call that has a block in it has been aborted.
+    const abandoned = new AbortController();
+    const signals = [...new Set(blocks.map(({ signal }) => signal))];
+    const check = (): void => {
+      if (signals.every(({ aborted }) => aborted)) abandoned.abort();
+    };
+    const listeners = signals.map((signal) => onAbort(signal, check));
+    const answer = await this.ask(transferOf(server, 'batch', packBlocks(blocks)), abandoned.signal).finally(
+      () => listeners.forEach((remove) => remove()),
+    );
+    const areStored = !(answer instanceof HttpError) && answer.status === 200 && 'isNew' in membersOf(answer);
     return blocks.map(() => areStored);
   }
 

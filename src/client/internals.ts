@@ -6,3 +6,6 @@ export const RENEWALS = Symbol('renewals');
 
 /** Marks the options of a lock's calls, which pass through the methods that a subclass has overridden. */
 export const FOR_LOCK = Symbol('forLock');
+
+/** Marks the options of a renewal, which must not wait behind the client's other calls. */
+export const FOR_RENEWAL = Symbol('forRenewal');

@@ -1,5 +1,5 @@
 import { clearTimeout, performance, setTimeout } from '../util/realTime.js';
-import type { OperationOptions } from './operation.js';
+import { forRenewal, type OperationOptions } from './operation.js';
 
 /** A holder gives up after this share of the time to live, which leaves it the rest to stop its work. */
 export const USABLE_SHARE = 4 / 5;
@@ -79,7 +79,7 @@ export class KeepAlive {
     const { target, signal } = this;
     const sentAt = performance.now();
     try {
-      const loss = await target.renew({ deadlineMs: Number.POSITIVE_INFINITY, signal });
+      const loss = await target.renew(forRenewal({ deadlineMs: Number.POSITIVE_INFINITY, signal }));
       if (loss !== undefined) this.end(`is lost: ${loss}`);
       else if (!signal.aborted) this.countFrom(sentAt);
     } catch (error) {

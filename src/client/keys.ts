@@ -3,13 +3,14 @@ import { stepOnKey } from '../protocol/binaryNames.js';
 import type { JsonValue } from '../protocol/command.js';
 import { type KeyRecord, type KeyStep, plainTextOf } from '../protocol/records.js';
 import { Collection, type ReadOptions, transactUnder, type WriteOptions, writeStep } from './collection.js';
-import { conflict } from './errors.js';
+import { ClientError, conflict } from './errors.js';
 import { CALLER } from './internals.js';
 import type { Lease } from './lease.js';
 import { isTimeout, requireTimeToLive } from './lock.js';
 import type * as Node from './nodeTypes.js';
-import { requireOptions } from './strictOptions.js';
+import { requireName, requireOptions } from './strictOptions.js';
 import { described } from './values.js';
+import { WriteReserve } from './writeReserve.js';
 
 /** A key and its value. */
 export interface KeyEntry {
@@ -68,6 +69,7 @@ export class Keys extends Collection<KeyEntry> {
   /**
    * Replaces a value atomically, and returns the new value. If another client writes the key first, `change` is called
    * again, so it should have no side effects. The key keeps its lease, and its time to live begins again.
+   * The deadline and the signal also end the wait for `change`, and no write is sent without time for its answer.
    *
    * @param change gets the current text and entry, which are undefined if the key does not exist
    * @throws {@link ClientError} for which {@link isConflict} is true if other writers were faster until the deadline
@@ -80,17 +82,24 @@ export class Keys extends Collection<KeyEntry> {
     const { client } = this;
     return client[CALLER].operate('read', requireOptions(options, ['lock']), async (operation) => {
       const limits = (): WriteOptions => ({ signal: operation.signal, deadlineMs: operation.remainingMs() });
-      for (;;) {
-        const old = await this.entry(key, limits());
-        const value = await change(old?.text, old);
-        const step = { ...stepOf(key, value, old ?? {}), ifRevision: old?.revision ?? 0 };
-        if ((await transactUnder(client, options, [step], limits())).applied) return value;
-        await operation.pause().catch((error: unknown) => {
-          throw isTimeout(error)
-            ? conflict('deadline', `other clients keep changing the key ${JSON.stringify(key)}`)
-            : error;
-        });
+      const reserve = new WriteReserve(operation.remainingMs());
+      const attempt = async (): Promise<{ value: Value } | undefined> => {
+        const old = await reserve.measure('read', this.entry(key, limits()));
+        const changing = Promise.resolve(change(old?.text, old)).then((value) => ({ value }));
+        const changed = await operation.within(changing).finally(() => operation.checkAborted());
+        if (changed === undefined || operation.remainingMs() <= reserve.ms) throw noTimeToWrite(key);
+        const step = { ...stepOf(key, changed.value, old ?? {}), ifRevision: old?.revision ?? 0 };
+        const { applied } = await reserve.measure('write', transactUnder(client, options, [step], limits()));
+        return applied ? changed : undefined;
+      };
+      let written = await attempt();
+      try {
+        while (written === undefined) written = await operation.pause().then(attempt);
+      } catch (error) {
+        if (!isTimeout(error) || (error as ClientError).outcome === 'unknown') throw error;
+        throw conflict('deadline', `other clients keep changing the key ${JSON.stringify(key)}`);
       }
+      return written.value;
     });
   }
 
@@ -111,14 +120,18 @@ export class Keys extends Collection<KeyEntry> {
   }
 }
 
+function noTimeToWrite(key: string): ClientError {
+  const message = `the deadline left no time to write the key ${JSON.stringify(key)}, so nothing was changed; raise deadlineMs`;
+  return new ClientError('deadline', message, 'notDone');
+}
+
 function stepOf(key: string, value: unknown, { ttlMs, lease }: Pick<SetOptions, 'ttlMs' | 'lease'>): KeyStep {
-  if (typeof key !== 'string') throw new TypeError(`a key must be text, not ${described(key)}`);
   if (typeof value !== 'string' && !isUint8Array(value))
     throw new TypeError(
       `a value must be text or bytes, not ${described(value)}; use String() or JSON.stringify()`,
     );
   return {
-    ...stepOnKey(key),
+    ...stepOnKey(requireName(key, 'keys')),
     ...(typeof value === 'string'
       ? { value }
       : { value: Buffer.from(value).toString('base64'), encoding: 'base64' }),

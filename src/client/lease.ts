@@ -6,11 +6,11 @@ import { disposable } from './cancellation.js';
 import { ClientError, isLeaseNotFound } from './errors.js';
 import { LIMITS, warnOfArguments } from './ignoredArguments.js';
 import { KeepAlive, USABLE_SHARE } from './keepAlive.js';
-import type { OperationOptions } from './operation.js';
+import { forRenewal, type OperationOptions } from './operation.js';
 
 /**
- * A lease that is renewed, and keeps the process alive, until it is revoked or lost. In JavaScript, `await using`
- * revokes it.
+ * A lease that is renewed, and keeps the process alive, until it is revoked or lost. `await using` revokes it;
+ * TypeScript knows that for the result of {@link Client.lease}.
  */
 export interface Lease {
   /** The step `{ key, value, lease: id }` attaches a key. */
@@ -49,7 +49,7 @@ export function batchedRenewals(
   return new Batches(
     { atOnce: 2, itemsMax: RENEWED_LEASES_MAX, bytesMax: Infinity, bytesOf: () => 0 },
     async (ids) => {
-      const ended = new Set((await send(ids, { deadlineMs: BATCH_MS })).ended);
+      const ended = new Set((await send(ids, forRenewal({ deadlineMs: BATCH_MS }))).ended);
       return ids.map((id) => !ended.has(id));
     },
   );

@@ -49,8 +49,8 @@ export interface LockOptions {
 }
 
 /**
- * An acquired lock. It is renewed, and keeps the process alive, until it is released or lost. In JavaScript,
- * `await using` releases it.
+ * An acquired lock. It is renewed, and keeps the process alive, until it is released or lost. `await using`
+ * releases it; TypeScript knows that for the result of {@link Client.lock}.
  */
 export interface Lock {
   /**

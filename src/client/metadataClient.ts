@@ -42,7 +42,7 @@ import {
   queueKeyOf,
   waitBriefly,
 } from './lock.js';
-import type { OperationOptions } from './operation.js';
+import { forRenewal, type OperationOptions } from './operation.js';
 import {
   resolveOptions,
   type ClientSettings,
@@ -414,7 +414,7 @@ export class MetadataClient {
 
   /** Restarts the time to live of a lease; see {@link isLeaseNotFound}. */
   async renewLease(id: string, options: OperationOptions = {}): Promise<GrantedLease> {
-    return writeIdempotent(this[CALLER], '/leases/renew', { id }, options);
+    return writeIdempotent(this[CALLER], '/leases/renew', { id }, forRenewal(options));
   }
 
   /**

@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { clearTimeout, performance, setTimeout } from '../util/realTime.js';
 import type { FailureOutcome } from '../protocol/errors.js';
 import { abortError, ClientError, type Failure } from './errors.js';
+import { FOR_RENEWAL } from './internals.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { ServerFailures } from './serverFailures.js';
 
@@ -9,7 +10,7 @@ import { ServerFailures } from './serverFailures.js';
  * The minimum time for an attempt. A shorter one would rarely get an answer, and would turn a known outcome into an
  * unknown one.
  */
-const ATTEMPT_MS_MIN = 20;
+export const ATTEMPT_MS_MIN = 20;
 
 export const DEFAULT_DEADLINE_MS = 30_000;
 export const DEFAULT_BACKOFF: BackoffOptions = { minMs: 50, maxMs: 1_000, random: () => Math.random() };
@@ -20,6 +21,11 @@ export interface OperationOptions {
   readonly deadlineMs?: number;
   /** Ends the operation with the error code `aborted`. A write may still take effect. */
   readonly signal?: AbortSignal;
+}
+
+export function forRenewal({ deadlineMs, signal }: OperationOptions): OperationOptions {
+  const limits = { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
+  return Object.assign(limits, { [FOR_RENEWAL]: true });
 }
 
 /** Whether an operation may change the state. */
@@ -34,6 +40,7 @@ export interface OperationDefaults {
 
 /** One operation across all its attempts: its deadline, its backoff, and the error that summarizes its failures. */
 export class ClientOperation {
+  readonly isRenewal: boolean;
   private readonly controller = new AbortController();
   private readonly endsAt: number;
   private readonly backoff: Backoff;
@@ -46,9 +53,11 @@ export class ClientOperation {
 
   constructor(
     private readonly effect: Effect,
-    { deadlineMs, signal }: OperationOptions,
+    options: OperationOptions,
     private readonly defaults: OperationDefaults,
   ) {
+    const { deadlineMs, signal } = options;
+    this.isRenewal = FOR_RENEWAL in Object(options);
     const limitMs: unknown = deadlineMs ?? defaults.deadlineMs;
     if (typeof limitMs !== 'number' || Number.isNaN(limitMs))
       throw new TypeError(`deadlineMs must be a number of milliseconds, not ${String(limitMs)}`);

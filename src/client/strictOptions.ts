@@ -1,6 +1,36 @@
+import type { NameSpace } from '../protocol/records.js';
+import { REVERT_FLAGS } from '../revert/request.js';
 import { LIMITS } from './ignoredArguments.js';
 import type { OperationOptions } from './operation.js';
 import { described, isPlainObject } from './values.js';
+
+interface OptionType {
+  readonly accepts: (value: unknown) => boolean;
+  readonly expected: string;
+}
+
+const FLAG: OptionType = {
+  accepts: (value) => typeof (value ?? false) === 'boolean',
+  expected: 'true or false',
+};
+
+/** The options whose type no later step checks. The text `'false'`, for example, would count as true. */
+const TYPES: Readonly<Record<string, OptionType>> = {
+  ...Object.fromEntries(['prefix', ...REVERT_FLAGS].map((name) => [name, FLAG])),
+  ifRevision: {
+    accepts: (value) => typeof value === 'number',
+    expected: 'a revision, or 0 for a name that must not exist',
+  },
+  lock: { accepts: (value) => 'fence' in Object(value), expected: 'the result of await client.lock(name)' },
+  lease: {
+    accepts: (value) => value === undefined || typeof value === 'string' || 'id' in Object(value),
+    expected: 'the result of await client.lease(ttlMs), or its id',
+  },
+  signal: {
+    accepts: (value) => value === undefined || 'aborted' in Object(value),
+    expected: 'an AbortSignal',
+  },
+};
 
 /**
  * Checks the options of a method of `Client`, so that a typo never drops a condition or a time to live.
@@ -21,13 +51,16 @@ export function requireOptions(
   for (const [name, value] of Object.entries(options)) {
     if (!known.includes(name))
       throw new TypeError(`there is no option ${JSON.stringify(name)}; the options are ${known.join(', ')}`);
-    if (name === 'ifRevision' && typeof value !== 'number')
-      throw new TypeError(
-        `ifRevision must be a revision, or 0 for a name that must not exist, not ${described(value)}`,
-      );
-    if (name === 'lock' && !('fence' in Object(value)))
-      throw new TypeError(`lock must be the result of await client.lock(name), not ${described(value)}`);
+    const type = TYPES[name];
+    if (type?.accepts(value) === false)
+      throw new TypeError(`${name} must be ${type.expected}, not ${described(value)}`);
   }
   const { deadlineMs, signal } = options as OperationOptions;
   return { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
+}
+
+/** @throws TypeError */
+export function requireName(name: unknown, of: NameSpace): string {
+  if (typeof name === 'string') return name;
+  throw new TypeError(`${of === 'keys' ? 'a key' : "a file's name"} must be text, not ${described(name)}`);
 }

@@ -70,6 +70,43 @@ describe('the client of connect(), with a limited token', function () {
       expect(await client.keys.get('app/wrong')).to.equal(undefined);
     });
 
+    it('refuses an argument of the wrong type before it changes anything', async () => {
+      const to = await server.write({ key: 'app/t/a', value: 'old' });
+      const revision = await server.write({ key: 'app/t/a', value: 'new' }, { key: 'app/t/b', value: 'new' });
+      const revert = (options: object) => () =>
+        client.revert('app/t/', { of: 'keys', prefix: true, to, ...options });
+      const { keys, files } = client;
+      for (const [call, message] of [
+        [revert({ prefix: 'app/t/a' }), 'prefix must be true or false, not a string'],
+        ...['deleteNewer', 'overwriteExpiring', 'partial'].map((flag) => [revert({ [flag]: 'false' }), flag]),
+        [revert({ dryRun: '' }), 'dryRun must be'],
+        [revert({ of: ['keys'] }), 'give a name, of and to'],
+        [revert({ to: new Date(NaN) }), 'give a name, of and to'],
+        [revert({ signal: new AbortController() }), 'signal must be an AbortSignal'],
+        [() => keys.set('app/t/a', '', { lease: Promise.resolve() as never }), 'await client.lease'],
+        [() => keys.delete(undefined as never), 'a key must be text, not undefined'],
+        [() => files.delete(['app/t/a'] as never), 'name must be text, not an Array'],
+        [() => files.move('app/t/a', undefined as never), 'name must be text'],
+      ] as [() => Promise<unknown>, string][])
+        expect(await failureOf(call()))
+          .to.be.instanceOf(TypeError)
+          .with.property('message')
+          .include(message);
+      expect((await all(keys.list('app/t/'))).map((key) => key.revision)).to.deep.equal([revision, revision]);
+    });
+
+    it('reverts to a Date', async () => {
+      await client.keys.set('app/dated', 'old');
+      const timeOfLatest = () =>
+        until('the write has a time', async () => (await all(client.keys.versions('app/dated')))[0]?.time);
+      const to = new Date(await timeOfLatest());
+      await until('the moment has passed', () => Date.now() > to.getTime() + 1);
+      await client.keys.set('app/dated', 'new');
+      await timeOfLatest();
+      await client.revert('app/dated', { of: 'keys', to });
+      expect(await client.keys.get('app/dated')).to.equal('old');
+    });
+
     it('reverts a prefix, and lists it in order', async () => {
       const to = await server.write({ key: 'app/r/b', value: 'b' }, { key: 'app/r/a', value: 'a' });
       await server.client.deletePrefix('app/r/');
