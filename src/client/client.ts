@@ -185,6 +185,9 @@ export class SurfStoreClient {
     olderThanMs: number,
     { isDryRun = false, ...options }: OperationOptions & { readonly isDryRun?: boolean } = {},
   ): Promise<number> {
+    // Arithmetic turns null, false and '' into 0, which would purge every tombstone.
+    if (!['number', 'string'].includes(typeof olderThanMs) || String(olderThanMs).trim() === '')
+      throw new TypeError(`olderThanMs must be a number of milliseconds, not ${described(olderThanMs)}`);
     const forgetting = call('forgetDeleted', Math.ceil(olderThanMs / 1000), isDryRun);
     if (isDryRun) return asInt(await this[CALLER].read(forgetting, options));
     // The response counts only the last attempt, so compare the totals before and after.

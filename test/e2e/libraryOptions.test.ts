@@ -127,6 +127,17 @@ for (const [release, main] of [
       });
   });
 
+describe('forgetDeleted', () => {
+  it('refuses an age that would only count as 0 by conversion', async () => {
+    const client = new SurfStoreClient('localhost:9001');
+    client.close();
+    for (const age of [null, false, '', []])
+      expect(await client.forgetDeleted(age as never).catch((error: unknown) => error)).to.be.instanceOf(
+        TypeError,
+      );
+  });
+});
+
 describe('arguments that the library ignores', () => {
   // The clients are closed before their first call, and never connect.
   const servers = [{ id: 0, host: 'localhost', port: 9001 }];
