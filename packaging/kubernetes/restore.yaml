@@ -28,7 +28,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: restore
-          image: surfstore:0.6.0
+          image: surfstore:0.7.0
           command: [sh, -ec]
           args:
             - |
