@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { connect } from '../../src/client/index.js';
+import { Cluster, LONG_TIMEOUT_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 import {
   ask,
@@ -33,7 +34,7 @@ for (const commit of releasesWithData())
   describe(`the data directories of ${commit}`, function () {
     this.timeout(60_000);
     const reading = readingOf(commit);
-    const { behind } = reading;
+    const { behind, heldLocks = [] } = reading;
     let cluster: Cluster;
 
     beforeEach(async () => {
@@ -71,6 +72,22 @@ for (const commit of releasesWithData())
       await allHave(cluster, reading);
       await until('it is a voter', async () => (await standingOf(cluster, emptied)) === 'voter');
     });
+
+    if (heldLocks.length > 0)
+      it('keep a contender waiting for the holder of a fair lock', async () => {
+        await cluster.restart(...cluster.ids);
+        const client = connect(cluster.addresses, { deadlineMs: LONG_TIMEOUT_MS });
+        try {
+          for (const name of heldLocks) {
+            const first = await new Promise((onWait, reject) => {
+              client.lock(name, { onWait }).then(() => reject(new Error(`${name} was free`)), reject);
+            });
+            expect(first).to.include({ value: 'the holder' });
+          }
+        } finally {
+          client.close();
+        }
+      });
   });
 
 describe('the data directories of 26f7e91, whose servers are killed while they bring them over', function () {

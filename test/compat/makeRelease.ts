@@ -1,15 +1,17 @@
 // Keeps what a release stores for the tests of all later versions: the data directories of three servers, and what a
 // client read before they stopped, and its client library and command line. A release with feature levels also leaves
 // directories at its highest level, with a synced folder and a backup of them. From level 3 on, these hold leases,
-// binary keys and a history.
+// binary keys and a history; from level 4 on also a retention time of keys, held fair locks, and zero bytes.
 //
 //   npm run keep-release -- COMMIT          writes test/compat/COMMIT/
 //   npm run keep-release -- COMMIT FOLDER   the same with a tree of that commit which is built already
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { HISTORY_LEVEL } from '../../src/protocol/history.js';
+import { dirname, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type * as Library from '../../src/client/index.js';
+import { HISTORY_LEVEL, RETENTION_LEVEL } from '../../src/protocol/history.js';
 import { REVISIONS_LEVEL } from '../../src/protocol/records.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
@@ -84,6 +86,7 @@ class Story {
   private readonly blocks: Record<string, string> = {};
   private readonly present: Question[] = [];
   private readonly past: Question[] = [];
+  private readonly heldLocks: string[] = [];
   private binaryKeys = 0;
 
   constructor(
@@ -151,11 +154,12 @@ class Story {
   }
 
   /** Gives the history settings that differ from the defaults. */
-  async keepHistory(): Promise<void> {
+  async keepHistory(level: number): Promise<void> {
     await this.post('/history/keep', {
       files_bytes: 1_000_000,
       keys_bytes: 2_000_000,
       files_for_ms: 3_650 * DAY_MS,
+      ...(level >= RETENTION_LEVEL && { keys_for_ms: 1_825 * DAY_MS }),
     });
     this.present.push({ path: '/history', members: {} });
   }
@@ -182,6 +186,28 @@ class Story {
       { path: '/leases', members: { id: lease } },
       { path: '/leases', members: {} },
     );
+  }
+
+  /** Writes zero bytes as a text, as bytes that are valid UTF-8, and among bytes that are not. */
+  async writeZeros(prefix: string): Promise<void> {
+    await this.write('put', `${prefix}/zeros in text`, '\0a\0\0');
+    const steps = [Buffer.alloc(300), Buffer.of(0, 0xff, 0, 0)].map((bytes, at) => ({
+      key: `${prefix}/zeros ${at}`,
+      value: bytes.toString('base64'),
+      encoding: 'base64',
+    }));
+    await this.commit(...steps);
+    this.binaryKeys += steps.length;
+    this.present.push({ path: '/records', members: { keys: steps.map(({ key }) => key) } });
+  }
+
+  /** Acquires a fair lock, and never releases it. */
+  async holdLock(client: Library.Client, name: string): Promise<void> {
+    const { fence } = await client.lock(name, { ttlMs: DAY_MS, value: 'the holder' });
+    const keys = fence.map(({ key }) => key);
+    for (const key of keys) this.keys.add(key);
+    this.heldLocks.push(name);
+    this.present.push({ path: '/records', members: { keys } });
   }
 
   /** Writes a file and a key twice, and deletes them. Only the history refers to the file's blocks afterwards. */
@@ -228,6 +254,7 @@ class Story {
         present: await this.answers(this.present),
         past: await this.answers(this.past),
       }),
+      ...(this.heldLocks.length > 0 && { heldLocks: this.heldLocks }),
     };
   }
 
@@ -342,13 +369,17 @@ async function keepRaisedLevel(
   });
   const [behind = -1, replaced = -1] = cluster.others(leader);
   await run('forget', cluster.configFile, '--older-than', '0s');
+  const holder = level >= RETENTION_LEVEL ? await clientOfRelease(cluster) : undefined;
   const useLevel = async (prefix: string): Promise<void> => {
     if (level >= REVISIONS_LEVEL) await story.transact(prefix);
     if (level < HISTORY_LEVEL) return;
     await story.useLeases(prefix);
     await story.makeHistory(`${prefix}, deleted`);
+    if (holder === undefined) return;
+    await story.writeZeros(prefix);
+    await story.holdLock(holder, `${prefix}, locked`);
   };
-  if (level >= HISTORY_LEVEL) await story.keepHistory();
+  if (level >= HISTORY_LEVEL) await story.keepHistory(level);
   await useLevel('in the snapshot');
   for (let count = 1; count <= SNAPSHOT_ENTRIES; count += 1) await story.write('put', 'counter', count);
   await cluster.kill(replaced);
@@ -374,10 +405,17 @@ async function keepRaisedLevel(
   const reading = await story.read(behind);
   await cluster.stop(replaced);
   await cluster.kill(leader);
+  holder?.close();
   const name = join(commit, `level${level}`);
   packData(name, cluster, reading);
   pack(name, 'folder.tar.gz', synced);
   pack(name, 'backup.tar.gz', saved);
+}
+
+/** A client from the library of the release that the cluster runs. */
+async function clientOfRelease({ main = '', addresses }: Cluster): Promise<Library.Client> {
+  const library = pathToFileURL(join(dirname(main), '..', 'client', 'index.js'));
+  return ((await import(library.href)) as typeof Library).connect(addresses);
 }
 
 async function statusOf(cluster: Cluster, id: number): Promise<Readonly<Record<string, Json>>> {

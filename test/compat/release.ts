@@ -35,6 +35,8 @@ export interface Reading {
   readonly present?: readonly Query[];
   /** From feature level 3: reads of old versions. */
   readonly past?: readonly Query[];
+  /** From feature level 4: the names of the fair locks that were held. */
+  readonly heldLocks?: readonly string[];
 }
 
 /** A read over HTTP, and its answer. */

@@ -10,7 +10,7 @@ describe('a watched folder', function () {
   this.timeout(180_000);
   afterEach(stopEverything);
 
-  for (const release of ['ff9663b', '617f28c', '28ad4da'])
+  for (const release of ['ff9663b', '617f28c', '28ad4da', '7bee055'])
     it(`passes between this client and that of ${release}, also after kill -9`, async () => {
       const old = [process.execPath, join(import.meta.dirname, release, 'surfstore.mjs')];
       const { a, b, write, equal, sync } = await twoFolders();
