@@ -7,10 +7,12 @@ import { runAndCleanUp } from './processes.js';
 import { comparePeers, type ComparisonSettings } from './comparison.js';
 import { LoadProcess } from './loadProcess.js';
 import { measureOwnCases, type OwnCaseSettings } from './ownCases.js';
+import { measureRestartPauses } from './restartPauses.js';
 
 interface Flags extends Omit<OwnCaseSettings & ComparisonSettings, 'clients'> {
   readonly clients?: readonly number[];
   readonly peers?: boolean;
+  readonly restarts?: number;
 }
 
 function clientsOf({ clients, peers, openLoop }: Flags): readonly number[] {
@@ -22,6 +24,7 @@ function clientsOf({ clients, peers, openLoop }: Flags): readonly number[] {
 
 async function run(flags: Flags): Promise<string> {
   const settings = { ...flags, clients: clientsOf(flags) };
+  if (flags.restarts !== undefined) return measureRestartPauses(settings, flags.restarts);
   const load = LoadProcess.start();
   return flags.peers === true ? comparePeers(settings, load) : measureOwnCases(settings, load);
 }
@@ -52,6 +55,11 @@ const program = new Command('bench')
       '--peers',
       'instead: etcd and ZooKeeper in turn with this build, if they are installed',
     ).conflicts(['cases', 'against', 'secure', 'limited', 'revisions', 'cpuProfile']),
+  )
+  .addOption(
+    new Option('--restarts <n>', 'instead: the pause in writes during graceful restarts of leaders and followers')
+      .argParser(Number)
+      .conflicts(['peers', 'cases', 'against', 'secure', 'limited', 'revisions', 'cpuProfile', 'openLoop']),
   )
   .option('--keys <n>', 'with --peers: the number of keys that are listed', Number, 100_000)
   .option('--svg <file>', 'with --peers: a picture of the throughput of writes');

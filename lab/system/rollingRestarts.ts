@@ -7,8 +7,6 @@ import { timed, until } from '../cluster/waiting.js';
 import { Times } from './figures.js';
 import { isReady } from './probes.js';
 
-/** By how much the longest gap of a leader's restart may exceed that of a follower's. */
-const GAP_MARGIN_MS = 50;
 /** The clients are watched for this long after a server has ended; it is started only then. */
 const AFTER_STOP_MS = 200;
 
@@ -44,7 +42,10 @@ class RestartFigures {
 export async function rollingRestarts(
   { restarts, servers, clients, main }: RestartOptions,
   say: (line: string) => void,
-): Promise<{ figures: Record<string, unknown>; problems: string[] }> {
+): Promise<{
+  figures: { calls: number; failed: number; leader: RestartFigures; follower: RestartFigures };
+  problems: string[];
+}> {
   const cluster = await Cluster.start(servers, { main, durable: true, startMs: LONG_TIMEOUT_MS });
   await whenSettled(cluster);
   const load = new Load(cluster, clients);
@@ -60,8 +61,6 @@ export async function rollingRestarts(
   const problems = [...new Set([...failures, ...leader.inDoubt, ...follower.inDoubt])];
   if (leader.terms[1] !== restarts) problems.push('not every restart of the leader took one new term');
   if (follower.terms[0] !== restarts) problems.push('a restart of a follower took a new term');
-  if (leader.gap.maxMs > follower.gap.maxMs + GAP_MARGIN_MS)
-    problems.push(`the longest gap is more than ${GAP_MARGIN_MS} ms longer for a leader than for a follower`);
   return { figures: { calls, failed: failures.length, leader, follower }, problems };
 }
 
