@@ -29,7 +29,8 @@ describe('the package', function () {
       stdio: ['ignore', 'pipe', 'ignore'],
     });
     const [packed] = JSON.parse(text) as [PackResult];
-    paths = packed.files.map(({ path }) => path);
+    // The rest are the bundled dependencies.
+    paths = packed.files.map(({ path }) => path).filter((path) => !path.startsWith('node_modules/'));
   });
 
   it('holds the program, its types, the documents, the files for operators and the licence, and nothing else', () => {
