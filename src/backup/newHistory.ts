@@ -3,11 +3,12 @@
 import { randomInt } from 'node:crypto';
 import type { Storage } from '../node/storage.js';
 import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
-import { HISTORY_LEVEL } from '../protocol/history.js';
+import { HISTORY_LEVEL, RETENTION_LEVEL } from '../protocol/history.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
 import { configurationEntry, type ConfigurationRecord } from '../raft/membership/configuration.js';
 import type { Identity, Snapshot } from '../raft/types.js';
 import { generateId } from '../server/storage/dataDirectory.js';
+import type { Command } from '../server/stateMachine/commandTable.js';
 import { encodeCommand } from '../server/stateMachine/commandText.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
 import { persist, stage } from '../server/storage/promised.js';
@@ -44,13 +45,17 @@ interface HistoryStart {
  */
 export function beginHistory(state: ServiceState, { term, firstRevision, savedAt }: HistoryStart): void {
   const atLeast = firstRevision ?? revisionOfClock(state.revisions.current, savedAt);
+  const apply = (command: Command): unknown =>
+    state.apply({ term, index: state.lastApplied + 1, kind: 'command', command: encodeCommand(command) });
+  // A backup that release 0.5 has saved names level 3, even if keys have the retention time of level 4.
+  if (state.keys.history.retention.forMs > 0 && state.level.current < RETENTION_LEVEL)
+    apply({ type: 'raiseLevel', level: RETENTION_LEVEL });
   const level = hasVersionedKeys(state) ? HISTORY_LEVEL : REVISIONS_LEVEL;
-  const command = encodeCommand(
+  apply(
     state.level.current < level
       ? { type: 'raiseLevel', level, atLeast }
       : { type: 'beginTimeline', id: generateId(), atLeast },
   );
-  state.apply({ term, index: state.lastApplied + 1, kind: 'command', command });
   const epoch = state.epoch.load();
   epoch.add({ epoch: state.epoch.current + randomInt(EPOCH_JUMP_MIN, EPOCH_JUMP_MAX) });
   epoch.install();

@@ -234,6 +234,17 @@ describe('restoring a backup', () => {
       expect(applyTo(state, encodeCommand({ type: 'revokeLease', id: '7' }))).to.equal('applied:1');
     });
 
+    it('returns to level 4 if keys have a retention time, from the level-3 form that release 0.5 saves', async () => {
+      old.apply(encodeCommand({ type: 'raiseLevel', level: 4 }));
+      old.apply(encodeCommand({ type: 'retainHistory', keys_for_ms: 60_000 }));
+      writeFileSync(file, await (await fetch(`${old.url}?level_max=3`)).text());
+      expect((await readBackup(file)).state.level.current).to.equal(3);
+      expect(await restore({ firstRevision: 1_000 })).to.include({ level: 4, firstRevision: 1_000 });
+      expect(await readOwner(path)).to.include({ format: 7 });
+      const { retention } = (await contentOf(first, path)).state.keys.history;
+      expect(retention).to.include({ bytesMax: 50_000, forMs: 60_000, compactionRevision: 1_000 });
+    });
+
     it('returns to level 3, without history, from the level-2 form that release 0.4 saves', async () => {
       writeFileSync(file, await (await fetch(old.url)).text());
       expect((await readBackup(file)).state.level.current).to.equal(2);
