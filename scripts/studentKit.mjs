@@ -8,6 +8,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'no
 import { dirname, join, resolve } from 'node:path';
 import { build } from 'esbuild';
 
+const { name, version } = JSON.parse(readFileSync(join(import.meta.dirname, '..', 'package.json'), 'utf8'));
 const GUIDE = 'docs/course/students.md';
 const PAGES = [GUIDE, 'docs/reference/grader.md'];
 const COPIED = [
@@ -19,7 +20,8 @@ const COPIED = [
   'LICENSE',
 ];
 const WRITTEN = {
-  'package.json': '{ "private": true, "type": "module" }\n',
+  // The tester reads its release from this file, by the name of the package.
+  'package.json': `${JSON.stringify({ name, version, private: true, type: 'module', exports: { './package.json': './package.json' } })}\n`,
   'scripts/build.sh': '# The kit is already built.\nensure_ready() { :; }\n',
   'README.md': `# SurfStore student kit
 

@@ -118,6 +118,7 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
     const course = {
       ...{ submissions, archives, start, startLines, ports, confinement, out, bestOf, setupWarning },
       ...{ again: flags.again === true, rulesCommand: commandOf(words.filter(isOfRules)) },
+      hasRubricFile: flags.rubric !== undefined,
     };
     process.exitCode = (await gradeCourse(course, options, write)) ? EXIT.full : EXIT.less;
     return;

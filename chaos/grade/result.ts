@@ -1,3 +1,4 @@
+import { createRequire } from 'node:module';
 import { seconds } from '../format.js';
 import type { GradingOutcome } from './runGrading.js';
 import type { AssignmentName } from './assertions/assertion.js';
@@ -12,9 +13,16 @@ import {
 } from './scorecard.js';
 import { FLUSH_HINT, isErrorLine } from './subject/serverLog.js';
 
+const { version } = createRequire(import.meta.url)('surfstore/package.json') as { version: string };
+
+/** The release of this grader. */
+export const release = version;
+
 /** Everything that is kept of a graded submission: every output is made from this alone. */
 export interface GradeResult {
   readonly format: 2;
+  /** The release that graded it; absent before 0.7. */
+  readonly release?: string;
   readonly assignment: AssignmentName;
   /** The Python code that precedes an assertion's own. */
   readonly preamble: string;
@@ -71,6 +79,7 @@ export function resultOf(
 ): GradeResult {
   return {
     format: 2,
+    release,
     ...about,
     durationMs: Math.round(durationMs),
     oneClientMs: oneClientMs === undefined ? null : Math.round(oneClientMs),

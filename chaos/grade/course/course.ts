@@ -11,6 +11,7 @@ import type { Submission } from '../subject/template.js';
 import { nameText, neverStartedText, scoreText, warningsText } from './courseText.js';
 import { overviewPage } from './overview.js';
 import { overviewCsv, spreadsheetCsv } from './overviewCsv.js';
+import { areSameRules } from './rules.js';
 import type { Course, CourseFolder } from './submissions.js';
 
 interface CourseOptions extends Course, Omit<Submission, 'cwd'> {
@@ -22,6 +23,7 @@ interface CourseOptions extends Course, Omit<Submission, 'cwd'> {
   readonly again: boolean;
   /** The command without the flags that may be added to resume a course. */
   readonly rulesCommand: string;
+  readonly hasRubricFile: boolean;
   /** What confined servers cannot reach; it is repeated below the submissions that never started. */
   readonly setupWarning: string;
 }
@@ -149,13 +151,13 @@ function startOf({ start, startLines }: CourseOptions, { name }: CourseFolder): 
  * @throws UsageError when the results in the folder were graded by another command or rubric
  */
 function requireSameRules(
-  { out, again, submissions, rulesCommand }: CourseOptions,
+  { out, again, submissions, rulesCommand: command, hasRubricFile }: CourseOptions,
   { rubric }: SharedOptions,
 ): void {
   const file = join(out, 'course.json');
-  const rules = `${JSON.stringify({ command: rulesCommand, rubric }, null, 2)}\n`;
-  const known = existsSync(file) ? decodeText(readFileSync(file)).replaceAll('\r\n', '\n') : rules;
-  if (known !== rules) {
+  const rules = `${JSON.stringify({ command, rubric }, null, 2)}\n`;
+  const known = existsSync(file) ? decodeText(readFileSync(file)) : rules;
+  if (!areSameRules(known, command, hasRubricFile ? rubric : undefined)) {
     if (!again)
       throw new UsageError(
         `the results in ${out} were graded with another command or rubric: give another --out, or --again to regrade everything`,

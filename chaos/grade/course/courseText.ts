@@ -3,7 +3,7 @@ import { seconds } from '../../format.js';
 import { table, wrapped } from '../../../src/cli/table.js';
 import { escaped } from '../../../src/config/savedText.js';
 import { counted } from '../../../src/util/format.js';
-import { doubtOf, pointsText, startFailureOf, wasGraded, type GradeResult } from '../result.js';
+import { doubtOf, pointsText, release, startFailureOf, wasGraded, type GradeResult } from '../result.js';
 
 const NAME_WIDTH = 28;
 const FAILED_MAX = 4;
@@ -50,7 +50,10 @@ export function warningsText(
   archives: readonly string[],
 ): string {
   const doubted = results.filter((result) => doubtOf(result) !== undefined).map(({ name }) => name);
+  const foreign = results.filter((result) => result.release !== release).length;
   return [
+    foreign > 0 &&
+      `${foreign} of ${counted(results.length, 'result')} came from another release of the grader, whose checks and default weights may differ: add --again to regrade everything.`,
     archives.length > 0 && `Not graded, because they are not unpacked: ${archives.join(', ')}.`,
     results.length < submissions &&
       `${submissions - results.length} of ${submissions} are not graded yet: run the same command again to continue.`,

@@ -130,8 +130,10 @@ export function statusOf({ rows }: GradeResult, { id }: Assertion): Status {
   return rows.find((row) => row.assertion.id === id)?.status ?? 'notReached';
 }
 
-export function assertionsIn([first]: readonly GradeResult[]): readonly Assertion[] {
-  return first?.rows.map(({ assertion }) => assertion) ?? [];
+/** The results of different releases may have different assertions. */
+export function assertionsIn(results: readonly GradeResult[]): readonly Assertion[] {
+  const rows = results.flatMap((result) => result.rows);
+  return [...new Map(rows.map(({ assertion }) => [assertion.id, assertion])).values()];
 }
 
 const overviewStyles = `

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { GradeResult } from '../../../chaos/grade/result.js';
+import type { Rubric } from '../../../chaos/grade/rubric.js';
 import { stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
 import { Program, root } from '../../../lab/cluster/program.js';
 import { folderWith } from './support/folders.js';
@@ -87,6 +88,31 @@ describe('grade: a course with untidy submissions', function () {
       'overview.csv',
       'overview-excel.csv',
     ]);
+  });
+
+  it('resumes on the results of another release with a warning, but not after a change of the rubric', async () => {
+    const home = folderWith({ 'subs/one/server.py': server, 'subs/one/run.sh': script, 'rubric.yml': '{}' });
+    const flags = ['--no-confine', '--rubric', '~/rubric.yml'];
+    const { read, stdout: fresh } = await gradeCourse(home, ...flags);
+    expect(fresh).not.to.contain('another release');
+    const { command, rubric } = JSON.parse(read('course.json')) as { command: string; rubric: Rubric };
+    const weights = { starts: rubric.weights['starts'], 'since-removed': 1 };
+    const older = {
+      ...rubric,
+      version: undefined,
+      weights,
+      assignment: { name: 'messages', preamble: 'other' },
+    };
+    writeFileSync(join(home, 'out', 'course.json'), JSON.stringify({ command, rubric: older }));
+    const result = { ...(JSON.parse(read('one/grade.json')) as GradeResult), release: undefined };
+    writeFileSync(join(home, 'out', 'one', 'grade.json'), JSON.stringify(result));
+    for (const time of ['first', 'second']) {
+      const { status, stdout, stderr } = await gradeCourse(home, ...flags);
+      expect(status, `${time} time: ${stderr}`).to.equal(0);
+      expect(stdout).to.contain('(graded before)').and.contain('1 of 1 result came from another release');
+    }
+    writeFileSync(join(home, 'rubric.yml'), 'weights: { starts: 7 }');
+    expect(await gradeCourse(home, ...flags)).to.include({ status: 2 });
   });
 
   it('regrades a submission that never started, and one that did start only after it has changed', async () => {

@@ -1,0 +1,44 @@
+import { isDeepStrictEqual } from 'node:util';
+import { defaultRubric, type Rubric } from '../rubric.js';
+
+/** The content of `course.json`: what a folder of results was graded with. */
+interface CourseRules {
+  readonly command: string;
+  /** Release 0.5 wrote no version. */
+  readonly rubric: Pick<Rubric, 'points' | 'weights' | 'caps'> & Partial<Pick<Rubric, 'version'>>;
+}
+
+/**
+ * Whether the user has chosen the same flags and rubric as before. The wording of the assertions, their number and the
+ * default rubric belong to a release, and are not compared.
+ *
+ * @param rubric the rubric from the user's file, if there is one
+ */
+export function areSameRules(knownText: string, command: string, rubric: Rubric | undefined): boolean {
+  try {
+    const known = JSON.parse(knownText) as CourseRules;
+    return (
+      flagsIn(known.command) === flagsIn(command) &&
+      (rubric === undefined || isSameRubric(known.rubric, rubric))
+    );
+  } catch {
+    // A damaged file proves nothing about the results.
+    return false;
+  }
+}
+
+/** The same grader has several names, such as `surfstore grade` and `./run-tester.sh`. */
+function flagsIn(command: string): string {
+  return command.slice(command.search(/ '?--/));
+}
+
+function isSameRubric(
+  { version = 1, points, weights, caps }: CourseRules['rubric'],
+  rubric: Rubric,
+): boolean {
+  const defaults = defaultRubric(rubric.assignment, version).weights;
+  return (
+    isDeepStrictEqual([version, points, caps], [rubric.version, rubric.points, rubric.caps]) &&
+    Object.entries(rubric.weights).every(([id, weight]) => weight === (weights[id] ?? defaults[id]))
+  );
+}
