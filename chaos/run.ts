@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { Prng } from '../lab/sim/prng.js';
 import { addressOf } from '../src/wire/net/connections.js';
 import { Application, type ApplicationSettings } from './application/application.js';
+import { withBusyMachine } from './checks/busyMachine.js';
 import { runChecks } from './checks/index.js';
 import type { IdleTraffic, RunFacts } from './checks/facts.js';
 import { Client } from './clients/client.js';
@@ -10,9 +11,10 @@ import { fileWorkers } from './clients/fileWork.js';
 import { KeyPool } from './clients/keyClient.js';
 import { keyWorkers } from './clients/keyWork.js';
 import { RevisionWork } from './clients/revisionWork.js';
-import type { Cluster } from './cluster/cluster.js';
+import { ClusterError, type Cluster } from './cluster/cluster.js';
 import { FaultControl } from './faults/faultControl.js';
 import { countIdle, finalKeyReads, finalRead, finalReplicas } from './finalState.js';
+import { measureAllowance, StallWatch } from './grade/machine.js';
 import type { Note } from './notes.js';
 import { Progress } from './progress.js';
 import type { ApplicationRecord, RunMs, RunRecord, ServerId } from '../lab/runRecord.js';
@@ -29,6 +31,8 @@ import { Watcher } from './watch/watcher.js';
  * as for any other election.
  */
 const LEADER_MS = 6_000;
+/** How long the user's command waits for the first leader. */
+const COMMAND_LEADER_MS = 60_000;
 /** How long pending calls get after healing. */
 const GRACE_MS = 7_000;
 const PROBE_OPTIONS = { timeoutMs: 600_000, retryMs: 5_000 };
@@ -91,6 +95,7 @@ export async function runChaos(cluster: Cluster, settings: RunSettings): Promise
 class Run {
   private readonly origin = performance.now();
   private readonly startedAt = new Date().toISOString();
+  private readonly stalls = new StallWatch();
   private readonly prng: Prng;
   private readonly allFiles: readonly string[];
   private readonly control: FaultControl;
@@ -143,7 +148,7 @@ class Run {
     if (settings.needsHooks) await control.prepare();
     const findLeader = (): Promise<ServerId | undefined> =>
       this.leadership.wait(LEADER_MS, settings.interrupted).catch(ignoreAbort);
-    await findLeader();
+    await (settings.application === undefined ? findLeader() : this.requireLeader());
     const keyPool = new KeyPool(settings.nameFor);
     const revisionWork =
       settings.revisions === true
@@ -190,10 +195,22 @@ class Run {
 
   async close(): Promise<void> {
     this.progress?.stop();
+    this.stalls.close();
     await this.control.healAll();
     await this.watcher.stop();
     this.evaluator.close();
     this.control.hangUp();
+  }
+
+  /** A command that finds no leader at its start would fail through no fault of its own. @throws ClusterError */
+  private async requireLeader(): Promise<void> {
+    const leader = await this.leadership
+      .wait(COMMAND_LEADER_MS, this.settings.interrupted)
+      .catch(ignoreAbort);
+    if (leader === undefined)
+      throw new ClusterError(
+        'the command was not started, because the servers have elected no leader: see their logs in the folder of the results',
+      );
   }
 
   private idle(): Promise<IdleTraffic | undefined> {
@@ -239,9 +256,9 @@ class Run {
     }
   }
 
-  private evaluate(
+  private async evaluate(
     finalState: Pick<RunFacts, 'finalMap' | 'replicas' | 'idle' | 'revisions' | 'application' | 'unhealed'>,
-  ): RunResult {
+  ): Promise<RunResult> {
     const { settings, cluster, control, watcher } = this;
     const endedAt = this.now();
     const serverCount = cluster.servers.length;
@@ -263,6 +280,10 @@ class Run {
       allowance: settings.allowance ?? 1,
       endedAt,
     };
+    const checks = runChecks(facts);
+    const stalledMs = (from: RunMs, to: RunMs): number =>
+      this.stalls.totalBetween(this.origin + from, this.origin + to);
+    const machine = { stalledMs, measureAllowance };
     const record: RunRecord = {
       format: 1,
       program: settings.program,
@@ -281,7 +302,8 @@ class Run {
       faults,
       samples: watcher.samples,
       elections: electionsOf(gaps),
-      checks: runChecks(facts),
+      // The grader has its own allowance, and repeats a run in which the machine has stalled.
+      checks: settings.isPart === true ? checks : await withBusyMachine(checks, facts, machine),
       ...(facts.application && { application: facts.application }),
       operations,
     };

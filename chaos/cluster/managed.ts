@@ -3,12 +3,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerId } from '../../lab/runRecord.js';
+import { NoAnswerError, NotSentError } from '../calls/outcome.js';
+import { Server } from '../calls/server.js';
 import { ClusterError, type Cluster, type Processes } from './cluster.js';
 import { choosePorts, type ClusterPorts } from './clusterPorts.js';
 import { ProcessGroup } from '../../lab/processes/processGroup.js';
 import { ProxiedCluster } from './proxiedCluster.js';
 
-const READY_MS = 20_000;
+/** Generous, because a busy machine starts servers slowly, and the run's clock has not started yet. */
+const READY_MS = 60_000;
+const STATUS_MS = 400;
+const POLL_INTERVAL_MS = 20;
 const REMOVE_TRIES = 50;
 const REMOVE_RETRY_MS = 20;
 
@@ -70,7 +75,7 @@ export class ManagedCluster extends ProxiedCluster<ProcessGroup> implements Clus
     return cluster;
   }
 
-  /** @throws ClusterError when the server exits, or does not report in time that it is ready */
+  /** @throws ClusterError when the server exits, or does not answer in time */
   async start(server: ServerId): Promise<void> {
     const { program, flags } = this.options;
     const logFile = this.logFile(server);
@@ -79,13 +84,31 @@ export class ManagedCluster extends ProxiedCluster<ProcessGroup> implements Clus
     const command = [process.execPath, program, ...args];
     const started = new ProcessGroup(command, { stdout: 'ignore', stderr: { logFile }, ipc: true });
     this.latest.set(server, started);
-    const isReady = await Promise.race([started.becomesReady(), sleep(READY_MS, undefined, { ref: false })]);
+    const isReady = await Promise.race([
+      this.answers(server, started),
+      sleep(READY_MS, undefined, { ref: false }),
+    ]);
     if (isReady !== true) {
       started.killNow();
       const problem = isReady === false ? 'could not start' : `was not ready within ${READY_MS / 1000} s`;
       throw new ClusterError(`a server ${problem}: see ${logFile}`);
     }
     this.history.push({ server, process: started });
+  }
+
+  /** Resolves to true once the server is ready and answers promptly, and to false if it ends before that. */
+  private async answers(id: ServerId, process: ProcessGroup): Promise<boolean> {
+    const address = this.servers[id];
+    if (!(await process.becomesReady()) || address === undefined) return false;
+    const server = new Server(address, this.dialect);
+    const isSilent = (): Promise<boolean> =>
+      server.status(STATUS_MS).then(
+        () => false,
+        (error: unknown) => error instanceof NotSentError || error instanceof NoAnswerError,
+      );
+    while (process.isRunning && (await isSilent())) await sleep(POLL_INTERVAL_MS);
+    server.hangUp();
+    return process.isRunning;
   }
 
   deaths(): readonly string[] {

@@ -88,6 +88,15 @@ export class StallWatch {
     return Math.max(0, ...this.stalls.filter(({ endedAt }) => endedAt > moment).map(({ ms }) => ms));
   }
 
+  /** The total of the stalls between two `performance.now()` times. */
+  totalBetween(from: number, to: number): number {
+    this.sample();
+    const overlaps = this.stalls.map(
+      ({ endedAt, ms }) => Math.min(to, endedAt) - Math.max(from, endedAt - ms),
+    );
+    return overlaps.reduce((sum, ms) => sum + Math.max(0, ms), 0);
+  }
+
   /** The total of all stalls. */
   get totalMs(): number {
     this.sample();

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { asExpected } from '../../chaos/checks/asExpected.js';
+import { withBusyMachine } from '../../chaos/checks/busyMachine.js';
 import { runChecks } from '../../chaos/checks/index.js';
 import { blockedCalls } from '../../chaos/checks/blockedCalls.js';
 import { LAST_READER, type Replica } from '../../chaos/checks/facts.js';
@@ -228,6 +229,22 @@ describe('chaos: checks', () => {
       expect(leaderInTime(facts({ gaps: [gap(800), gap(5_200)] })).verdict).to.equal('fail');
       expect(leaderInTime(facts({ gaps: [gap(9_000, false)] })).verdict).to.equal('fail');
     });
+
+    for (const [machine, stalledMs, allowance, verdict, words] of [
+      ['is idle', 0, 1, 'fail', /after 7.00 s\.$/],
+      ['has stalled for the excess', 3_000, 1, 'unknown', /The machine stalled for 3.00 s: run again/],
+      ['has stalled only briefly', 500, 1, 'fail', /The machine stalled for 500 ms/],
+      ['is busy', 0, 2, 'unknown', /The machine is busy, and takes 2 times as long: run again/],
+    ] as const)
+      it(`gives a late election the verdict ${verdict} on a machine that ${machine}`, async () => {
+        const late = facts({ gaps: [gap(7_000)] });
+        const [result] = await withBusyMachine([leaderInTime(late)], late, {
+          stalledMs: () => stalledMs,
+          measureAllowance: () => Promise.resolve(allowance),
+        });
+        expect(result?.verdict).to.equal(verdict);
+        expect(result?.summary).to.match(words);
+      });
 
     it('allows for the time between two polls', () => {
       expect(leaderInTime(facts({ gaps: [gap(5_200)], pollGapMs: 250 })).verdict).to.equal('pass');

@@ -1,8 +1,15 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { expect } from 'chai';
-import { LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
+import { serverProgram } from '../../../chaos/cluster/managed.js';
+import {
+  LONG_TIMEOUT_MS,
+  stopEverything,
+  temporaryFile,
+  temporaryFolder,
+} from '../../../lab/cluster/cluster.js';
 import { surfstore } from '../../../lab/cluster/program.js';
 import { until } from '../../../lab/cluster/waiting.js';
 import type { RunRecord } from '../../../lab/runRecord.js';
@@ -58,6 +65,17 @@ describe('chaos --run', () => {
     expect(application?.faults).not.to.be.empty;
     expect(durable).to.equal(true);
     expect(checks.find(({ name }) => name === 'replicas are equal')?.verdict).to.equal('pass');
+  });
+
+  it('starts its clock when all servers answer, and the command when there is a leader', async () => {
+    const slowServer = temporaryFile(
+      'slow.mjs',
+      `process.send('ready');
+      setTimeout(() => import(${JSON.stringify(pathToFileURL(serverProgram).href)}), 8_000);`,
+    );
+    const command = 'node dist/src/cli/main.js status';
+    const { checks } = await run(command, '--server-program', slowServer, '--faults', 'stall').endsWith(0);
+    expect(checks.find(({ name }) => name === 'a leader within 5 s')?.verdict).to.equal('pass');
   });
 
   it('stalls the holder of a lock until it has lost it', async () => {
