@@ -73,6 +73,13 @@ describe('the command line', function () {
       expect(row(crashed)).to.match(new RegExp(`${crashed} .* - .* yes `));
     });
 
+    it('shows when the new leader last heard from the crashed one', async () => {
+      const old = await cluster.leader();
+      await cluster.crash(old);
+      const lines = (await output('status', '--wait-leader', '10s')).split('\n');
+      expect(lines.find((line) => line.includes(`:${cluster.port(old)} `))).to.match(/ yes .* \d+ m?s ago/);
+    });
+
     it('as JSON has an object for each server', async () => {
       const leader = await cluster.leader();
       const servers = JSON.parse(await output('status', '-o', 'json')) as Record<string, unknown>[];

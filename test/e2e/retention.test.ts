@@ -137,6 +137,27 @@ describe('a retention time', function () {
     expect(await run(`surfstore kv get k --at ${exact} --raw`)).to.include({ stdout: 'old', stderr: '' });
   });
 
+  for (const servers of [1, 3])
+    it(`has a timestamp for the last write before a graceful shutdown of a cluster of ${servers}, leader first`, async () => {
+      await start(servers);
+      const leader = await cluster.leader();
+      await write('old');
+      // The next timestamp is a second away.
+      await serverTime(client);
+      await write('final');
+      await cluster.stop(leader);
+      await Promise.all(cluster.others(leader).map((id) => cluster.stop(id)));
+      const outage = new Date(Date.now() + DAY_MS).toISOString();
+      host.set({ clockOffsetsMs: Object.fromEntries(cluster.ids.map((id) => [id, 2 * DAY_MS])) });
+      await cluster.restart(...cluster.ids);
+      await serverTime(client);
+      const response = await fetch(url(`/values/k?at=${outage}`));
+      expect([await response.text(), response.headers.get('SurfStore-Warning')]).to.deep.equal([
+        'final',
+        null,
+      ]);
+    });
+
   it('is reported as at risk before the budget has discarded anything', async () => {
     await start();
     const { keys } = await client.keepHistory({ keys_bytes: 10_000, keys_for_ms: DAY_MS });

@@ -21,7 +21,9 @@ describe('a server that is about to stop', () => {
       status: { waitingCalls: 0 },
     };
     const setup = { options: { electionMinMs: 600 }, log: pino({ enabled: false }) };
-    void drain(setup, { node, router: bench.router }, bench.clock).then(() => (hasLeft = true));
+    void drain(setup, { node, router: bench.router, runLastTasks: () => undefined }, bench.clock).then(
+      () => (hasLeft = true),
+    );
     return () => turn().then(() => hasLeft);
   }
 

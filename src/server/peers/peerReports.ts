@@ -18,8 +18,15 @@ interface Reporter {
  */
 export class PeerReports {
   private readonly dueAt = new Map<NodeId, number>();
+  private readonly heardAt = new Map<NodeId, number>();
 
   constructor(private readonly reporter: Reporter) {}
+
+  /** The time since the last accepted message of a peer, in any term; undefined if there was none. */
+  readonly silentMs = (peer: NodeId): number | undefined => {
+    const heardAt = this.heardAt.get(peer);
+    return heardAt === undefined ? undefined : Math.round(performance.now() - heardAt);
+  };
 
   /** Wraps the transport to attach reports to requests and read them from responses. */
   sending(transport: Transport): Transport {
@@ -62,6 +69,7 @@ export class PeerReports {
   }
 
   private read({ from, report }: Message & { readonly report?: PeerReport }): void {
+    this.heardAt.set(from, performance.now());
     if (report !== undefined) this.reporter.heard(from, report);
   }
 }

@@ -3,6 +3,7 @@ import { systemClock, type Clock } from '../../node/clock.js';
 import type { LeaderRouter } from '../../node/leaderRouter.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { LeadershipTransferResult } from '../../raft/output.js';
+import type { Replica } from './replica.js';
 import { transferFailureText } from './transfer.js';
 
 /** How long a graceful shutdown waits for in-flight calls. */
@@ -10,7 +11,7 @@ const FINISH_MS = 500;
 const FINISH_STEP_MS = 2;
 
 /** The parts of a replica that hold in-flight calls. */
-interface DrainingReplica {
+interface DrainingReplica extends Pick<Replica, 'runLastTasks'> {
   readonly node: Pick<RaftNode<unknown>, 'handOver' | 'beginDraining' | 'knownLeader'> & {
     readonly status: { readonly waitingCalls: number };
   };
@@ -20,12 +21,15 @@ interface DrainingReplica {
 /**
  * Graceful shutdown: transfers leadership, rejects new calls and drains the in-flight ones, so that no client is left
  * with an unknown outcome. Does not wait for calls that cannot finish because there is no leader or no quorum.
+ * A leader also timestamps the latest changes, which would otherwise get the time of the next start.
  */
 export async function drain(
   { options, log }: { readonly options: { readonly electionMinMs: number }; readonly log: Logger },
-  { node, router }: DrainingReplica,
+  { node, router, runLastTasks }: DrainingReplica,
   clock: Clock = systemClock,
 ): Promise<void> {
+  // The successor may be about to stop too.
+  runLastTasks();
   const end = await new Promise<LeadershipTransferResult | null>((resolve) =>
     node.handOver(undefined, resolve, true),
   );
@@ -34,6 +38,8 @@ export async function drain(
     log.info(
       `leadership transfer failed: ${transferFailureText({ ...end, leader: null }, options.electionMinMs)}`,
     );
+  // A server that still leads may have accepted more writes during the transfer.
+  runLastTasks();
   node.beginDraining();
   router.beginDraining();
   const isBusy = (): boolean => node.status.waitingCalls + router.waitingCalls > 0;

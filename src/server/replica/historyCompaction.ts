@@ -41,10 +41,14 @@ export function historyCompactor(
 }
 
 /** Each history may keep half of `keptBytes`, and whatever the other history leaves unused. */
+export function shareOfHistory(state: ServiceState, of: NameSpace, keptBytes: number): number {
+  const otherBytes = state.historyBytes - state[of].history.bytes;
+  return Math.max(keptBytes / 2, keptBytes - otherBytes);
+}
+
 function compactionOf(state: ServiceState, of: NameSpace, keptBytes: number): Command | undefined {
   const { history } = state[of];
-  const otherBytes = state.historyBytes - history.bytes;
-  let excessBytes = history.bytes - Math.max(keptBytes / 2, keptBytes - otherBytes);
+  let excessBytes = history.bytes - shareOfHistory(state, of, keptBytes);
   if (excessBytes <= 0) return undefined;
   for (const { revision, bytes } of history.changesFrom(0)) {
     excessBytes -= bytes;

@@ -5,9 +5,13 @@ import type { Replica } from './replica.js';
 /**
  * Returns the function with which a leader timestamps the new changes of the history. Each entry also says when the
  * leader last saw none of those changes. An election, a restart or a stall between a write and its timestamp so shows
- * as a long interval, and not as a wrong time.
+ * as a long interval, and not as a wrong time. A leader that is stopping has no next turn, so its timestamp also covers
+ * the writes that are still in flight.
  */
-export function historyDater(replica: Replica, propose: (command: Command) => Promise<unknown>): () => void {
+export function historyDater(
+  replica: Replica,
+  propose: (command: Command) => Promise<unknown>,
+): (options?: { readonly isStopping: boolean }) => void {
   const { node, state, levels, wallClock } = replica;
   /** No change after this revision had been acknowledged by this time. */
   let seen = { term: 0, revision: 0, atMs: 0 };
@@ -21,11 +25,13 @@ export function historyDater(replica: Replica, propose: (command: Command) => Pr
   };
   replica.onChange(followTerm);
   followTerm();
-  return () => {
+  return ({ isStopping } = { isStopping: false }) => {
     const { earliestMs, latestMs: atMs } = wallClock.now();
-    if (!node.isLeader || isPending) return;
+    if (!node.isLeader || (isPending && !isStopping)) return;
     const next = { ...seen, revision: Math.max(seen.revision, state.revisions.current), atMs: earliestMs };
-    if (!state.files.history.needsDate(atMs) && !state.keys.history.needsDate(atMs)) {
+    const coversWrites = isStopping && node.status.core.lastIndex > state.lastApplied;
+    const histories = [state.files.history, state.keys.history];
+    if (!histories.some((history) => history.needsDate(atMs) || (coversWrites && history.isKept))) {
       seen = next;
       return;
     }

@@ -22,6 +22,7 @@ export function startLeaderTasks(
     await propose({ type: 'dateDeletions', atMs: Date.now() });
   };
   const dateHistory = historyDater(replica, propose);
+  replica.onStopping(() => dateHistory({ isStopping: true }));
   const timer = setInterval(() => {
     raiseIfDue();
     for (const { history } of [files, state.keys]) history.free();

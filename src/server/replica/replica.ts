@@ -25,6 +25,7 @@ import { Levels } from '../upgrade/levels.js';
 import { programVersion, type ServerSetup } from '../setup.js';
 import { LEVEL, type CommandResult } from '../../protocol/command.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
+import type { DiskLimit } from '../storage/diskLimit.js';
 import type { DiskWatch } from '../storage/diskSpace.js';
 import type { StatusSource } from './statusSource.js';
 import type { StateAndStorage } from './storedState.js';
@@ -48,10 +49,14 @@ export interface Replica {
   readonly trace: TraceRing;
   readonly elections: ElectionLog;
   readonly checksums: Pick<ChecksumComparison, 'differing'>;
-  /** Undefined when the server has no data directory. */
+  /** This field and the next are undefined when the server has no data directory. */
   readonly disk: DiskWatch | undefined;
+  readonly diskLimit: DiskLimit | undefined;
   /** Registers a callback for changes of the role, the known leader or the lifecycle state. */
   onChange(follow: () => void): void;
+  /** Registers a task that may propose a last entry during a graceful shutdown. It can run more than once. */
+  onStopping(task: () => void): void;
+  readonly runLastTasks: () => void;
 }
 
 /** After a snapshot, the log keeps a tail whose size is the snapshot threshold divided by this. */
@@ -91,7 +96,7 @@ export function buildReplica(
   metrics: NodeListener,
 ): Replica {
   const { options, log } = setup;
-  const { state, disk } = stored;
+  const { state, disk, diskLimit } = stored;
   const trace = new TraceRing(TRACED_EVENTS_MAX, options.tickMs, Date.now);
   const elections = new ElectionLog();
   const slowDisks = new SlowDisks(options.electionMaxMs);
@@ -155,13 +160,20 @@ export function buildReplica(
     (stranger) => log.warn({ stranger }, misconfiguredPeerText(stranger)),
     peers.guard.receiving(reports.receiving(node)),
   );
+  const lastTasks: (() => void)[] = [];
   return {
-    ...{ node, levels, router, state, receiver, trace, elections, checksums, disk, wallClock },
+    ...{ node, levels, router, state, receiver, trace, elections, checksums, disk, diskLimit, wallClock },
     raiseIfDue: () => node.raiseIfDue(),
     salt: randomSessionDigits(),
     hooks: reportingHooks(node, (line) => log.info(line)),
-    status: { ...statusSource(setup, stored, { node, levels }, receiver, peers), slowDisks },
+    status: {
+      ...statusSource(setup, stored, { node, levels }, receiver, peers),
+      slowDisks,
+      silentMs: reports.silentMs,
+    },
     onChange: (follow) => void followers.push(follow),
+    onStopping: (task) => void lastTasks.push(task),
+    runLastTasks: () => lastTasks.forEach((task) => task()),
   };
 }
 

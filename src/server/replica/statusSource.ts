@@ -41,6 +41,8 @@ export interface StatusSource {
   /** See `BootstrapGuard.reason`. */
   readonly whyNoBootstrap?: () => string | undefined;
   readonly slowDisks?: SlowDisks;
+  /** See `PeerReports.silentMs`. A new leader has no other record of its predecessor. */
+  readonly silentMs?: (peer: number) => number | undefined;
   readonly tickMs: number;
   readonly bodyBytesMax: number;
   readonly version: string;
