@@ -5,6 +5,7 @@ import type { ReplicaBlocks } from '../replica/replicaBlocks.js';
 import type { AlertConditions } from '../../protocol/sample.js';
 import type { Replica } from '../replica/replica.js';
 import type { RestartCheck } from './restartCheck.js';
+import { historiesAtRisk, isRetentionUnmet } from './retentionRisk.js';
 import type { ServerSetup } from '../setup.js';
 
 /**
@@ -13,11 +14,12 @@ import type { ServerSetup } from '../setup.js';
  */
 export function alertConditionsOf(
   setup: ServerSetup,
-  { state, levels, elections, checksums }: Pick<Replica, 'state' | 'levels' | 'elections' | 'checksums'>,
+  replica: Pick<Replica, 'state' | 'levels' | 'elections' | 'checksums' | 'diskLimit'>,
   blocks: Pick<ReplicaBlocks, 'concerns'>,
   restart: RestartCheck,
 ): AlertConditions {
   const { tokens, tls, options } = setup;
+  const { state, levels, elections, checksums, diskLimit } = replica;
   return {
     ...blocks.concerns(),
     restartProblems: restart.problems,
@@ -32,25 +34,8 @@ export function alertConditionsOf(
     clusterLevel: state.level.current,
     fencedPeers: levels.fencedPeers,
     isRetentionUnmet: isRetentionUnmet(state.files.history),
-    retentionAtRisk: (['files', 'keys'] as const).filter((of) => isRetentionAtRisk(state[of].history)),
+    retentionAtRisk: historiesAtRisk(state, diskLimit),
   };
-}
-
-type History = Replica['state']['files' | 'keys']['history'];
-
-/** Once half of the budget is used, the rate of the newer half of the changes predicts how long the whole budget lasts. */
-function isRetentionAtRisk(history: History): boolean {
-  const { bytes, medianRevision = 0, retention } = history;
-  if (isRetentionUnmet(history)) return true;
-  if (2 * bytes <= retention.bytesMax) return false;
-  const halfMs = Math.max(0, Date.now() - (history.timeOf(medianRevision) ?? Infinity));
-  return (2 * halfMs * retention.bytesMax) / bytes < retention.forMs;
-}
-
-function isRetentionUnmet(history: History): boolean {
-  const { compactedByBudget, forMs, compactionRevision } = history.retention;
-  const nowMs = Date.now();
-  return compactedByBudget && Math.max(0, nowMs - (history.timeOf(compactionRevision) ?? nowMs)) < forMs;
 }
 
 export function hasOpenHooks(setup: ServerSetup): boolean {

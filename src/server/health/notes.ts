@@ -232,7 +232,7 @@ export function warningsOf(
       );
     else if (up.some(({ concerns }) => concerns?.retentionAtRisk?.includes(of) === true))
       warnings.push(
-        `at the recent rate of changes, the history of ${of} does not cover its retention time: ${advice}`,
+        `at the recent rate of changes, the history of ${of} does not cover its retention time: ${advice}, or make room if a disk is nearly full`,
       );
   }
   // A server's own list of elections goes back only to its start, so use the count shared between peers too.

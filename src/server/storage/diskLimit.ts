@@ -58,6 +58,8 @@ export class DiskLimit {
   isLifted = false;
   /** Set once the peers' disks are known not to lift the limit: a single full disk must not cost the cluster its history. */
   mayCompact = false;
+  /** Whether this process has ever discarded history for lack of space. */
+  hasCompacted = false;
   /** Frees at least this many bytes of history, through the log. */
   compact: ((excessBytes: number) => Promise<void>) | undefined;
   /** Bytes in a snapshot for each byte of {@link contentBytes} and of the history. */
@@ -70,6 +72,15 @@ export class DiskLimit {
   get stateBytesMax(): number | undefined {
     const { disk, state } = this.parts;
     return disk.space === null ? undefined : Math.max(0, this.growthHeadroom(disk.space) + state.bytes);
+  }
+
+  /** The size above which the history is compacted; Infinity until the disk has been measured, and while the limit is lifted. */
+  get historyBytesMax(): number {
+    const { disk, state } = this.parts;
+    if (disk.space === null || this.isLifted) return Infinity;
+    const availableBytes = Math.max(0, this.historyHeadroom(disk.space) + state.historyBytes);
+    // The margin absorbs the writes that are applied before the compaction.
+    return availableBytes - Math.min(availableBytes, NEAR_BYTES) / 2;
   }
 
   /** The disk capacity available to the log and snapshots; Infinity until the disk has been measured. */
@@ -115,14 +126,12 @@ export class DiskLimit {
    * @param neededBytes the least amount to free
    */
   limitHistory(neededBytes = 0): void {
-    const { disk, state } = this.parts;
-    if (!this.mayCompact || disk.space === null) return;
-    const { historyBytes } = state;
-    const availableBytes = Math.max(0, this.historyHeadroom(disk.space) + historyBytes);
-    // The margin absorbs the writes that are applied before the compaction.
-    const marginBytes = Math.min(availableBytes, NEAR_BYTES) / 2;
-    const bytesMax = Math.min(availableBytes - marginBytes, historyBytes - neededBytes);
-    if (historyBytes > bytesMax) void this.compact?.(historyBytes - Math.floor(KEPT_SHARE * bytesMax));
+    if (!this.mayCompact || this.parts.disk.space === null) return;
+    const { historyBytes } = this.parts.state;
+    const bytesMax = Math.min(this.historyBytesMax, historyBytes - neededBytes);
+    if (historyBytes <= bytesMax) return;
+    this.hasCompacted = true;
+    void this.compact?.(historyBytes - Math.floor(KEPT_SHARE * bytesMax));
   }
 
   /**

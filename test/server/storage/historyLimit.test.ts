@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect } from 'chai';
+import { historiesAtRisk } from '../../../src/server/health/retentionRisk.js';
 import { historyCompactor } from '../../../src/server/replica/historyCompaction.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
@@ -84,6 +85,40 @@ describe('the history on a small disk', () => {
     expect(String(await rejection(write(put('large', 200_000))))).to.include('compacted; try again');
     await nextTurn();
     await write(put('large', 200_000));
+  });
+
+  describe('with a retention time of keys', () => {
+    beforeEach(async () => {
+      await write({ type: 'raiseLevel', level: 4 });
+      await write({ type: 'retainHistory', keys_for_ms: 7 * 86_400_000 });
+    });
+
+    async function atRiskAfter(command: Command, times: number): Promise<readonly string[]> {
+      await write(command, times);
+      await write({ type: 'dateHistory', atMs: Date.now() });
+      return historiesAtRisk(state, limit);
+    }
+
+    it('is at risk once half of its room is used, before the disk has discarded anything', async () => {
+      expect(await atRiskAfter(put('k'), 10)).to.deep.equal([]);
+      expect(await atRiskAfter(put('k'), 25)).to.deep.equal(['keys']);
+      expect(warnings).to.equal(0);
+    });
+
+    it('is at risk while the disk discards versions, unless the peers have room', async () => {
+      expect(await atRiskAfter(put('k'), 500)).to.deep.equal(['keys']);
+      limit.isLifted = true;
+      expect(historiesAtRisk(state, limit)).to.deep.equal([]);
+    });
+
+    it('is at risk if the disk has room for no version at all', async () => {
+      await write(put('k'), 3);
+      leaveFree(25_000);
+      limit.limitHistory();
+      await nextTurn();
+      expect(state.historyBytes).to.equal(0);
+      expect(historiesAtRisk(state, limit)).to.deep.equal(['keys']);
+    });
   });
 
   it('is not mistaken for an expansion of the values in a snapshot', async () => {
