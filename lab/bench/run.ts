@@ -57,7 +57,10 @@ const program = new Command('bench')
     ).conflicts(['cases', 'against', 'secure', 'limited', 'revisions', 'cpuProfile']),
   )
   .addOption(
-    new Option('--restarts <n>', 'instead: the pause in writes during graceful restarts of leaders and followers')
+    new Option(
+      '--restarts <n>',
+      'instead: the pause in writes during graceful restarts of leaders and followers',
+    )
       .argParser(Number)
       .conflicts(['peers', 'cases', 'against', 'secure', 'limited', 'revisions', 'cpuProfile', 'openLoop']),
   )

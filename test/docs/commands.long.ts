@@ -116,9 +116,10 @@ describe('documents: their commands', function () {
           const servers = new Program(['bash', '-c', start?.text ?? ''], { cwd: own.folder });
           await until('the table of servers', () => servers.stdout.includes('Dashboard'), PAGE_MS);
           await own.run(session, PAGE_MS);
-          // The tutorial says that it can continue on these servers.
+          // The guides say that they can continue on these servers.
           own.pretendToStartServers();
-          await own.run(commands.get('docs/teams/start.md') ?? expect.fail(), PAGE_MS);
+          for (const guide of ['docs/teams/start.md', FIRST])
+            await own.run(commands.get(guide) ?? expect.fail(), PAGE_MS);
           await servers.kill();
         } finally {
           own.remove();
