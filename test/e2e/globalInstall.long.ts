@@ -18,7 +18,16 @@ describe('a global installation of the last commit from git', function () {
   it('builds the package, and leaves a command that finds its dependencies', async () => {
     const prefix = temporaryFolder();
     const url = `git+${pathToFileURL(root).href}#${await succeeds('git', '-C', root, 'rev-parse', 'HEAD')}`;
-    await succeeds('npm', 'install', '-g', '--prefix', prefix, '--prefer-offline', '--no-update-notifier', url);
+    await succeeds(
+      'npm',
+      'install',
+      '-g',
+      '--prefix',
+      prefix,
+      '--prefer-offline',
+      '--no-update-notifier',
+      url,
+    );
     expect(lstatSync(join(prefix, 'lib', 'node_modules', 'surfstore')).isDirectory()).to.equal(true);
     await succeeds('npm', 'ls', '-g', '--all', '--prefix', prefix);
     // Unlike the server, the monkey loads its packages from node_modules.

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { systemClock, type Clock } from '../../node/clock.js';
 import type { LeaderRouter } from '../../node/leaderRouter.js';
@@ -28,8 +29,9 @@ export async function drain(
   { node, router, runLastTasks }: DrainingReplica,
   clock: Clock = systemClock,
 ): Promise<void> {
-  // The successor may be about to stop too.
+  // The successor may be about to stop too. Proposals enter the log at the end of a turn, and a transfer holds them back.
   runLastTasks();
+  await nextTurn();
   const end = await new Promise<LeadershipTransferResult | null>((resolve) =>
     node.handOver(undefined, resolve, true),
   );
