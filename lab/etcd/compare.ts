@@ -94,7 +94,8 @@ class Comparison {
     const [holder, waiter] = random.shuffle(['171', '9007199254740995']);
     for (const ID of [holder, waiter]) await call('Lease/LeaseGrant', { ID, TTL: LONG_TTL });
     const { key, leader } = await call(acquire, { name, lease: holder, value: requests.value() });
-    if (random.chance(0.5)) await call(acquire, { name, lease: holder, value: requests.value() });
+    // Only with a new value does a repeated call also write its key in etcd.
+    if (isElection && random.chance(0.5)) await call(acquire, { name, lease: holder, value: 'repeated' });
     const observers = pair.begin(clients, 'Election/Observe', { name });
     const observe = (): Promise<Message> => pair.next(observers, 'Election/Observe', { name });
     await observe();

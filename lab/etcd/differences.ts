@@ -25,6 +25,7 @@ export const DIFFERENCES: readonly Difference[] = [
     text: "Campaign's header has the revision at which the call returns, not that at which it began.",
     masks: /^Election\/Campaign\.header\.revision$/,
   },
+  { text: 'A Lock or Campaign whose key exists already writes that key again.' },
   { text: 'The gateway has its own texts for malformed JSON.' },
   { text: 'The keys of a lease are sorted; etcd returns them in random order.', sorts: 'keys' },
   { text: 'Leases are listed by id, not by expiry.', sorts: 'leases' },

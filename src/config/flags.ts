@@ -133,6 +133,11 @@ export const serverFlags = {
     default: false,
     text: 'also serve the etcd v3 API, as gRPC and as JSON at /v3/; its first call turns on the history of keys',
   },
+  grpcPort: {
+    kind: 'number',
+    max: 65_535,
+    text: 'with --etcd, also listen on this port, which serves only gRPC: for proxies that offer both HTTP/1.1 and HTTP/2',
+  },
   chaosHooks: {
     kind: 'switch',
     default: true,

@@ -60,6 +60,8 @@ export function validateOptions(options: ServerOptions): ServerOptions {
       `${spellingOf('join')} needs ${spellingOf('dataDir')}: only a data directory remembers its cluster`,
     );
   }
+  if (options.grpcPort !== undefined && !options.etcd)
+    throw new ConfigError(`${spellingOf('grpcPort')} needs ${spellingOf('etcd')}: only the etcd API uses gRPC`);
   if (options.tlsOnly && options.tls === undefined)
     throw new ConfigError(
       `${spellingOf('tlsOnly')} needs ${spellingOf('tls')} DIR; surfstore certs makes its files`,

@@ -38,7 +38,7 @@ export interface Tokens {
   readonly everybody: Principal;
   /** The token that this server sends to its peers: the first of that level. Undefined when there is only `peer *`. */
   readonly peerToken: string | undefined;
-  /** The holders of client certificates, by common name. Only the etcd API accepts certificates. */
+  /** The holders of client certificates, by common name. Only the etcd API and `/metrics` accept certificates. */
   readonly certified: ReadonlyMap<string, Principal>;
   /** The numbers of the lines whose token can be guessed. */
   readonly guessableLines: readonly number[];
@@ -198,11 +198,12 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   });
   if (first !== marked) {
     if (level === 'peer') throw wrong('a client certificate cannot have the level peer');
-    if (token === undefined || rest.length > 0 || !isCommonName(token))
+    const commonName = token === undefined || rest.length > 0 ? undefined : parseCommonName(token);
+    if (commonName === undefined)
       throw wrong(
-        `a line for a client certificate is "cert:LEVEL NAME", with a common name of ${COMMON_NAME_FORM}`,
+        `a line for a client certificate is "cert:LEVEL NAME", with a common name of ${COMMON_NAME_FORM}; percent-encode other characters, such as %20 for a space`,
       );
-    return { number, level, grants, token, name: token, isNamed: true, isCertificate: true };
+    return { number, level, grants, token: commonName, name: commonName, isNamed: true, isCertificate: true };
   }
   if (isLimited && hasStraySpace(token ?? '', rest))
     throw wrong(
@@ -226,6 +227,24 @@ export const COMMON_NAME_FORM = `up to ${NAME_CHARS_MAX} letters, digits and cha
 
 export function isCommonName(name: string): boolean {
   return name.length <= NAME_CHARS_MAX && /^[\w.:@-]+$/.test(name);
+}
+
+/** A common name as it is written in a line. */
+export function commonNameText(name: string): string {
+  return name.replace(/[^\w.:@-]+/g, (text) =>
+    Buffer.from(text).toString('hex').toUpperCase().replace(/../g, '%$&'),
+  );
+}
+
+/** Parses {@link commonNameText}. Undefined for invalid text. */
+function parseCommonName(text: string): string | undefined {
+  if (!/^[\w.:@%-]+$/.test(text)) return undefined;
+  try {
+    const name = decodeURIComponent(text);
+    return name.length <= NAME_CHARS_MAX && !/\p{Cc}/u.test(name) ? name : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 function refuseAmbiguousCertificates(

@@ -2,6 +2,7 @@ import { monkeyProgram } from '../config/builtFiles.js';
 import { BODY_BYTES_LIMIT } from '../config/flags.js';
 import { tlsPathsIn } from '../config/tlsFiles.js';
 import { ServiceError } from '../protocol/errors.js';
+import type { Eviction } from '../wire/grpc/server.js';
 import { reserveForReply } from '../wire/http/longReply.js';
 import { tooMuchUnread } from '../wire/http/message.js';
 import { BlocksHttp } from './api/http/blocksHttp.js';
@@ -16,6 +17,7 @@ import type { PeerNetwork } from './peers/peerNetwork.js';
 import { clusterIdOf } from './peers/recipient.js';
 import { openAccessControl } from './listener/accessControl.js';
 import { etcdHint } from './listener/etcdHint.js';
+import { evictionLog } from './listener/evictionLog.js';
 import { tokenIn } from './api/access.js';
 import { AdminStatus } from './api/http/adminStatus.js';
 import { BackupHttp } from './api/http/backupHttp.js';
@@ -97,7 +99,7 @@ export async function assembleApis(
         events,
         access,
         bodyBytesMax,
-        new DenialLog(log),
+        { denials: new DenialLog(log), hint: etcdHint(log), evicted: evictionReport(setup, metrics) },
       )
     : undefined;
   const apis: Apis = {
@@ -146,6 +148,15 @@ export async function assembleApis(
     dashboard.close();
   };
   return { apis, log: services.log, close };
+}
+
+function evictionReport({ log }: ServerSetup, metrics: ServerMetrics): (eviction: Eviction) => void {
+  const count = metrics.evictedCalls();
+  const warn = evictionLog(log);
+  return (eviction) => {
+    count(eviction);
+    warn(eviction);
+  };
 }
 
 function servicesOf(

@@ -96,15 +96,15 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
       replica.node.start(presumeLeader, (error) => (error === null ? resolve() : reject(error))),
     );
     if (!options.join) void peers.guard.start(() => replica.node.status.core.standing === 'founder');
-    await listener.listen(server.host, server.port, options.bind);
+    await listener.listen(server.host, server.port, options.bind, options.grpcPort);
   } catch (error) {
     await stop();
     throw error;
   }
-  const drainCalls = (): Promise<void> => {
+  const drainCalls = async (): Promise<void> => {
     // gRPC clients resend a call that GOAWAY has refused, but not a write that the draining node has refused.
-    served.apis.etcd?.grpc.close();
-    return drain(setup, replica);
+    await listener.drainGrpc();
+    await drain(setup, replica);
   };
   return { stop, drain: drainCalls };
 }

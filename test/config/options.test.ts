@@ -94,6 +94,10 @@ describe('server options', () => {
     expect(withinBounds(many).waitingCallsMax).to.equal(1_048_576);
   });
 
+  it('refuse a port for gRPC without the etcd API', () => {
+    expect(complaintAbout({ grpcPort: 2379 })).to.include('--grpc-port needs --etcd');
+  });
+
   it('refuse what is no origin of a page, and say how to write it', () => {
     const allowed = { ...defaultOptions, allowOrigins: 'http://localhost:3000,https://example.org' };
     expect(validateOptions(allowed)).to.equal(allowed);

@@ -67,12 +67,26 @@ describe('the state of a server, in the etcd API', function () {
   });
 
   describe('without a majority', () => {
+    before(() => put(client, 'turns on the history'));
     beforeEach(() => hook(1 - leader, 'crash'));
     afterEach(() => hook(1 - leader, 'restore'));
 
     it('is healthy only for a serializable check', async () => {
       expect(await health()).to.deep.equal({ status: 503, health: 'false', reason: 'RAFT NO LEADER' });
       expect(await health('?serializable=true')).to.deep.equal({ status: 200, health: 'true' });
+    });
+
+    it('refuses calls that require a leader at once, also on the leader', async () => {
+      const readiness = `http://127.0.0.1:${cluster.port(leader)}/readyz`;
+      await until('the loss of the majority', async () => !(await fetch(readiness)).ok);
+      const strict = new GrpcClient(cluster.port(leader), { token, hasleader: 'true' });
+      const request = { create_request: { key: 'strict' } };
+      expect((await strict.call('Watch/Watch', request)).failed).to.equal('14 etcdserver: no leader');
+      expect((await strict.call('KV/Put', { key: 'strict' })).failed).to.equal('14 etcdserver: no leader');
+      expect(await client.call('Watch/Watch', request)).to.include({ created: true });
+      const waiting = client.call('KV/Put', { key: 'patient' });
+      await hook(1 - leader, 'restore');
+      expect(await waiting).to.have.keys('header');
     });
 
     it('lists the members at once, but makes a linearizable listing wait', async () => {

@@ -96,6 +96,8 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
           ...times(500, () => client.watch({ key: btoa('quiet') })),
         ]);
     expect(clients.filter(({ session }) => session.destroyed)).to.have.length(1);
+    expect(await metric('evicted_total{kind="busiest"}')).to.equal(3_500);
+    await until('the warning', () => cluster.stderr.includes('the busiest gRPC connection was closed'));
   });
 
   it('keeps a connection that cancels 20,000 calls, and serves others meanwhile', async () => {

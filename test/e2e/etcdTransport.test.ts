@@ -1,6 +1,8 @@
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { SecureClientSessionOptions } from 'node:http2';
+import { request } from 'node:https';
+import type { IncomingMessage } from 'node:http';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { connect, type TLSSocket } from 'node:tls';
@@ -14,6 +16,7 @@ import {
   temporaryFile,
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
+import { freePorts } from '../../lab/cluster/ports.js';
 import { root, surfstore } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
@@ -238,21 +241,34 @@ describe('the transports of the etcd API', function () {
     const [peer, token] = [newToken(), newToken()];
     const NO_USER = { message: 'etcdserver: user name is empty' };
     let [tls, tokens] = ['', ''];
+    let grpcPort = 0;
     const secure = (options: SecureClientSessionOptions): RawGrpc =>
       new RawGrpc(cluster.port(0), { ca: readFileSync(join(tls, 'ca.crt')), ...options });
     const filesOf = (stem: string): SecureClientSessionOptions => ({
       cert: readFileSync(`${stem}.crt`),
       key: readFileSync(`${stem}.key`),
     });
+    const statusOf = async (method: string, path: string, options: object): Promise<number | undefined> => {
+      const ca = readFileSync(join(tls, 'ca.crt'));
+      const sent = request({ port: cluster.port(0), method, path, ca, agent: false, ...options }).end();
+      const [response] = (await once(sent, 'response')) as [IncomingMessage];
+      return response.resume().statusCode;
+    };
+    const issue = async (name: string): Promise<SecureClientSessionOptions> => {
+      await new CertificateFolder(tls, `${tls}-ca.key`).issueClient(name, `${tls}-${name}`, 1);
+      return filesOf(`${tls}-${name}`);
+    };
 
     before(async () => {
       tls = join(temporaryFolder(), 'tls');
       await new CertificateFolder(tls, `${tls}-ca.key`).create([], 1);
       tokens = temporaryFile(
         'tokens',
-        `peer ${peer}\ncert:read reader\ncert:write:keys=app/ kube\nwrite:keys=app/ ${token}\n`,
+        `peer ${peer}\ncert:read reader\ncert:write:keys=app/ kube\nwrite:keys=app/ ${token}\n` +
+ 'cert:write Calico%20Node\n',
       );
-      await start('--etcd', '--tls', tls, '--tokens', tokens);
+      [grpcPort = 0] = await freePorts(1);
+      await start('--etcd', '--tls', tls, '--tokens', tokens, '--grpc-port', String(grpcPort));
       const certs = surfstore(['certs', cluster.configFile, tls, '--client', 'kube']);
       expect(await certs.closed, certs.stderr).to.equal(0);
     });
@@ -314,6 +330,45 @@ describe('the transports of the etcd API', function () {
       expect(reasons()).to.deep.equal(['it cannot be', 'it has expired', 'its name has']);
     });
 
+    it('accept a percent-encoded common name', async () => {
+      expect(await secure(await issue('Calico Node')).call('KV/Put', { key })).to.include({ code: GRPC.ok });
+    });
+
+    it('give the metrics to a certificate that may read everything, and no other route', async () => {
+      const writer = await issue('Calico Node');
+      expect(await statusOf('GET', '/metrics', await issue('reader'))).to.equal(200);
+      expect(await statusOf('GET', '/metrics', writer)).to.equal(200);
+      for (const name of ['kube', 'foreign', 'expired', 'unlisted'])
+        expect(await statusOf('GET', '/metrics', filesOf(`${tls}-${name}`)), name).to.equal(401);
+      const headers = { authorization: 'Bearer wrong' };
+      expect(await statusOf('GET', '/metrics', { ...writer, headers })).to.equal(401);
+      for (const [method, path] of [
+        ['POST', '/metrics'],
+        ['PUT', '/values/key'],
+        ['GET', '/values/key'],
+        ['POST', '/messages'],
+      ] as const)
+        expect(await statusOf(method, path, writer), `${method} ${path}`).to.equal(401);
+    });
+
+    it('choose HTTP/2 at --grpc-port, with the same logins, and serve nothing else there', async () => {
+      const ca = readFileSync(join(tls, 'ca.crt'));
+      const createConnection = (): TLSSocket =>
+        connect(grpcPort, { ca, ALPNProtocols: ['http/1.1', 'h2'], ...filesOf(`${tls}-kube`) });
+      const proxy = new RawGrpc(grpcPort, { ca, createConnection });
+      expect(await proxy.call('KV/Put', { key })).to.include({ code: GRPC.ok });
+      expect(proxy.session.alpnProtocol).to.equal('h2');
+      expect(await new RawGrpc(grpcPort).call('KV/Put', { key })).to.include(NO_USER);
+      expect(await statusOf('GET', '/livez', { port: grpcPort })).to.equal(400);
+    });
+
+    it('name --grpc-port if a gRPC call arrives over HTTP/1.1', async () => {
+      const response = await post('/etcdserverpb.KV/Range', {});
+      expect(response.status).to.equal(404);
+      expect(await response.text()).to.include('--grpc-port');
+      await until('the hint', () => cluster.stderr.includes('--grpc-port'));
+    });
+
     it('keep browsers on HTTP/1.1', async () => {
       const socket = connect(cluster.port(0), {
         ca: readFileSync(join(tls, 'ca.crt')),
@@ -338,6 +393,9 @@ describe('the transports of the etcd API', function () {
         'cert:read a b',
         `cert:read ${peer}`,
         'cert:read first',
+        'cert:read %66irst',
+        'cert:read 100%',
+        'cert:read a%0Ab',
       ])
         expect(() => parseTokens(`peer ${peer}\ncert:read first\n${line}`, 'file'), line).to.throw('file:3:');
     });

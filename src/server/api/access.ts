@@ -1,8 +1,10 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import type { Socket } from 'node:net';
 import { isAtLeast, type AccessLevel, type Principal, type Tokens } from '../../config/tokensFile.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { type Right, isGrantedAnywhere } from '../../util/grants.js';
 import { HttpCall, type Caller } from '../../wire/http/httpCall.js';
+import { certifiedNameOf } from '../../wire/net/clientCertificate.js';
 import { permits, levelText, PermissionError } from '../service/permissions.js';
 import { addHeaders } from './addedHeaders.js';
 
@@ -59,6 +61,11 @@ export class Access {
       return refusalOf(principal, headers, levelOf(needs), what);
     if (isHttp && !call.isGone) this.follow(call, principal, levelOf(needs));
     return principal;
+  }
+
+  /** The holder of the connection's client certificate, if that is valid and has a line. */
+  certifiedHolderOf(connection: Socket): Principal | undefined {
+    return this.current.certified.get(certifiedNameOf(connection) ?? '');
   }
 
   /** Counts a request, or a JSON lines connection, under the name of its token. */

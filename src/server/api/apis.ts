@@ -46,6 +46,11 @@ export type RequestLevels = Readonly<
 /** An HTTP API that matches its own paths. */
 export interface Route {
   readonly needs: RequestLevels;
+  /**
+   * A client certificate may stand in for a token. Browsers send certificates by themselves, also for the pages of other
+   * sites, so this is only for routes that change nothing.
+   */
+  readonly acceptsCertificate?: true;
   /** @param path the path without the query, as it was sent: its percent signs are not decoded */
   matches(path: string): boolean;
   /** Whether writes to this path evaluate `If-Match` and `If-None-Match`. Other conditional writes are refused. */
@@ -59,7 +64,9 @@ export interface Route {
 /** The etcd API. It authorizes its calls itself, because its clients have their own credentials and errors. */
 export interface EtcdApi {
   /** Gets the connections that begin with the preface of HTTP/2. */
-  readonly grpc: Pick<GrpcServer, 'accept' | 'closeIdle' | 'close' | 'cut'>;
+  readonly grpc: Pick<GrpcServer, 'accept' | 'makeRoom' | 'close' | 'cut'>;
+  /** Sends the clients of gRPC elsewhere, and waits briefly for the calls that they have already sent. */
+  drain(): Promise<void>;
   /** Answers the request, now or later, or returns false if the path is not etcd's. */
   answers(call: HttpCall): boolean;
 }

@@ -2,7 +2,7 @@ import type { Principal } from '../../config/tokensFile.js';
 import { errorTable, ServiceError } from '../../protocol/errors.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { serializeFault, XmlRpcFault, type XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
-import { type Access, refuse, markRefused, type Needs } from '../api/access.js';
+import { type Access, refuse, markRefused, meets, type Needs } from '../api/access.js';
 import { isShortCall } from './beyondLimit.js';
 import type { RequestLevels, Route } from '../api/apis.js';
 
@@ -21,10 +21,12 @@ export class Authorization {
    * The principal of a request that may proceed to its route or page. Undefined if this method has sent the response.
    * @param target undefined if no route or page matches the path
    */
-  admit(call: HttpCall, target: Pick<Route, 'needs' | 'claimsPeer'> | undefined): Principal | undefined {
+  admit(call: HttpCall, target: Pick<Route, 'needs' | 'claimsPeer' | 'acceptsCertificate'> | undefined): Principal | undefined {
     const { path, request } = call;
     const listed = target === undefined ? [] : requestsAt(target.needs, path);
     const found = listed.find(({ method }) => method === (call.isRead ? 'GET' : request.method));
+    const certified = target?.acceptsCertificate && found && this.admitCertificate(call, found.needs);
+    if (certified !== undefined) return certified;
     const verdict =
       this.enter(call, target?.claimsPeer?.(call) === true) ??
       this.access.check(call, found?.needs ?? 'prefix read', found?.name ?? 'this request');
@@ -75,6 +77,15 @@ export class Authorization {
         }
       },
     };
+  }
+
+  /** Counts the request if its client certificate suffices. A token takes precedence. */
+  private admitCertificate({ request: { headers }, connection }: HttpCall, needs: Needs): Principal | undefined {
+    if (headers.authorization !== undefined || headers[this.peerHeader] !== undefined) return undefined;
+    const holder = this.access.certifiedHolderOf(connection);
+    if (holder === undefined || !meets(holder, needs)) return undefined;
+    this.access.countAs(holder);
+    return holder;
   }
 
   /** Counts the request. @returns an error if it claims to come from a peer but lacks the `peer` permission */

@@ -19,6 +19,7 @@ import { addMembersHeader } from '../api/addedHeaders.js';
 import { AllowedHosts } from './allowedHosts.js';
 import { ConnectionBatch } from './connectionBatch.js';
 import { isForEtcd } from './etcdHint.js';
+import { GrpcPort } from './grpcPort.js';
 import { BeyondLimit } from './beyondLimit.js';
 import { Authorization } from './authorization.js';
 import { pageLevels, servePage } from '../api/http/pages.js';
@@ -55,9 +56,12 @@ export class ListenError extends Error {
 /** The listener for all APIs: routes requests by path, and enforces the limits that they share. */
 export class HttpListener {
   private readonly servers: Server[] = [];
+  private readonly grpcServers: Server[] = [];
   private readonly batch = new ConnectionBatch((socket) =>
     (this.tlsSwitch ?? this.protocolSwitch).accept(socket),
   );
+  private readonly grpcBatch = new ConnectionBatch((socket) => this.grpcPort.accept(socket));
+  private readonly grpcPort: GrpcPort;
   private readonly protocolSwitch: ProtocolSwitch;
   private readonly tlsSwitch: TlsSwitch | undefined;
   private readonly connections: ConnectionLimit;
@@ -87,7 +91,7 @@ export class HttpListener {
     this.authorization = access && new Authorization(access, limits.peerHeader);
     const closeIdle = (): void => {
       this.fastPath.closeIdle();
-      apis.etcd?.grpc.closeIdle();
+      apis.etcd?.grpc.makeRoom();
     };
     this.connections = new ConnectionLimit(limits, closeIdle, access);
     this.beyondLimit = new BeyondLimit(this.connections, apis.xmlrpc, apis.etcd !== undefined);
@@ -104,6 +108,7 @@ export class HttpListener {
     );
     this.tlsSwitch =
       tls && new TlsSwitch(tls, times, this.protocolSwitch, this.connections, apis.onEtcdClient);
+    this.grpcPort = new GrpcPort(apis, times, this.connections, tls);
   }
 
   get connectionCounts(): ConnectionCounts {
@@ -114,20 +119,31 @@ export class HttpListener {
    * Listens on every address that `host` stands for.
    *
    * @param bind the address to listen on instead
-   * @throws ListenError when the port is in use or the address is not this machine's
+   * @param grpcPort a second port, which serves only gRPC
+   * @throws ListenError when a port is in use or the address is not this machine's
    */
-  async listen(host: string, port: number, bind?: string): Promise<void> {
+  async listen(host: string, port: number, bind?: string, grpcPort?: number): Promise<void> {
     for (const { address, optional } of listenAddresses(host, bind)) {
+      let what = `port ${port}`;
       try {
-        this.servers.push(await this.listenOn(address, port));
+        this.servers.push(await this.listenOn(address, port, this.batch));
+        if (grpcPort === undefined) continue;
+        what = `port ${grpcPort} (--grpc-port, which must differ for each server of a machine)`;
+        this.grpcServers.push(await this.listenOn(address, grpcPort, this.grpcBatch));
       } catch (error) {
         const code = (error as NodeJS.ErrnoException).code ?? '';
         if (optional && (code === 'EADDRNOTAVAIL' || code === 'EAFNOSUPPORT')) continue;
         await this.close();
-        throw new ListenError(`cannot listen on ${address} port ${port}: ${reasons[code] ?? String(error)}`);
+        throw new ListenError(`cannot listen on ${address} ${what}: ${reasons[code] ?? String(error)}`);
       }
     }
     if (this.servers.length === 0) throw new ListenError(`cannot listen on ${host} port ${port}`);
+  }
+
+  /** Ends the service of gRPC gracefully. Its own port closes first, because a proxy can repeat a refused connection. */
+  async drainGrpc(): Promise<void> {
+    for (const server of this.grpcServers) server.close();
+    await this.apis.etcd?.drain();
   }
 
   /** Stops accepting connections, flushes responses, and destroys the remaining connections after `CLOSE_GRACE_MS`. */
@@ -138,15 +154,17 @@ export class HttpListener {
       this.apis.etcd?.grpc.cut();
     }, CLOSE_GRACE_MS);
     this.batch.flush();
+    this.grpcBatch.flush();
+    this.grpcPort.close();
     this.tlsSwitch?.close();
     this.protocolSwitch.close();
     this.fastPath.close();
     this.apis.etcd?.grpc.close();
-    await Promise.all(this.servers.map(closed));
+    await Promise.all([...this.servers, ...this.grpcServers].map(closed));
     clearTimeout(cut);
   }
 
-  private listenOn(address: string, port: number): Promise<Server> {
+  private listenOn(address: string, port: number, batch: ConnectionBatch): Promise<Server> {
     const server = createServer(
       {
         allowHalfOpen: true,
@@ -155,7 +173,7 @@ export class HttpListener {
         keepAliveInitialDelay: PROBE_AFTER_MS,
         pauseOnConnect: true,
       },
-      this.accept,
+      (socket) => this.accept(socket, batch),
     );
     return new Promise((resolve, reject) => {
       server.once('error', reject);
@@ -167,13 +185,13 @@ export class HttpListener {
     });
   }
 
-  private readonly accept = (socket: Socket): void => {
+  private accept(socket: Socket, batch: ConnectionBatch): void {
     this.connections.enter(socket);
-    this.batch.add(socket);
+    batch.add(socket);
     // Stop deferring new connections above half the limit; one-shot clients would otherwise exhaust it.
     const { open, max } = this.connections.counts;
-    if (2 * open > max) this.batch.flush();
-  };
+    if (2 * open > max) batch.flush();
+  }
 
   private readonly route = (request: ServerRequest, response: ServerReply): void => {
     request.url = withoutAuthority(request.url ?? '/');

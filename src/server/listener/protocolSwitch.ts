@@ -31,7 +31,7 @@ export class ProtocolSwitch {
   constructor(
     private readonly surface: LineApi | undefined,
     private readonly timeouts: SwitchTimeouts,
-    private readonly fastPath: FastPath,
+    private readonly fastPath: Pick<FastPath, 'accept'>,
     private readonly limit: ConnectionLimit,
     private readonly events?: CallEvents,
     private readonly access?: Access,
@@ -92,7 +92,7 @@ export class ProtocolSwitch {
   }
 
   private serveGrpc(socket: Socket, first: Buffer, { grpc }: EtcdApi): void {
-    if (this.limit.admits(socket)) grpc.accept(socket, first);
+    if (this.limit.admits(socket)) grpc.accept(socket, first, this.timeouts.firstByteMs);
     else {
       this.limit.refuse(socket);
       socket.destroy();

@@ -8,9 +8,9 @@ import type { ServerSetup } from '../setup.js';
 /** How this server offers TLS; undefined without `--tls`. */
 export function tlsOfferOf({ tls, tokens, options }: ServerSetup): TlsOffer | undefined {
   if (tls === undefined) return undefined;
-  const forEtcd = (): TLSSocketOptions => ({
+  const socketOptions = (): TLSSocketOptions => ({
     // HTTP/2 serves only gRPC, so a client that offers both versions must get HTTP/1.
-    ALPNProtocols: ['http/1.1', 'http/1.0', 'h2'],
+    ...(options.etcd && { ALPNProtocols: ['http/1.1', 'http/1.0', 'h2'] }),
     ...((tokens?.current.certified.size ?? 0) > 0 && {
       secureContext: tls.current.verifyingContext(),
       requestCert: true,
@@ -19,7 +19,7 @@ export function tlsOfferOf({ tls, tokens, options }: ServerSetup): TlsOffer | un
   });
   return {
     context: () => tls.current.context,
-    options: options.etcd ? forEtcd : undefined,
+    options: socketOptions,
     isRequired: options.tlsOnly,
   };
 }

@@ -6,6 +6,7 @@ import type { AlertConditions, Readings } from '../../protocol/sample.js';
 import type { StatusSource } from '../replica/statusSource.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { pushAll } from '../../util/arrays.js';
+import type { Eviction } from '../../wire/grpc/server.js';
 import { CallMetrics, NodeMetrics } from './callMetrics.js';
 import { concernMetrics } from './alertMetrics.js';
 import { resourceMetrics, type ResourceUse } from './resourceMetrics.js';
@@ -67,6 +68,20 @@ export class ServerMetrics {
     );
     const counterOf = onceForEach((name: string) => requests.labels(name));
     return (name) => counterOf(name).inc();
+  }
+
+  /** Adds a counter for the etcd API. To be called once. @returns the function that counts */
+  evictedCalls(): (eviction: Eviction) => void {
+    const evicted = new CheapCounters(
+      {
+        name: 'surfstore_grpc_calls_evicted_total',
+        help: 'gRPC calls that were ended to make room: anonymous ones, or those of the busiest connection',
+        labelNames: ['kind'],
+      },
+      this.registry,
+    );
+    const counters = { anonymous: evicted.labels('anonymous'), busiest: evicted.labels('busiest') };
+    return ({ kind, calls }) => counters[kind].inc(calls);
   }
 
   /** The text of `/metrics`. Concurrent calls share one scrape. */

@@ -104,11 +104,12 @@ export class WatchService {
     return { promise, cancel };
   }
 
-  /** @throws ServiceError if this server is down, or if a leader is required and none is known */
+  /** @throws ServiceError if this server is down, or if a leader is required and none with a majority is known */
   requireServing(requiresLeader: boolean): void {
     const { node } = this.replica;
     node.requireRunning();
-    if (requiresLeader && !node.isLeader && node.knownLeader === null) throw noLeader();
+    if (requiresLeader && !(node.isLeader ? node.status.core.hasQuorum : node.knownLeader !== null))
+      throw noLeader();
   }
 
   /**

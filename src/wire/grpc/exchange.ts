@@ -10,6 +10,8 @@ export interface Exchange {
   readonly arrivedAtMs: number;
   /** The client has sent all its messages, although `read` may not have returned them yet. */
   readonly isComplete: boolean;
+  /** Rises while the client reads from its connection. Absent if the transport cuts stalled connections itself. */
+  readonly progress?: number;
   /** The next message, if it has arrived. @throws GrpcError */
   read(bytesMax: number): Buffer | undefined;
   /** Sends any part of the framed responses. After a result of false, wait for `drained`. */
@@ -23,6 +25,10 @@ export interface Exchange {
 
 /** The events of an {@link Exchange}. None of them may throw. */
 export interface ExchangeListener {
+  /** The server has credentials for its clients, and this client has shown none. Such calls give way to others. */
+  readonly isAnonymous: boolean;
+  /** How far the client may send ahead of the messages that the call has read. */
+  readonly backlogBytesMax: number;
   /** `read` or `isComplete` may have a new result. */
   readable(): void;
   drained(): void;

@@ -4,8 +4,8 @@ import { GRPC, GrpcError } from './status.js';
 /** Each message follows a compression flag and its length in four bytes. */
 export const PREFIX_BYTES = 5;
 
-/** How far a client may send ahead of the messages that its call has taken. */
-const BACKLOG_BYTES_MAX = 8 * 1024 * 1024;
+/** How far a client may usually send ahead of the messages that its call has taken. */
+export const BACKLOG_BYTES_MAX = 8 * 1024 * 1024;
 const NO_BYTES: Buffer = Buffer.alloc(0);
 
 export function messageTooLarge(bytes: number, bytesMax: number): GrpcError {
@@ -60,12 +60,12 @@ export class FrameReader {
   }
 
   /** Counts the unread bytes towards the limits. */
-  retain(): void {
+  retain(backlogBytesMax = BACKLOG_BYTES_MAX): void {
     if (this.length === 0) return;
     // A chunk would keep the whole read buffer of its connection in memory.
     if (this.isBorrowed) this.reallocate(this.length);
     this.share ??= receivingBytes.open(() => this.overflow());
-    if (this.length > BACKLOG_BYTES_MAX) this.overflow();
+    if (this.length > backlogBytesMax) this.overflow();
     else this.share.hold(this.buffer.length);
   }
 

@@ -2,15 +2,17 @@
 import type { Socket } from 'node:net';
 import { Http2Connection } from '../http2/connection.js';
 import type { Headers } from '../http2/fields.js';
-import { ERROR } from '../http2/frames.js';
+import { ConnectionError, ERROR } from '../http2/frames.js';
 import { encodeFields } from '../http2/hpack.js';
 import type { Http2Stream, StreamListener } from '../http2/stream.js';
 import type { Exchange, ExchangeListener } from './exchange.js';
 import { FrameReader } from './frames.js';
 import { GRPC, GrpcError } from './status.js';
 
-/** The concurrent calls of all connections. Beyond it, the connection with the most calls is closed. */
+/** The concurrent calls of all connections. Beyond it, calls without credentials end, and then the busiest connection. */
 const STREAMS_MAX = 20_000;
+const TOO_MANY_CALLS = `this server has more than ${STREAMS_MAX} open calls; use another server`;
+const GIVES_WAY = 'this server is overloaded, and ends calls without a token first; log in, or try again later';
 
 /** As opposed to `application/grpc-web`, which has another framing. */
 const GRPC_TYPE = /^application\/grpc(?:$|[+;])/;
@@ -22,58 +24,120 @@ const OK = encodeFields({ 'grpc-status': '0' });
 /** Begins a call, or fails it and returns undefined. @param path such as `/package.Service/Method` */
 type Serve = (path: string, exchange: Exchange) => ExchangeListener | undefined;
 
+/** What was ended to make room: calls without credentials, or a connection with all its calls. */
+export interface Eviction {
+  readonly kind: 'anonymous' | 'busiest';
+  readonly calls: number;
+  readonly address: string | undefined;
+}
+
 /** What the exchanges of a server share. */
 interface Calls {
   readonly serve: Serve;
   open: number;
 }
 
+/** A connection, and its calls that have shown no credentials. Calls that were refused are among them. */
+interface Client {
+  readonly connection: Http2Connection;
+  readonly socket: Socket;
+  readonly anonymous: Set<GrpcExchange>;
+}
+
 /** Serves gRPC on connections that were accepted elsewhere. */
 export class GrpcServer {
-  private readonly connections = new Set<Http2Connection>();
+  private readonly clients = new Set<Client>();
   private readonly calls: Calls;
   private isClosed = false;
 
-  constructor(serve: Serve) {
+  constructor(
+    serve: Serve,
+    private readonly onEvicted: (eviction: Eviction) => void,
+  ) {
     this.calls = { serve, open: 0 };
   }
 
-  /** @param first the bytes that have been read from the socket */
-  accept(socket: Socket, first: Buffer): void {
+  /** False once {@link close} has taken effect on every connection. */
+  get acceptsCalls(): boolean {
+    return !this.isClosed || [...this.clients].some(({ connection }) => connection.acceptsStreams);
+  }
+
+  /**
+   * @param first the bytes that have been read from the socket
+   * @param prefaceMs the time in which the client must complete its preface
+   */
+  accept(socket: Socket, first: Buffer, prefaceMs: number): void {
     if (this.isClosed) {
       // Our settings would invite a call, and a client resends a refused call only once.
       socket.destroy();
       return;
     }
+    const anonymous = new Set<GrpcExchange>();
     const connection = new Http2Connection(
       socket,
-      (stream, headers) => new GrpcExchange(stream, headers, socket, this.calls),
+      (stream, headers) => new GrpcExchange(stream, headers, socket, this.calls, anonymous),
     );
-    this.connections.add(connection);
-    socket.on('data', () => this.limitCalls()).once('close', () => this.connections.delete(connection));
+    const client = { connection, socket, anonymous };
+    const giveUp = setTimeout(() => connection.hasPreface || connection.destroy(), prefaceMs);
+    this.clients.add(client);
+    socket.on('data', () => this.limitCalls());
+    socket.once('close', () => {
+      clearTimeout(giveUp);
+      this.clients.delete(client);
+    });
     connection.receive(first);
     this.limitCalls();
   }
 
-  closeIdle(): void {
-    for (const connection of this.connections) connection.closeIfIdle();
+  /** Frees connections for new clients: the idle ones, or else the oldest that has only calls without credentials. */
+  makeRoom(): void {
+    const clients = [...this.clients];
+    if (clients.filter(({ connection }) => connection.closeIfIdle()).length > 0) return;
+    const client = clients.find(
+      ({ connection, anonymous }) => anonymous.size > 0 && anonymous.size === connection.openStreams,
+    );
+    if (client === undefined) return;
+    this.evictAnonymous(client);
+    client.connection.fail(new ConnectionError(ERROR.enhanceYourCalm, GIVES_WAY));
+    // The newcomer is refused unless the descriptor is free at once.
+    client.connection.destroy();
   }
 
-  /** Sends GOAWAY, and refuses new connections. Each connection closes after its last call. */
+  /** Begins a graceful shutdown, and refuses new connections. Each connection closes after its last call. */
   close(): void {
     this.isClosed = true;
-    for (const connection of this.connections) connection.close();
+    for (const { connection } of this.clients) connection.close();
   }
 
   cut(): void {
-    for (const connection of this.connections) connection.destroy();
+    for (const { connection } of this.clients) connection.destroy();
   }
 
   private limitCalls(): void {
-    if (this.calls.open <= STREAMS_MAX) return;
-    [...this.connections]
-      .reduce((one, other) => (other.openStreams > one.openStreams ? other : one))
-      .destroy();
+    while (this.calls.open > STREAMS_MAX) {
+      const mostAnonymous = this.clientWithMost(({ anonymous }) => anonymous.size);
+      if (mostAnonymous.anonymous.size > 0) this.evictAnonymous(mostAnonymous);
+      else {
+        this.evictBusiest();
+        return;
+      }
+    }
+  }
+
+  /** Keeps the connection, which may have other calls with a token. */
+  private evictAnonymous({ anonymous, socket }: Client): void {
+    this.onEvicted({ kind: 'anonymous', calls: anonymous.size, address: socket.remoteAddress });
+    for (const exchange of anonymous) exchange.evict();
+  }
+
+  private evictBusiest(): void {
+    const { connection, socket } = this.clientWithMost((client) => client.connection.openStreams);
+    this.onEvicted({ kind: 'busiest', calls: connection.openStreams, address: socket.remoteAddress });
+    connection.fail(new ConnectionError(ERROR.enhanceYourCalm, TOO_MANY_CALLS));
+  }
+
+  private clientWithMost(count: (client: Client) => number): Client {
+    return [...this.clients].reduce((one, other) => (count(other) > count(one) ? other : one));
   }
 }
 
@@ -83,14 +147,20 @@ class GrpcExchange implements Exchange, StreamListener {
   private readonly frames = new FrameReader(this);
   private state: 'new' | 'started' | 'responding' | 'ended' = 'new';
   private hasOverflowed = false;
+  private isCounted = true;
 
   constructor(
     private readonly stream: Http2Stream,
     readonly metadata: Headers,
     readonly connection: Socket,
     private readonly calls: Calls,
+    private readonly anonymous: Set<GrpcExchange>,
   ) {
     calls.open += 1;
+  }
+
+  get progress(): number {
+    return this.stream.progress;
   }
 
   get isComplete(): boolean {
@@ -104,7 +174,7 @@ class GrpcExchange implements Exchange, StreamListener {
   received(): void {
     if (this.state === 'new') this.start();
     if (this.isOpen) this.listener?.readable();
-    this.frames.retain();
+    this.frames.retain(this.listener?.backlogBytesMax);
   }
 
   drained(): void {
@@ -112,7 +182,7 @@ class GrpcExchange implements Exchange, StreamListener {
   }
 
   closed(): void {
-    this.calls.open -= 1;
+    this.stopCounting();
     this.frames.clear();
     this.listener?.closed();
   }
@@ -153,6 +223,13 @@ class GrpcExchange implements Exchange, StreamListener {
     this.stream.close(ERROR.internal);
   }
 
+  evict(): void {
+    this.fail(new GrpcError(GRPC.unavailable, GIVES_WAY));
+    this.abort();
+    // The stream reports its end only in the next turn.
+    this.stopCounting();
+  }
+
   overflowed(): void {
     this.hasOverflowed = true;
     this.listener?.readable();
@@ -167,6 +244,13 @@ class GrpcExchange implements Exchange, StreamListener {
     this.state = 'started';
     if (method === 'POST' && GRPC_TYPE.test(type)) this.listener = this.calls.serve(path, this);
     else this.fail(new GrpcError(GRPC.invalidArgument, 'HTTP/2 is only for gRPC here; use HTTP/1.1'), 415);
+    if (this.listener?.isAnonymous !== false) this.anonymous.add(this);
+  }
+
+  private stopCounting(): void {
+    if (this.isCounted) this.calls.open -= 1;
+    this.isCounted = false;
+    this.anonymous.delete(this);
   }
 
   private respond(): void {

@@ -33,6 +33,8 @@ const OVERHEAD = { burst: 2_000, perSecond: 200, perDataFrame: 4, perStreamVisit
 const RESETS = { burst: 2 * STREAMS_MAX, perSecond: 10_000 };
 /** Closing a socket with unread input would discard the GOAWAY, so the client gets this long to close first. */
 const LINGER_MS = 1_000;
+/** A graceful shutdown waits this long for the answer to its ping. */
+const ROUND_TRIP_MS_MAX = 1_000;
 
 const NO_BYTES = Buffer.alloc(0);
 const SETTINGS = Buffer.concat([
@@ -56,13 +58,15 @@ export class Http2Connection implements FrameHandler {
   private received: Http2Stream[] = [];
   private closed: Http2Stream[] = [];
   private lastId = 0;
-  /** The id in our GOAWAY. Clients repeat the calls above it, so those calls must never run. */
+  /** The id in our final GOAWAY. Clients repeat the calls above it, so those calls must never run. */
   private lastAcceptedId: number | undefined;
   private unacknowledged = 0;
   private rewardedFrames = 0;
   /** The share of {@link TURN} that is used. */
   private work = 0;
   private throttle: NodeJS.Timeout | undefined;
+  /** Set from the first GOAWAY of a graceful shutdown on. */
+  private closing: NodeJS.Timeout | undefined;
   private isScheduled = false;
   private isOver = false;
 
@@ -87,6 +91,14 @@ export class Http2Connection implements FrameHandler {
     return this.streams.size;
   }
 
+  get hasPreface(): boolean {
+    return this.parser.hasPreface;
+  }
+
+  get acceptsStreams(): boolean {
+    return this.lastAcceptedId === undefined && !this.isOver;
+  }
+
   /** Takes bytes that were read from the socket. */
   receive(chunk: Buffer): void {
     if (this.isOver) return;
@@ -94,8 +106,7 @@ export class Http2Connection implements FrameHandler {
       this.work += this.parser.parse(chunk) / TURN.frames + chunk.length / TURN.bytes;
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
-      this.goAway(error.code, error.message);
-      this.end();
+      this.fail(error);
     }
     this.reportClosed();
     const { received } = this;
@@ -105,17 +116,32 @@ export class Http2Connection implements FrameHandler {
     if (this.work >= 1 || this.sender.waiting.size > 0) this.schedule();
   }
 
-  /** A graceful shutdown: refuses new streams, and closes the connection after the last response. */
+  /**
+   * A graceful shutdown (section 6.8). The first GOAWAY only tells the client to open no more streams, because a proxy
+   * cannot repeat the requests that are on their way. The second follows a round trip later, and refuses further streams.
+   * The connection closes after the last response.
+   */
   close(): void {
-    if (this.lastAcceptedId === undefined) this.goAway(ERROR.none, '');
+    if (this.closing !== undefined || !this.acceptsStreams) return;
+    this.goAway(INT31_MAX, ERROR.none, '');
+    this.writer.frame(FRAME.ping, 0, 0, Buffer.alloc(8));
+    this.closing = setTimeout(() => this.refuseStreams(), ROUND_TRIP_MS_MAX).unref();
   }
 
-  /** Frees the socket without waiting for the client, unless a response is still in progress. */
-  closeIfIdle(): void {
-    if (this.streams.size > 0 || this.writer.unsent > 0 || this.isOver) return;
-    this.close();
+  /** Ends all streams and the connection, and tells the client why. */
+  fail({ code, message }: ConnectionError): void {
+    this.goAway((this.lastAcceptedId ??= this.lastId), code, message);
+    this.end();
+    this.reportClosed();
+  }
+
+  /** Frees the socket without waiting for the client, unless a response is still in progress. @returns whether it does */
+  closeIfIdle(): boolean {
+    if (this.streams.size > 0 || this.writer.unsent > 0 || this.isOver) return false;
+    this.refuseStreams();
     this.socket.once('finish', () => this.destroy());
     this.end();
+    return true;
   }
 
   destroy(): void {
@@ -196,6 +222,11 @@ export class Http2Connection implements FrameHandler {
   onPing(data: Buffer): void {
     this.onIgnored();
     this.writer.frame(FRAME.ping, FLAG.ack, 0, data);
+  }
+
+  onPingAck(): void {
+    this.onIgnored();
+    if (this.closing !== undefined) this.refuseStreams();
   }
 
   onIgnored(): void {
@@ -293,9 +324,13 @@ export class Http2Connection implements FrameHandler {
     for (const stream of closed) stream.listener?.closed();
   }
 
-  private goAway(code: ErrorCode, reason: string): void {
+  private refuseStreams(): void {
+    if (this.acceptsStreams) this.goAway((this.lastAcceptedId = this.lastId), ERROR.none, '');
+  }
+
+  private goAway(lastId: number, code: ErrorCode, reason: string): void {
     const payload = Buffer.concat([Buffer.alloc(8), Buffer.from(reason)]);
-    payload.writeUInt32BE((this.lastAcceptedId ??= this.lastId));
+    payload.writeUInt32BE(lastId);
     payload.writeUInt32BE(code, 4);
     this.writer.frame(FRAME.goAway, 0, 0, payload);
   }

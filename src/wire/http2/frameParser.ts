@@ -29,6 +29,7 @@ export interface FrameHandler {
   /** No other setting affects a server that pushes nothing, and sends neither large frames nor indexed fields. */
   onSettings(initialWindow: number | undefined): void;
   onPing(data: Buffer): void;
+  onPingAck(): void;
   /** A valid frame that needs no action. */
   onIgnored(): void;
 }
@@ -46,6 +47,11 @@ export class FrameParser {
     | undefined;
 
   constructor(private readonly handler: FrameHandler) {}
+
+  /** The client's preface ends with its first SETTINGS frame. */
+  get hasPreface(): boolean {
+    return this.hasSettings;
+  }
 
   /** @returns the number of frames @throws ConnectionError */
   parse(chunk: Buffer): number {
@@ -135,7 +141,7 @@ export class FrameParser {
         break;
       case FRAME.ping:
         requireSize(length === 8);
-        if (isAck) handler.onIgnored();
+        if (isAck) handler.onPingAck();
         else handler.onPing(payload);
         break;
       case FRAME.windowUpdate:

@@ -22,6 +22,8 @@ export class Sender {
   initialWindow = DEFAULT_WINDOW;
   /** The number of DATA frames so far. A frame that a small window has cut short counts only in part. */
   frames = 0;
+  /** The number of DATA frames that had to wait for the client, and have been sent. */
+  delayedFrames = 0;
   /** The streams that wait only for the connection, in the order of their turns. */
   readonly waiting = new Set<Http2Stream>();
 
@@ -66,6 +68,11 @@ export class Http2Stream {
 
   get window(): number {
     return this.sender.initialWindow + this.credit;
+  }
+
+  /** Rises while the client reads any of the responses that wait on this connection. */
+  get progress(): number {
+    return this.sender.delayedFrames;
   }
 
   /** @param head a block of `encodeFields` */
@@ -115,6 +122,7 @@ export class Http2Stream {
     const [piece] = unsent;
     if (piece === undefined || this.window <= 0) return;
     const rest = this.sendSome(piece);
+    this.sender.delayedFrames += 1;
     if (rest === undefined) unsent.shift();
     else unsent[0] = rest;
     if (unsent.length > 0) {

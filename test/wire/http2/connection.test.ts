@@ -246,15 +246,24 @@ describe('an HTTP/2 connection', function () {
     await until('the answer', () => peer.of(FRAME.ping).length === 1);
   });
 
-  it('finishes its calls after GOAWAY, and starts none that the client will repeat', async () => {
+  const lastIds = () => peer.of(FRAME.goAway).map(({ payload }) => payload.readUInt32BE());
+
+  it('serves the calls that cross its first GOAWAY, and starts none after the second', async () => {
     await send(open(1));
     peer.connection.close();
-    await send(open(3), last(3), last(1));
-    expect(peer.of(FRAME.goAway)[0]?.payload).to.deep.equal(Buffer.concat([word(1), word(0)]));
-    expect([[...peer.started], peer.bodyOf(1).length > 0, peer.socket.writableEnded]).to.deep.equal([
-      [1],
-      true,
-      true,
-    ]);
+    await send(open(3), last(3));
+    expect(lastIds()).to.deep.equal([INT31_MAX]);
+    const answers = peer.of(FRAME.ping).map(({ payload }) => frame(FRAME.ping, FLAG.ack, 0, payload));
+    await send(...answers, open(5), last(5), last(1));
+    expect(lastIds()).to.deep.equal([INT31_MAX, 3]);
+    expect(errors()).to.deep.equal({ connection: [ERROR.none, ERROR.none], streams: [ERROR.refusedStream] });
+    expect([1, 3, 5].map((id) => peer.bodyOf(id).length > 0)).to.deep.equal([true, true, false]);
+    expect([[...peer.started], peer.socket.writableEnded]).to.deep.equal([[1, 3], true]);
+  });
+
+  it('shuts down even if the client does not answer the ping', async () => {
+    peer.connection.close();
+    await until('the end', () => peer.socket.writableEnded);
+    expect(lastIds()).to.deep.equal([INT31_MAX, 0]);
   });
 });

@@ -1,4 +1,4 @@
-import type { Principal } from '../../../config/tokensFile.js';
+import { commonNameText, type Principal } from '../../../config/tokensFile.js';
 import type { Exchange } from '../../../wire/grpc/exchange.js';
 import type { GrpcError } from '../../../wire/grpc/status.js';
 import {
@@ -55,15 +55,16 @@ export function certificateProblemOf(
   if (name === undefined) return invalidCertificateOf(connection);
   return current.certified.has(name)
     ? undefined
-    : { kind: 'its name has no cert: line in the file of --tokens', name };
+    : { kind: 'its name has no cert: line in the file of --tokens', name: commonNameText(name) };
 }
 
 /** A token takes precedence over a certificate. Undefined for an unknown token. */
-function holderOf({ current }: Access, { metadata, connection }: Exchange): Principal | undefined {
+function holderOf(access: Access, { metadata, connection }: Exchange): Principal | undefined {
+  const { current } = access;
   const { authorization, token = authorization?.includes(' ') === true ? tokenIn(metadata) : authorization } =
     metadata;
   if (token !== undefined) return current.holderOf(String(token));
-  return current.certified.get(certifiedNameOf(connection) ?? '') ?? current.everybody;
+  return access.certifiedHolderOf(connection) ?? current.everybody;
 }
 
 function refusalOf({ current }: Access, principal: Principal | undefined): GrpcError {

@@ -1,7 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { UNRESTRICTED } from '../../../config/tokensFile.js';
 import { SlotMap } from '../../../util/slotMap.js';
 import type { Exchange } from '../../../wire/grpc/exchange.js';
-import { GrpcServer } from '../../../wire/grpc/server.js';
+import { type Eviction, GrpcServer } from '../../../wire/grpc/server.js';
 import { GRPC, GrpcError } from '../../../wire/grpc/status.js';
 import type { CallEvents, HttpCall } from '../../../wire/http/httpCall.js';
 import type { DenialLog } from '../../peers/denialLog.js';
@@ -11,7 +12,7 @@ import { type Access, levelOf } from '../access.js';
 import type { EtcdApi } from '../apis.js';
 import { admit, certificateProblemOf, revocationOf } from './authentication.js';
 import { etcdError } from './errors.js';
-import type { EtcdParts } from './method.js';
+import type { EtcdMethod, EtcdParts } from './method.js';
 import { etcdMethods } from './methodTable.js';
 import { EtcdPages } from './pages.js';
 import { etcdParts } from './parts.js';
@@ -30,10 +31,24 @@ const MESSAGE_BYTES_MAX = 2 * 1024 * 1024;
 const OPEN_MESSAGE_BYTES_MAX = 4096;
 /** The resolution of deadlines. */
 const CHECK_MS = 100;
+/** How long a graceful shutdown waits for the calls that clients have sent before they saw its GOAWAY. */
+const DRAIN_MS = 1_500;
+const DRAIN_STEP_MS = 2;
+
+const NOT_HTTP2 =
+  'a gRPC call has arrived over HTTP/1.1, which this port chooses if a TLS client offers both versions: ' +
+  'start the server with --grpc-port PORT and send gRPC there, or let the proxy offer only h2';
+
+/** What the operator needs to learn about clients. */
+interface EtcdReports {
+  readonly denials: Pick<DenialLog, 'refusedClient'>;
+  readonly hint: (text: string) => void;
+  readonly evicted: (eviction: Eviction) => void;
+}
 
 /** The etcd API of one server: routes and authorizes the calls of gRPC and of the JSON gateway. */
 export class EtcdServer implements EtcdApi {
-  readonly grpc = new GrpcServer((path, exchange) => this.serveGrpc(path, exchange));
+  readonly grpc: GrpcServer;
   private readonly parts: EtcdParts;
   private readonly pages: EtcdPages;
   private readonly ofGrpc = new Map<string, Endpoint>();
@@ -50,8 +65,9 @@ export class EtcdServer implements EtcdApi {
     events: CallEvents,
     private readonly access: Access | undefined,
     bodyBytesMax: number,
-    private readonly denials: Pick<DenialLog, 'refusedClient'>,
+    private readonly reports: EtcdReports,
   ) {
+    this.grpc = new GrpcServer((path, exchange) => this.serveGrpc(path, exchange), reports.evicted);
     this.parts = etcdParts(replica, services);
     this.pages = new EtcdPages(replica.status, services.cluster);
     services.watches.start();
@@ -73,6 +89,11 @@ export class EtcdServer implements EtcdApi {
   }
 
   answers(call: HttpCall): boolean {
+    if (this.ofGrpc.has(call.path)) {
+      this.reports.hint(NOT_HTTP2);
+      call.text(404, `Not found: ${NOT_HTTP2}.`, { Connection: 'close' });
+      return true;
+    }
     const path = /^\/v3(?:beta)?\/(.*)/.exec(call.path)?.[1];
     if (path === undefined) return this.pages.answers(call);
     const found = this.ofGateway.get(path) ?? unimplemented(path);
@@ -87,6 +108,13 @@ export class EtcdServer implements EtcdApi {
       if (begun !== undefined) exchange.start(begun, found.request, 2 * found.messageBytesMax);
     }
     return true;
+  }
+
+  async drain(): Promise<void> {
+    this.grpc.close();
+    const isBusy = (): boolean => this.grpc.acceptsCalls || this.calls.all().some(([, call]) => endsSoon(call));
+    const endsAt = performance.now() + DRAIN_MS;
+    while (isBusy() && performance.now() < endsAt) await sleep(DRAIN_STEP_MS);
   }
 
   close(): void {
@@ -112,21 +140,30 @@ export class EtcdServer implements EtcdApi {
       events.started(refused);
       events.answered(refused, 'permissionDenied');
       const problem = this.access && certificateProblemOf(this.access, exchange);
-      if (problem !== undefined) this.denials.refusedClient(exchange.connection.remoteAddress, problem);
+      if (problem !== undefined) this.reports.denials.refusedClient(exchange.connection.remoteAddress, problem);
       exchange.fail(verdict);
       return undefined;
     }
-    if ('run' in method) return new UnaryCall(endpoint, exchange, verdict);
-    const stream = new StreamCall(endpoint, exchange, verdict);
+    const isAnonymous = verdict === this.access?.current.everybody;
+    if ('run' in method) return new UnaryCall(endpoint, exchange, verdict, isAnonymous);
+    const stream = new StreamCall(endpoint, exchange, verdict, isAnonymous);
     if (stream.open(method)) return stream;
     stream.closed();
     return undefined;
   }
 }
 
+function waitsForTurn({ name }: EtcdMethod): boolean {
+  return name === 'Lock/Lock' || name === 'Election/Campaign';
+}
+
+function endsSoon({ surface, endpoint: { method } }: EtcdCall): boolean {
+  return surface === 'etcd' && 'run' in method && !waitsForTurn(method);
+}
+
 /** A refusal would tell the client that nothing was done. A lock or campaign that is canceled removes its key again. */
 function mayHaveWritten({ deadline, endpoint: { method } }: EtcdCall): boolean {
   const hasBegun = deadline !== undefined;
-  if (!hasBegun || method.name === 'Lock/Lock' || method.name === 'Election/Campaign') return false;
+  if (!hasBegun || waitsForTurn(method)) return false;
   return method.name === 'KV/Txn' || levelOf(method.needs) !== 'read';
 }

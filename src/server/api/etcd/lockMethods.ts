@@ -162,7 +162,7 @@ function ifCreated(
   return { compare: [{ key, target: 'created', is: '=', operand: revision.toString() }], success, failure };
 }
 
-/** Resolves to the contender's key once that key is the oldest. A call that is canceled removes the key that it has created. */
+/** Resolves to the contender's key once that key is the oldest. A call adopts the key if it exists already. */
 async function acquire(
   parts: EtcdParts,
   { name, lease: given, value }: Contender,
@@ -175,20 +175,24 @@ async function acquire(
   await ranges.read({ ...contenders, wants: 'count' }, context, { serializable: true });
   const lease = leaseIn(given) ?? (await leases.grant(DEFAULT_TTL_MS, context)).id;
   const key = checkAnyKey(contenders.key + BigInt(lease).toString(16));
-  const bytes = bufferOf(value ?? []);
-  const [read, put] = [{ read: { key, revision: 0 } }, { put: key, lease, ...valueOfBytes(bytes) }];
-  const differs = { key, target: 'value', is: '!=', operand: bytes.toString('base64') } as const;
-  const update = value === undefined ? [] : [{ compare: [differs], success: [put], failure: [] }];
-  const { succeeded, revision, answers } = await ranges
-    .transact(ifCreated(key, 0, [put], [read, ...update]), context)
+  const put = { put: key, lease, ...valueOfBytes(bufferOf(value ?? [])) };
+  const adopt = value === undefined ? { put: key, lease: 'keep' } : put;
+  const { revision, answers } = await ranges
+    .transact(ifCreated(key, 0, [put], [{ read: { key, revision: 0 } }, adopt]), context)
     .catch(rethrow);
   const created = (answers[0] as ActionAnswer).keys[0]?.created ?? revision;
-  // If the removal fails, the key remains until its lease ends.
-  if (succeeded)
-    call.caller.onHangUp(
-      () =>
-        void ranges.transact(ifCreated(key, created, [{ delete: { key } }]), context).catch(() => undefined),
-    );
+  const endWait = parts.waiting.add({ key, created, revision, contenders }, context);
+  call.caller.onHangUp(() => endWait('canceled'));
+  return waitForTurn(parts, contenders, key, created, call).finally(() => endWait('answered'));
+}
+
+async function waitForTurn(
+  parts: EtcdParts,
+  contenders: RangeQuery,
+  key: string,
+  created: number,
+  call: EtcdContext,
+): Promise<KeyVersion> {
   const nextChange = changeWaiter(parts, call);
   const query: RangeQuery = {
     ...contenders,
@@ -200,7 +204,7 @@ async function acquire(
     const {
       keys: [own, predecessor],
       revision: seen,
-    } = await ranges.read(query, context);
+    } = await parts.ranges.read(query, detached(call));
     if (own?.name !== key || own.created !== created)
       throw new GrpcError(GRPC.unknown, 'mutex: session is expired');
     if (predecessor === undefined) return own;

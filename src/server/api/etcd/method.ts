@@ -7,6 +7,7 @@ import type { RequestContext } from '../../service/context.js';
 import { plainValueOf } from '../../stateMachine/etcdTxnCommand.js';
 import type { Needs } from '../access.js';
 import type { Services } from '../../service/services.js';
+import type { WaitingContenders } from './waitingContenders.js';
 
 /** A 64-bit number as protobufjs decodes it. A response may have a number or a decimal string instead. */
 export interface Int64 {
@@ -78,6 +79,7 @@ export type EtcdMethod = MethodBase &
 export interface EtcdParts extends Pick<Services, 'leases' | 'ranges' | 'watches' | 'cluster'> {
   /** The header of a response, by default with the last revision that has changed a key. */
   readonly header: (revision?: number) => object;
+  readonly waiting: WaitingContenders;
 }
 
 export function bufferOf(field: BytesField): Buffer {

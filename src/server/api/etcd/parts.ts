@@ -3,6 +3,7 @@ import { clusterIdOf } from '../../peers/recipient.js';
 import type { Replica } from '../../replica/replica.js';
 import type { Services } from '../../service/services.js';
 import type { EtcdParts } from './method.js';
+import { WaitingContenders } from './waitingContenders.js';
 
 export function etcdParts(replica: Replica, services: Services): EtcdParts {
   const { state, status } = replica;
@@ -14,7 +15,7 @@ export function etcdParts(replica: Replica, services: Services): EtcdParts {
     if (name !== cluster.name) cluster = { name, id: idOf(name) };
     return { cluster_id: cluster.id, member_id: memberId, revision, raft_term: state.revisions.appliedTerm };
   };
-  return { leases, ranges, watches, cluster: services.cluster, header };
+  return { leases, ranges, watches, cluster: services.cluster, header, waiting: new WaitingContenders(ranges) };
 }
 
 export function memberIdOf(server: number): number {

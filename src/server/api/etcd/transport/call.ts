@@ -3,6 +3,7 @@ import { Deadline } from '../../../../node/deadline.js';
 import { ServiceError } from '../../../../protocol/errors.js';
 import type { SlotMap } from '../../../../util/slotMap.js';
 import { deadlineOf, type Exchange, type ExchangeListener } from '../../../../wire/grpc/exchange.js';
+import { BACKLOG_BYTES_MAX, PREFIX_BYTES } from '../../../../wire/grpc/frames.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
 import type { CallEvents, Caller } from '../../../../wire/http/httpCall.js';
 import { OpenReplies } from '../../../../wire/http/limits.js';
@@ -29,7 +30,7 @@ export interface Endpoint extends Signature {
 const TIMEOUT_MS = 7_000;
 /** Timers count whole milliseconds, and may fire this much before the client's deadline. */
 const TIMER_SLACK_MS = 2;
-/** A call that has its result is aborted if the client reads nothing for this long. */
+/** A call that has its result is aborted if its connection makes no progress for this long. */
 const UNREAD_MS = 60_000;
 /** A decoded request keeps all its bytes in memory, and one connection can have thousands of waiting calls. */
 const largeRequests = new OpenReplies(128 * 1024 * 1024);
@@ -47,6 +48,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   /** The outcome is decided, although the client may not have read it yet. */
   protected isSettled = false;
   protected unreadSince: number | undefined;
+  private progress: number | undefined;
   /** The client's own deadline, on the clock of `performance.now`. */
   private readonly clientDeadlineMs: number;
   private readonly slot: number;
@@ -57,6 +59,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
     readonly endpoint: Endpoint,
     readonly exchange: Exchange,
     readonly principal: Principal,
+    readonly isAnonymous: boolean,
   ) {
     this.surface = endpoint.surface;
     this.method = endpoint.method.name;
@@ -65,6 +68,12 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
     this.clientDeadlineMs = deadlineOf(exchange);
     this.slot = endpoint.calls.add(this);
     endpoint.events.started(this);
+  }
+
+  /** Anybody can call an open method. Its backlog must not displace the incomplete requests of others. */
+  get backlogBytesMax(): number {
+    const { method, messageBytesMax } = this.endpoint;
+    return method.needs === 'open' ? PREFIX_BYTES + messageBytesMax : BACKLOG_BYTES_MAX;
   }
 
   abstract readable(): void;
@@ -88,9 +97,16 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
 
   /** Called periodically, so that no call needs a timer of its own. */
   checkTime(now: number): void {
-    if (this.isSettled) {
-      if (now - (this.unreadSince ??= now) > UNREAD_MS) this.exchange.abort();
-    } else if (now >= this.clientDeadlineMs) this.cancel(deadlineExceeded());
+    if (this.isSettled) this.checkProgress(now);
+    else if (now >= this.clientDeadlineMs) this.cancel(deadlineExceeded());
+  }
+
+  private checkProgress(now: number): void {
+    const { progress } = this.exchange;
+    if (progress === undefined) return;
+    if (progress !== this.progress) this.unreadSince = now;
+    this.progress = progress;
+    if (now - (this.unreadSince ??= now) > UNREAD_MS) this.exchange.abort();
   }
 
   /** @throws GrpcError, InputError */

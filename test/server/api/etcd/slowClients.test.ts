@@ -1,0 +1,93 @@
+import type { Socket } from 'node:net';
+import { expect } from 'chai';
+import { until, within } from '../../../../lab/cluster/waiting.js';
+import { frame, OPENING, RawPeer, setting, word } from '../../../../lab/http2/rawPeer.js';
+import { UNRESTRICTED } from '../../../../src/config/tokensFile.js';
+import { encodeFrame } from '../../../../src/server/api/etcd/transport/binaryMessages.js';
+import type { Endpoint, EtcdCall } from '../../../../src/server/api/etcd/transport/call.js';
+import { signatureOf } from '../../../../src/server/api/etcd/transport/schema.js';
+import { UnaryCall } from '../../../../src/server/api/etcd/transport/unaryCall.js';
+import { SlotMap } from '../../../../src/util/slotMap.js';
+import { GrpcServer } from '../../../../src/wire/grpc/server.js';
+import { noCallEvents } from '../../../../src/wire/http/httpCall.js';
+import { FLAG, FRAME, INT31_MAX, PREFACE, SETTING } from '../../../../src/wire/http2/frames.js';
+import { encodeFields } from '../../../../src/wire/http2/hpack.js';
+import { ignore } from '../../../../src/wire/net/connections.js';
+import { frameOf } from '../../../support/rawGrpc.js';
+import { closeListeners, closeOf, listen, listenerOf, socketTo } from '../../listener/listeners.js';
+
+const VALUE = Buffer.alloc(1_500_000);
+
+describe('a slow client of gRPC', () => {
+  const endpoint: Endpoint = {
+    ...signatureOf('KV/Range'),
+    method: { name: 'KV/Range', paths: [], needs: 'read', run: () => ({ kvs: [{ value: VALUE }] }) },
+    surface: 'etcd',
+    encode: encodeFrame,
+    messageBytesMax: 1024,
+    events: noCallEvents,
+    calls: new SlotMap<EtcdCall>(),
+  };
+  let grpc: GrpcServer;
+  let peer: RawPeer;
+
+  beforeEach(() => {
+    grpc = new GrpcServer((_path, exchange) => new UnaryCall(endpoint, exchange, UNRESTRICTED, false), ignore);
+    peer = new RawPeer();
+  });
+  afterEach(async () => {
+    grpc.cut();
+    await closeListeners();
+  });
+
+  async function get(count: number): Promise<void> {
+    const fields = { ':method': 'POST', ':scheme': 'http', ':path': '/', 'content-type': 'application/grpc' };
+    grpc.accept(peer.socket as Socket, OPENING, 60_000);
+    await peer.send(setting(SETTING.initialWindow, INT31_MAX));
+    for (let id = 1; id < 2 * count; id += 2)
+      await peer.send(
+        frame(FRAME.headers, FLAG.endHeaders, id, encodeFields(fields)),
+        frame(FRAME.data, FLAG.endStream, id, frameOf('KV/Range', {})),
+      );
+    await until('the responses begin', () => peer.of(FRAME.headers).length === count);
+  }
+
+  /** Simulates these seconds, and stops early when no call is left. */
+  async function read(bytesPerSecond: number, seconds: number): Promise<void> {
+    for (let second = 0; second < seconds && endpoint.calls.size > 0; second += 1) {
+      for (const [, call] of endpoint.calls.all()) call.checkTime(1_000 * second);
+      await peer.send(...(bytesPerSecond > 0 ? [frame(FRAME.windowUpdate, 0, 0, word(bytesPerSecond))] : []));
+    }
+  }
+
+  for (const [count, bytesPerSecond] of [
+    [1, 12_000],
+    [40, 600_000],
+  ] as const)
+    it(`gets ${count} × 1.5 MB at ${bytesPerSecond} bytes a second`, async () => {
+      await get(count);
+      await read(bytesPerSecond, 1_000);
+      expect(peer.of(FRAME.reset)).to.have.length(0);
+      expect(peer.bodyOf().length).to.be.above(count * VALUE.length);
+    });
+
+  it('loses its responses if it reads nothing for a minute', async () => {
+    await get(2);
+    await read(0, 62);
+    expect(peer.of(FRAME.reset)).to.have.length(2);
+  });
+
+  it('is disconnected if it does not complete its preface, and only then', async () => {
+    const etcd = { grpc, answers: () => false, drain: () => Promise.resolve() };
+    const port = await listen(listenerOf({ etcd }, { firstByteMs: 300 }));
+    const connect = (bytes: Buffer): Socket => {
+      const socket = socketTo(port).resume();
+      socket.write(bytes);
+      return socket;
+    };
+    const complete = connect(OPENING);
+    for (const bytes of [PREFACE.subarray(0, 14), PREFACE, OPENING.subarray(0, -1)])
+      await within(closeOf(connect(bytes)), 10_000, `the end after ${bytes.length} bytes`);
+    expect(complete.destroyed).to.equal(false);
+  });
+});
