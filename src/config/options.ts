@@ -61,7 +61,9 @@ export function validateOptions(options: ServerOptions): ServerOptions {
     );
   }
   if (options.grpcPort !== undefined && !options.etcd)
-    throw new ConfigError(`${spellingOf('grpcPort')} needs ${spellingOf('etcd')}: only the etcd API uses gRPC`);
+    throw new ConfigError(
+      `${spellingOf('grpcPort')} needs ${spellingOf('etcd')}: only the etcd API uses gRPC`,
+    );
   if (options.tlsOnly && options.tls === undefined)
     throw new ConfigError(
       `${spellingOf('tlsOnly')} needs ${spellingOf('tls')} DIR; surfstore certs makes its files`,

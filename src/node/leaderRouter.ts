@@ -1,4 +1,4 @@
-import { SlotMap } from '../util/slotMap.js';
+import { SlotMap, SLOTS_MAX } from '../util/slotMap.js';
 import type { NodeId } from '../raft/types.js';
 import { ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
 import { errorOf } from '../util/errors.js';
@@ -7,6 +7,7 @@ import type { RaftNode } from './raftNode.js';
 import { SharedReadIndex } from './sharedReadIndex.js';
 import type { Clock } from './clock.js';
 import type { Deadline } from './deadline.js';
+import { isUrgent } from './urgentCommands.js';
 
 /**
  * Calls that a server forwards to the leader. The `outcome` of a ServiceError says whether the call may have taken
@@ -88,6 +89,8 @@ interface RouterLimits {
   readonly charsMax: number;
 }
 
+const URGENT_LIMITS: RouterLimits = { callsMax: SLOTS_MAX, charsMax: Infinity };
+
 /**
  * Lets any server serve any call: locally if it is the leader, otherwise by forwarding it to the leader, following
  * leader changes until the deadline. A call may be sent more than once, so a command must carry a request id.
@@ -119,7 +122,7 @@ export class LeaderRouter<Result> {
       limit,
       (target) =>
         target === 'here' ? this.node.propose(command, 'commit') : this.calls.propose(target, command),
-      command.length,
+      command,
     );
   }
 
@@ -163,13 +166,14 @@ export class LeaderRouter<Result> {
     route: Route,
     limit: TimeLimit,
     ask: (target: Target) => PendingCall<T>,
-    chars = 0,
+    command = '',
   ): PendingCall<RoutedResult<T>> {
     this.node.requireRunning();
     if (this.isShuttingDown) throw redirection(route, targetOf(this.node)) ?? shuttingDown();
     const { timeoutMs, leftMs } = typeof limit === 'number' ? { timeoutMs: limit, leftMs: limit } : limit;
     if (leftMs === 0) throw new ServiceError('noLeader', `no majority could be asked within ${timeoutMs} ms`);
-    const { callsMax, charsMax } = this.limits;
+    const { callsMax, charsMax } = isUrgent(command) ? URGENT_LIMITS : this.limits;
+    const chars = command.length;
     if (this.open.size >= callsMax || this.waitingChars + chars > charsMax)
       throw new ServiceError('overloaded', `${this.open.size} calls are waiting already; try again later`);
     const call = new RoutedCall<T>(route, ask, this.node, this.clock, () => {

@@ -2,7 +2,7 @@ import type { ReplyAfter, RequestNumber } from '../raft/output.js';
 import type { EntryId } from '../raft/types.js';
 import { ServiceError } from '../protocol/errors.js';
 import type { NodeListener, WaitingCall } from './listener.js';
-import { SlotMap } from '../util/slotMap.js';
+import { SlotMap, SLOTS_MAX } from '../util/slotMap.js';
 
 /** A pending call. `cancel` frees its slot when the caller has disconnected; the promise then never settles. */
 export interface PendingCall<T> {
@@ -90,8 +90,9 @@ export class PendingRequests<Result> {
   openWrite(
     replyAfter: ReplyAfter = 'commit',
     heldBytes = 0,
+    isUrgent = false,
   ): PendingCall<Result> & { request: RequestNumber } {
-    return this.open<Result>('write', replyAfter, heldBytes);
+    return this.open<Result>('write', replyAfter, heldBytes, isUrgent);
   }
 
   /** @throws ServiceError `overloaded` when the limit of waiting calls is reached */
@@ -174,8 +175,9 @@ export class PendingRequests<Result> {
     kind: OpenCall<Result>['kind'],
     replyAfter: ReplyAfter = 'commit',
     heldBytes = 0,
+    isUrgent = false,
   ): PendingCall<T> & { request: RequestNumber } {
-    if (this.waiting.size >= this.waitingMax) {
+    if (this.waiting.size >= (isUrgent ? SLOTS_MAX : this.waitingMax)) {
       throw new ServiceError('overloaded', `${this.waitingMax} calls are waiting already; try again later`);
     }
     let request = 0;

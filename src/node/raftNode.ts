@@ -30,6 +30,7 @@ import type { NodeListener } from './listener.js';
 import { Lifecycle, REPLACED, type DownState } from './lifecycle.js';
 import type { NodeStatus, RaftNodeOptions } from './nodeOptions.js';
 import { Peers } from './peers.js';
+import { isUrgent } from './urgentCommands.js';
 import { PendingRequests, type PendingCall } from './pendingRequests.js';
 import { DISK_SLOW_TICKS, DISK_STUCK_TICKS, PersistQueue } from './persistQueue.js';
 import { Snapshots } from './snapshots.js';
@@ -169,7 +170,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
       this.requireOpen();
       const { stateLimit } = this.options;
       const reservedBytes = this.isLeader ? stateLimit?.reserve(command, this.pending.heldBytes) : 0;
-      const call = this.pending.openWrite(replyAfter, reservedBytes);
+      const call = this.pending.openWrite(replyAfter, reservedBytes, isUrgent(command));
       this.proposals.add({ request: call.request, command, replyAfter });
       return call;
     });

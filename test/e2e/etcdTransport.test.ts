@@ -265,7 +265,7 @@ describe('the transports of the etcd API', function () {
       tokens = temporaryFile(
         'tokens',
         `peer ${peer}\ncert:read reader\ncert:write:keys=app/ kube\nwrite:keys=app/ ${token}\n` +
- 'cert:write Calico%20Node\n',
+          'cert:write Calico%20Node\n',
       );
       [grpcPort = 0] = await freePorts(1);
       await start('--etcd', '--tls', tls, '--tokens', tokens, '--grpc-port', String(grpcPort));

@@ -21,7 +21,10 @@ export class Authorization {
    * The principal of a request that may proceed to its route or page. Undefined if this method has sent the response.
    * @param target undefined if no route or page matches the path
    */
-  admit(call: HttpCall, target: Pick<Route, 'needs' | 'claimsPeer' | 'acceptsCertificate'> | undefined): Principal | undefined {
+  admit(
+    call: HttpCall,
+    target: Pick<Route, 'needs' | 'claimsPeer' | 'acceptsCertificate'> | undefined,
+  ): Principal | undefined {
     const { path, request } = call;
     const listed = target === undefined ? [] : requestsAt(target.needs, path);
     const found = listed.find(({ method }) => method === (call.isRead ? 'GET' : request.method));
@@ -80,7 +83,10 @@ export class Authorization {
   }
 
   /** Counts the request if its client certificate suffices. A token takes precedence. */
-  private admitCertificate({ request: { headers }, connection }: HttpCall, needs: Needs): Principal | undefined {
+  private admitCertificate(
+    { request: { headers }, connection }: HttpCall,
+    needs: Needs,
+  ): Principal | undefined {
     if (headers.authorization !== undefined || headers[this.peerHeader] !== undefined) return undefined;
     const holder = this.access.certifiedHolderOf(connection);
     if (holder === undefined || !meets(holder, needs)) return undefined;

@@ -6,7 +6,8 @@ import type { ConnectionLimit } from './connectionLimit.js';
 import { ProtocolSwitch, type SwitchTimeouts } from './protocolSwitch.js';
 import { type TlsOffer, TlsSwitch, type TlsTimeouts } from './tlsSwitch.js';
 
-const ONLY_GRPC = "This port serves only gRPC, over HTTP/2. Send other requests to the server's ordinary port.";
+const ONLY_GRPC =
+  "This port serves only gRPC, over HTTP/2. Send other requests to the server's ordinary port.";
 
 /** The connections of `--grpc-port`. Proxies offer both HTTP/1.1 and HTTP/2, and here they get HTTP/2. */
 export class GrpcPort {
@@ -22,7 +23,10 @@ export class GrpcPort {
   ) {
     const others = { accept: (socket: Socket) => this.refuse(socket) };
     this.protocolSwitch = new ProtocolSwitch(undefined, timeouts, others, limit, undefined, undefined, apis);
-    const offer = tls && { ...tls, options: () => ({ ...tls.options?.(), ALPNProtocols: ['h2', 'http/1.1'] }) };
+    const offer = tls && {
+      ...tls,
+      options: () => ({ ...tls.options?.(), ALPNProtocols: ['h2', 'http/1.1'] }),
+    };
     this.tlsSwitch = offer && new TlsSwitch(offer, timeouts, this.protocolSwitch, limit);
   }
 

@@ -12,7 +12,8 @@ import { GRPC, GrpcError } from './status.js';
 /** The concurrent calls of all connections. Beyond it, calls without credentials end, and then the busiest connection. */
 const STREAMS_MAX = 20_000;
 const TOO_MANY_CALLS = `this server has more than ${STREAMS_MAX} open calls; use another server`;
-const GIVES_WAY = 'this server is overloaded, and ends calls without a token first; log in, or try again later';
+const GIVES_WAY =
+  'this server is overloaded, and ends calls without a token first; log in, or try again later';
 
 /** As opposed to `application/grpc-web`, which has another framing. */
 const GRPC_TYPE = /^application\/grpc(?:$|[+;])/;

@@ -112,7 +112,8 @@ export class EtcdServer implements EtcdApi {
 
   async drain(): Promise<void> {
     this.grpc.close();
-    const isBusy = (): boolean => this.grpc.acceptsCalls || this.calls.all().some(([, call]) => endsSoon(call));
+    const isBusy = (): boolean =>
+      this.grpc.acceptsCalls || this.calls.all().some(([, call]) => endsSoon(call));
     const endsAt = performance.now() + DRAIN_MS;
     while (isBusy() && performance.now() < endsAt) await sleep(DRAIN_STEP_MS);
   }
@@ -140,7 +141,8 @@ export class EtcdServer implements EtcdApi {
       events.started(refused);
       events.answered(refused, 'permissionDenied');
       const problem = this.access && certificateProblemOf(this.access, exchange);
-      if (problem !== undefined) this.reports.denials.refusedClient(exchange.connection.remoteAddress, problem);
+      if (problem !== undefined)
+        this.reports.denials.refusedClient(exchange.connection.remoteAddress, problem);
       exchange.fail(verdict);
       return undefined;
     }

@@ -15,7 +15,14 @@ export function etcdParts(replica: Replica, services: Services): EtcdParts {
     if (name !== cluster.name) cluster = { name, id: idOf(name) };
     return { cluster_id: cluster.id, member_id: memberId, revision, raft_term: state.revisions.appliedTerm };
   };
-  return { leases, ranges, watches, cluster: services.cluster, header, waiting: new WaitingContenders(ranges) };
+  return {
+    leases,
+    ranges,
+    watches,
+    cluster: services.cluster,
+    header,
+    waiting: new WaitingContenders(ranges),
+  };
 }
 
 export function memberIdOf(server: number): number {

@@ -32,7 +32,10 @@ describe('a slow client of gRPC', () => {
   let peer: RawPeer;
 
   beforeEach(() => {
-    grpc = new GrpcServer((_path, exchange) => new UnaryCall(endpoint, exchange, UNRESTRICTED, false), ignore);
+    grpc = new GrpcServer(
+      (_path, exchange) => new UnaryCall(endpoint, exchange, UNRESTRICTED, false),
+      ignore,
+    );
     peer = new RawPeer();
   });
   afterEach(async () => {
