@@ -92,6 +92,7 @@ export async function assembleApis(
   const events = metrics.calls.events(({ method }, error) =>
     log.error({ err: error, method }, 'internal error'),
   );
+  const evicted = evictionReport(setup, metrics);
   const etcd = options.etcd
     ? new (await import('./api/etcd/etcdServer.js')).EtcdServer(
         replica,
@@ -99,7 +100,7 @@ export async function assembleApis(
         events,
         access,
         bodyBytesMax,
-        { denials: new DenialLog(log), hint: etcdHint(log), evicted: evictionReport(setup, metrics) },
+        { denials: new DenialLog(log), hint: etcdHint(log), evicted },
       )
     : undefined;
   const apis: Apis = {

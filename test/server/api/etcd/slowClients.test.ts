@@ -45,6 +45,7 @@ describe('a slow client of gRPC', () => {
 
   async function get(count: number): Promise<void> {
     const fields = { ':method': 'POST', ':scheme': 'http', ':path': '/', 'content-type': 'application/grpc' };
+    // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- a socket in memory
     grpc.accept(peer.socket as Socket, OPENING, 60_000);
     await peer.send(setting(SETTING.initialWindow, INT31_MAX));
     for (let id = 1; id < 2 * count; id += 2)
