@@ -232,13 +232,14 @@ class Children {
   }
 }
 
-/** The flags for one server: those of the command, with the server's own subdirectory as its data directory. */
+/** The flags for one server: those of the command, with the server's own data directory and gRPC port. */
 function flagsOf(command: Command, id: number): string[] {
   return command.options.flatMap((option) => {
     const name = option.attributeName();
     if (command.getOptionValueSource(name) !== 'cli') return [];
     const value: unknown = command.getOptionValue(name);
     if (name === 'dataDir') return [option.long ?? '', join(String(value), `server${id}`)];
+    if (name === 'grpcPort') return [option.long ?? '', String(Number(value) + id)];
     return typeof value === 'boolean' ? [option.long ?? ''] : [option.long ?? '', String(value)];
   });
 }

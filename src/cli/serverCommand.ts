@@ -84,6 +84,7 @@ async function run(config: string, idText: string, flags: Partial<ServerOptions>
   listener.ready();
   process.send?.(READY_MESSAGE);
   process.exitCode = await ended;
+  await running.awaitTimestamps();
   if (!allStop.aborted) await Promise.race([running.drain(), once(allStop, 'abort')]);
   await running.stop();
   if (process.connected) process.disconnect();

@@ -54,7 +54,7 @@ export interface PeerInfo {
   readonly matchIndex: number;
   /** The next log index to send to the peer. */
   readonly nextIndex: number;
-  /** The time since the peer's last answer; -1 if it has never answered this leader. */
+  /** The time since the leader last heard from the peer, in any term; -1 if it never has. */
   readonly lastContactMs: number;
 }
 

@@ -116,7 +116,7 @@ export interface AlertConditions {
   readonly fencedPeers?: readonly number[];
   /** Whether the budget of the history has discarded versions of files before their retention time. */
   readonly isRetentionUnmet?: boolean;
-  /** The histories whose budget does not cover their retention time, or will not at the recent rate of changes. */
+  /** The histories whose budget or disk space does not cover their retention time, or will not at the recent rate of changes. */
   readonly retentionAtRisk?: readonly ('files' | 'keys')[];
 }
 

@@ -5,7 +5,7 @@ import type { ConnectionLimits } from './listener/connectionLimit.js';
 import { HttpListener } from './listener/listener.js';
 import { startPeriodicChecks } from './health/checks.js';
 import { startLeaderTasks } from './replica/leaderTasks.js';
-import { drain } from './replica/gracefulShutdown.js';
+import { awaitTimestamps, drain } from './replica/gracefulShutdown.js';
 import { ServerMetrics } from './metrics/serverMetrics.js';
 import { assembleApis, type AssembledApis } from './assembly.js';
 import { descriptorLimit, sharesOf } from './process/descriptors.js';
@@ -16,6 +16,8 @@ import { followTlsFiles, tlsOfferOf, trustOf } from './listener/tls.js';
 
 /** A server that is listening. */
 export interface RunningServer {
+  /** Waits briefly until the latest changes have a timestamp. Await it first, also when all servers stop together. */
+  awaitTimestamps(): Promise<void>;
   /** Begins a graceful shutdown: transfers leadership and drains in-flight calls. Await it before a planned `stop`. */
   drain(): Promise<void>;
   /** Fails pending calls, closes the sockets and the storage, and resolves when everything is closed. */
@@ -106,5 +108,5 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     await listener.drainGrpc();
     await drain(setup, replica);
   };
-  return { stop, drain: drainCalls };
+  return { stop, drain: drainCalls, awaitTimestamps: () => awaitTimestamps(replica) };
 }

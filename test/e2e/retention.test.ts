@@ -137,16 +137,17 @@ describe('a retention time', function () {
     expect(await run(`surfstore kv get k --at ${exact} --raw`)).to.include({ stdout: 'old', stderr: '' });
   });
 
-  for (const servers of [1, 3])
-    it(`has a timestamp for the last write before a graceful shutdown of a cluster of ${servers}, leader first`, async () => {
+  for (const [servers, order] of [[1, 'leader first'], [3, 'leader first'], [3, 'all at once']] as const)
+    it(`has a timestamp for the last write before a graceful shutdown of a cluster of ${servers}, ${order}`, async () => {
       await start(servers);
       const leader = await cluster.leader();
       await write('old');
       // The next timestamp is a second away.
       await serverTime(client);
       await write('final');
-      await cluster.stop(leader);
-      await Promise.all(cluster.others(leader).map((id) => cluster.stop(id)));
+      const stopped = cluster.stop(leader);
+      if (order === 'leader first') await stopped;
+      await Promise.all([stopped, ...cluster.others(leader).map((id) => cluster.stop(id))]);
       const outage = new Date(Date.now() + DAY_MS).toISOString();
       host.set({ clockOffsetsMs: Object.fromEntries(cluster.ids.map((id) => [id, 2 * DAY_MS])) });
       await cluster.restart(...cluster.ids);

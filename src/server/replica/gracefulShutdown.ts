@@ -10,6 +10,7 @@ import { transferFailureText } from './transfer.js';
 /** How long a graceful shutdown waits for in-flight calls. */
 const FINISH_MS = 500;
 const FINISH_STEP_MS = 2;
+const TIMESTAMP_MS = 250;
 
 /** The parts of a replica that hold in-flight calls. */
 interface DrainingReplica extends Pick<Replica, 'runLastTasks'> {
@@ -47,5 +48,21 @@ export async function drain(
   const isBusy = (): boolean => node.status.waitingCalls + router.waitingCalls > 0;
   const endsAt = clock.now() + FINISH_MS;
   while (isBusy() && node.knownLeader !== null && clock.now() < endsAt)
+    await new Promise<void>((resolve) => clock.schedule(FINISH_STEP_MS, resolve));
+}
+
+/**
+ * The first step of a shutdown. All servers may be stopping together, so each of them keeps running until the leader's
+ * timestamp of the latest changes is committed. A leader that is not stopping sends no timestamp early, hence the limit.
+ */
+export async function awaitTimestamps(
+  { node, state, disk, runLastTasks }: Replica,
+  clock: Clock = systemClock,
+): Promise<void> {
+  if (disk === undefined) return;
+  runLastTasks();
+  const isUndated = (): boolean => [state.files, state.keys].some(({ history }) => history.needsDate(0));
+  const endsAt = clock.now() + TIMESTAMP_MS;
+  while (isUndated() && node.knownLeader !== null && clock.now() < endsAt)
     await new Promise<void>((resolve) => clock.schedule(FINISH_STEP_MS, resolve));
 }

@@ -17,7 +17,8 @@ export function statusStruct(source: StatusSource): XmlRpcValue {
       address: addressOrNothing(members.addressOf(peer.id)),
       matchIndex: peer.matchIndex,
       nextIndex: peer.nextIndex,
-      lastContactMs: peer.contactTicks === undefined ? -1 : peer.contactTicks * tickMs,
+      lastContactMs:
+        peer.contactTicks === undefined ? (source.silentMs?.(peer.id) ?? -1) : peer.contactTicks * tickMs,
     }),
   );
   return struct({
