@@ -30,6 +30,7 @@ import { StampSweep } from '../sync/stampSweep.js';
 import { SyncState } from '../sync/state.js';
 import { syncFolder } from '../sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../sync/syncOptions.js';
+import { RELEASE, type Release } from '../sync/uncoveredPaths.js';
 import { SyncSchedule, WATCH_TIMES, watchStore } from '../sync/watch.js';
 import { CLUSTER_HELP, notACluster, readCluster } from './clusterArgument.js';
 import { EXIT, CommandError, parseDuration, warn } from './command.js';
@@ -47,8 +48,10 @@ const RETRY_MS = 30_000;
 /** The interval at which an idle watch looks for changes that cause no event. */
 const SWEEP_MS = 2_000;
 
+const ALLOW_CHOICES = [...safetyCheckKinds, RELEASE] as const;
+
 interface SyncFlags {
-  readonly allow: readonly SafetyCheckKind[];
+  readonly allow: readonly (SafetyCheckKind | Release)[];
   readonly deadline?: number;
   readonly dryRun?: boolean;
   readonly fetchMissing?: boolean;
@@ -76,7 +79,7 @@ interface SyncJob extends SyncArguments {
   /** The store of the last sync, if the next one may reuse it. */
   kept?: { readonly store: ClusterStore; readonly addresses: string } | undefined;
   members?: MemberTracker;
-  /** A watch fetches missing files only at its start, or it could never sync a deletion. */
+  /** A watch fetches missing files and releases paths only at its start: the flags are not meant for later changes. */
   hasSynced?: true;
   hasSkippedFolders?: true;
   watch?: { readonly watcher: FolderWatcher; readonly incremental: IncrementalState };
@@ -93,8 +96,9 @@ export function syncCommand(program: Command): void {
     .argument('[blocksize]', 'block size in bytes', parseBlockSize, SYNC_BLOCK_BYTES)
     .option('-n, --dry-run', 'print what would be done, and change nothing')
     .addOption(
-      new Option('--allow <what...>', 'sync even if this safety check fails')
-        .choices(safetyCheckKinds)
+      new Option('--allow <what...>', `sync even if this safety check fails; ${RELEASE}[=PATH] uploads what rules from the store no longer ignore`)
+        .choices(ALLOW_CHOICES)
+        .argParser(parseAllow)
         .default([], 'none'),
     )
     .option(
@@ -306,7 +310,8 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       profile: flags.tree === true ? 'tree' : 'classic',
       blockSize,
       host: hostname(),
-      allowed: new Set(flags.allow),
+      allowed: new Set(flags.allow.filter((what) => !isRelease(what))),
+      releases: job.hasSynced === true ? [] : flags.allow.filter(isRelease),
       fetchesMissing: flags.fetchMissing === true && job.hasSynced !== true,
       isDryRun: flags.dryRun === true,
       ...rules,
@@ -474,6 +479,16 @@ class Stopper {
     this.report.end();
     process.exit(SYNC_EXIT.interrupted);
   }
+}
+
+function isRelease(text: string): text is Release {
+  return text === RELEASE || text.startsWith(`${RELEASE}=`);
+}
+
+function parseAllow(text: string, earlier: SyncFlags['allow']): SyncFlags['allow'] {
+  const what = isRelease(text) ? text : safetyCheckKinds.find((kind) => kind === text);
+  if (what === undefined) throw new InvalidArgumentError(`Allowed choices are ${ALLOW_CHOICES.join(', ')}.`);
+  return [...earlier, what];
 }
 
 function parseBlockSize(text: string): number {

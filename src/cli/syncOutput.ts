@@ -52,7 +52,7 @@ export function jsonReport(): SyncReport {
       if (reason !== lastReason) write({ event: 'waiting', reason: reason ?? null });
       lastReason = reason;
     },
-    safetyCheck: ({ kind, reason }) => write({ event: 'brake', kind, reason }),
+    safetyCheck: ({ kind, reason, advice }) => write({ event: 'brake', kind, reason, advice }),
     result: ({ operations, left }, exitCode) => {
       for (const { name, reason } of left) write({ event: 'left', name, reason });
       write({ event: 'summary', ...countsOf(operations), left: left.length, ...counts, exitCode });
@@ -115,9 +115,10 @@ export function textReport(isVerbose: boolean, isDryRun: boolean): SyncReport {
         );
       else if (reason !== undefined) warn(`waiting: ${reason}`);
     },
-    safetyCheck: ({ kind, reason }) => {
+    safetyCheck: ({ kind, reason, advice }) => {
       hideBar();
-      warn(`stopped: ${reason}${adviceFor({ kind, reason })} (to sync nevertheless: --allow ${kind})`);
+      const override = `${adviceFor({ kind, reason })} (to sync nevertheless: --allow ${kind})`;
+      warn(`stopped: ${reason}${advice === undefined ? override : `: ${advice}`}`);
     },
     result: ({ operations, left }) => {
       for (const { name, reason } of left)

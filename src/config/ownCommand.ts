@@ -1,5 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join, sep } from 'node:path';
+import { shellWord } from '../util/shellWord.js';
+
+export { shellWord };
 
 /**
  * The command line that starts a tool from the current directory. npm scripts work only in the root of a clone.
@@ -12,9 +15,4 @@ export function toolCommand(name: 'chaos' | 'sim', main: string, cwd = process.c
   const root = main.slice(0, main.lastIndexOf(`${sep}dist${sep}`));
   if (root === cwd && existsSync(join(root, 'src'))) return `npm run ${name} --`;
   return root.split(sep).includes('node_modules') ? `npx surfstore ${name}` : `node ${shellWord(main)}`;
-}
-
-/** The text, quoted as one shell word. */
-export function shellWord(word: string): string {
-  return /^[\w./:=,@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

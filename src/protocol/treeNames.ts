@@ -101,6 +101,12 @@ export const MISNAMED_FILE = `${IGNORE_FILE}.txt`;
 /** The start of the name under which a folder's own rules end up when they conflict with the store's. */
 export const CONFLICT_COPY = `${IGNORE_FILE} (conflict, `;
 
+/** Sync obeys these files at the top of a folder. With `--prefix`, that can be any folder of the store. */
+export function isIgnoreFile(path: string): boolean {
+  const name = path.slice(path.lastIndexOf('/') + 1);
+  return name === IGNORE_FILE || name === MISNAMED_FILE || name.startsWith(CONFLICT_COPY);
+}
+
 /** Up to this many deletions always pass the mass-deletion check. */
 export const DELETIONS_FREE = 10;
 

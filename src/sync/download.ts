@@ -161,7 +161,7 @@ export class Downloads {
     const stat = await files.stat(name);
     if (stat === undefined) return undefined;
     if (scan.folders.has(name))
-      return (await this.removeEmpty(name)) ? undefined : { reason: FOLDER_HERE, isBlocked: true };
+      return (await this.removeEmpty(name)) ? undefined : { reason: this.explainFolder(name), isBlocked: true };
     const paths = (): string[] => [...scan.folders.keys(), ...scan.occupied, ...scan.files.keys()];
     this.folded ??= new Map(paths().map((path) => [foldedName(path), path]));
     const caseVariant = this.folded.get(foldedName(name));
@@ -179,6 +179,19 @@ export class Downloads {
       await files.syncDirectory(parentOf(name));
     }
     return 'again';
+  }
+
+  /** Names an entry that sync never removes, and that therefore keeps a folder in the place of a file. */
+  private explainFolder(folder: string): string {
+    const { ignored, held, skipped } = this.round.scan;
+    const [first, ...others] = [
+      ...ignored.map((name) => ({ name, reason: 'it is ignored' })),
+      ...held.map((name) => ({ name, reason: 'it is held back' })),
+      ...skipped,
+    ].filter(({ name }) => name.startsWith(`${folder}/`));
+    if (first === undefined) return FOLDER_HERE;
+    const more = others.length === 0 ? '' : ` and ${others.length} more`;
+    return `${FOLDER_HERE}, which still has ${JSON.stringify(first.name)} (${first.reason})${more}: move that away, or delete it`;
   }
 
   /** Removes a folder that contains only folders. False when it contains anything else. */

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
-import { lstat, readdir, readFile, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lstat, readdir, readFile, realpath, stat } from 'node:fs/promises';
+import { join, relative, sep } from 'node:path';
 import ignore from 'ignore';
 import { shown } from '../config/savedText.js';
 import { IGNORE_FILE, OWN_FOLDER, MISNAMED_FILE, CONFLICT_COPY } from '../protocol/treeNames.js';
@@ -37,6 +37,10 @@ export interface IgnoreRules {
   readonly guess?: ((existing: readonly string[]) => RuleGuess) | undefined;
   /** The rules that this folder would have with another ignore file; undefined when the bytes are not text. */
   readonly parse?: (bytes: Buffer) => Promise<IgnoreRules | undefined>;
+  /** The rules that the folder has by now; undefined when they cannot be read. */
+  readonly reread?: () => Promise<IgnoreRules | undefined>;
+  /** The file behind the ignore file, which may be a symbolic link; relative to the folder. */
+  readonly linkTarget?: string | undefined;
 }
 
 /** A line of a file of rules. */
@@ -73,10 +77,18 @@ export async function ignoreRules(folder: string, last?: IgnoreRules): Promise<I
     const file = await readRuleFile(folder, name);
     if (file !== undefined) others.push(file);
   }
-  const source = JSON.stringify([own, others]);
+  const target = await unlessRefused(realpath(join(folder, IGNORE_FILE)));
+  const linkTarget = target && relative(await realpath(folder), target).replaceAll(sep, '/');
+  const source = JSON.stringify([own, others, linkTarget]);
   if (last?.source === source) return last;
   return {
     source,
+    linkTarget,
+    reread: () =>
+      ignoreRules(folder).catch((error: unknown) => {
+        if (error instanceof FolderError) return undefined;
+        throw error;
+      }),
     ...(own === undefined && others.length === 0
       ? { isIgnored: () => false }
       : await rulesOf(folder, own, others)),

@@ -12,6 +12,7 @@ import { HeldBack } from './heldBack.js';
 import { isSame, type SyncOperation, type Trees } from './plan.js';
 import { applyPurges } from './purgedNames.js';
 import { RemoteCopy } from './remoteCopy.js';
+import { changesRules } from './ruleChange.js';
 import { isBehind } from './safetyChecks.js';
 import { NOT_A_FILE, scanScope, type Scan } from './scan.js';
 import { NeedsFullRound, PathMap, Scope } from './scope.js';
@@ -114,7 +115,7 @@ export class IncrementalState {
       ...options,
       ...{ base, spellings, scope, mounts: state.header.mounts ?? [] },
       // Whether a rule means what it says depends on all names.
-      isHeldBack: (path) => heldBack.ruleMeantFor(path) !== undefined,
+      isHeldBack: (path) => heldBack.isSuspect(path),
       isIgnored: (name) =>
         options.isIgnored(name) || baseline.closed.some((folder) => name.startsWith(`${folder}/`)),
     });
@@ -130,17 +131,18 @@ export class IncrementalState {
     return view;
   }
 
-  /** Counts the deletions of a plan. @throws NeedsFullRound if a safety check or a conflict needs the whole folder */
+  /** Counts the deletions of a plan. @throws NeedsFullRound if a safety check, a conflict or new rules need the whole folder */
   admit(
     operations: readonly SyncOperation[],
     { base, remote }: Trees,
     renames: ReadonlyMap<string, string>,
+    options: SyncOptions,
   ): void {
     const deletions = operations.filter(({ kind }) => kind === 'deleteLocal' || kind === 'deleteRemote');
     const allowed = (this.baseline?.files ?? 0) * this.deletionsShare - this.deletions.all;
     if (
       deletions.length > Math.min(DELETIONS_FREE, allowed) ||
-      operations.some(({ kind }) => kind === 'conflict') ||
+      operations.some((operation) => operation.kind === 'conflict' || changesRules(operation, options)) ||
       [...base].some(([name, file]) => isBehind(file, remote.get(name)))
     )
       throw new NeedsFullRound();

@@ -1,5 +1,6 @@
 import { DELETIONS_FREE } from '../protocol/treeNames.js';
 import { counted } from '../util/format.js';
+import { shellWord } from '../util/shellWord.js';
 import { isSame, type BaseFile, type SyncOperation, type Trees } from './plan.js';
 
 /** Reasons to stop a sync before it changes anything, unless `--allow` names them. */
@@ -19,6 +20,8 @@ export type SafetyCheckKind = (typeof safetyCheckKinds)[number];
 export interface SafetyCheck {
   readonly kind: SafetyCheckKind;
   readonly reason: string;
+  /** What to do, if overriding the check is most likely wrong. */
+  readonly advice?: string;
 }
 
 /** The inputs of the safety checks besides the trees. */
@@ -55,7 +58,11 @@ export function checksBeforePlan(trees: Trees, circumstances: Circumstances): Sa
   if (prefixes !== undefined && prefixes.last !== prefixes.now) {
     const how = (prefix?: string): string =>
       prefix === undefined ? 'without --prefix' : `with --prefix ${JSON.stringify(prefix)}`;
-    add('other-folder', `the folder was last synced ${how(prefixes.last)}, and now ${how(prefixes.now)}`);
+    failedChecks.push({
+      kind: 'other-folder',
+      reason: `the folder was last synced ${how(prefixes.last)}, and now ${how(prefixes.now)}`,
+      advice: prefixes.last === undefined ? 'omit --prefix' : `give --prefix ${shellWord(prefixes.last)}`,
+    });
     // The base describes other files, so comparing it with either side would only mislead.
     return failedChecks;
   }

@@ -23,6 +23,7 @@ import {
 } from './fileSystem.js';
 import type { BaseFile } from './plan.js';
 import { PathMap } from './scope.js';
+import { UncoveredPaths } from './uncoveredPaths.js';
 
 const BASE_FILE = `${OWN_FOLDER}/base`;
 const MARKER_FILE = `${OWN_FOLDER}/id`;
@@ -60,6 +61,7 @@ export class SyncState {
   readonly attributes = new PathMap<KnownAttributes>();
   /** The paths of the store that an ignore rule covered at the last sync. */
   readonly ignored = new Set<string>();
+  readonly uncovered: UncoveredPaths;
   /** Downloads that are about to be moved into place, or were when the last client ended. */
   private readonly placings = new Map<string, PendingChange>();
   private journal: Promise<Journal> | undefined;
@@ -78,6 +80,7 @@ export class SyncState {
     private readonly files: FileSystem,
     private current: Header,
   ) {
+    this.uncovered = new UncoveredPaths(files);
     this.isTree = current.profile === 'tree';
   }
 
@@ -91,6 +94,7 @@ export class SyncState {
     const marker = (await readText(files, MARKER_FILE))?.trim().match(/.+/)?.[0];
     const text = await readText(files, BASE_FILE);
     const state = new SyncState(files, marker === undefined ? fresh : { ...fresh, id: marker });
+    await state.uncovered.load();
     if (text === undefined) {
       state.isChanged = true;
       return { state, marker, problem: marker === undefined ? undefined : 'it is missing' };

@@ -19,6 +19,7 @@ import { carryOut, type RoundOutcome } from './operations.js';
 import { isSame, plan, type AnyOperation, type Content, type SyncOperation } from './plan.js';
 import { ruleFor } from './nearMisses.js';
 import { storeUnder } from './prefix.js';
+import { changesRules, RuleChange } from './ruleChange.js';
 import { BUSY, rescanFiles, scanFolder, type Scan } from './scan.js';
 import { NeedsFullRound, type Scope } from './scope.js';
 import { selectFiles, type Selection, type View } from './selection.js';
@@ -27,6 +28,7 @@ import { SyncState } from './state.js';
 import type { SyncOptions, SyncResult } from './syncOptions.js';
 import { Temporaries } from './temporaries.js';
 import { Trash } from './trash.js';
+import { uncoveredWarning } from './uncoveredPaths.js';
 
 /** Other clients may write at the same time; after this many plans in a row the rest is left to the next sync. */
 const ROUNDS_MAX = 10;
@@ -79,7 +81,10 @@ class Sync {
   private readonly arrived = new Set<string>();
   /** Undefined in a full round. */
   private scope: Scope | undefined;
-  private lastScan: Scan | undefined;
+  /** The last view of the whole folder. */
+  private lastView: View | undefined;
+  /** Set once this sync is about to change the folder's rules. */
+  private ruleChange: RuleChange | undefined;
 
   constructor(
     private readonly options: SyncOptions,
@@ -111,9 +116,9 @@ class Sync {
     const { kept } = this;
     const session = await this.begin(kept?.beginFullRound());
     const result = Array.isArray(session) ? this.result([], session) : await this.run(session);
-    if (kept === undefined || this.lastScan === undefined || result.failedChecks.length > 0) return result;
+    if (kept === undefined || this.lastView === undefined || result.failedChecks.length > 0) return result;
     kept.state = this.state;
-    kept.endFullRound(this.lastScan, this.attributes?.openFolders ?? [], this.options);
+    kept.endFullRound(this.lastView.scan, this.attributes?.openFolders ?? [], this.options);
     return result;
   }
 
@@ -136,7 +141,7 @@ class Sync {
       ({ left } = selected);
       const operations = plan(selected.trees, { host });
       const renames = renamesIn(operations, selected.wanted);
-      if (scope !== undefined) this.kept?.admit(operations, selected.trees, renames);
+      if (scope !== undefined) this.kept?.admit(operations, selected.trees, renames, this.options);
       const held = checksOnPlan(operations, selected.trees, renames, this.kept?.deletions.inStore);
       if (this.isHeld(held)) return this.result(left, held);
       const isProtected = isDryRun || (await this.attributes?.protect(operations, view)) !== false;
@@ -147,7 +152,8 @@ class Sync {
         pushAll(this.done, operations);
         break;
       }
-      const outcome = await this.carryOut(operations, renames, { scan, map, trees: selected.trees }, session);
+      const safe = await this.guardRules(operations, view, state);
+      const outcome = await this.carryOut(safe, renames, { scan, map, trees: selected.trees }, session);
       waiting = [...outcome.open.map((name) => ({ name, reason: BUSY })), ...outcome.blocked];
       // A deleted file may have had the name of one that was refused.
       const isNameFree = outcome.done.length > 0 && left.length + outcome.blocked.length > 0;
@@ -156,9 +162,25 @@ class Sync {
     if (!isStopping()) await this.temporaries.clearPartials();
     await this.stampChangedFiles(this.done, state);
     const leftAttributes = await this.settleAttributes(last, state);
+    for (const path of (await this.ruleChange?.end(this.lastView)) ?? []) this.note(uncoveredWarning(path));
     const leftOwn = await this.finish(session);
     for (const { name, reason } of waiting) this.failed.set(name, reason);
     return this.result([...left, ...this.failures(left), ...leftAttributes, ...leftOwn], []);
+  }
+
+  /** Records what the folder keeps back, if the plan changes its rules. @returns the operations that are safe then */
+  private async guardRules(operations: SyncOperation[], view: View, state: SyncState): Promise<SyncOperation[]> {
+    const { options } = this;
+    const changes = operations.filter((operation) => changesRules(operation, options));
+    if (changes.length === 0) return operations;
+    try {
+      await (this.ruleChange ??= new RuleChange(state.uncovered, options)).record(view);
+      return operations;
+    } catch (error) {
+      const reason = reasonOf('the files that it ignores cannot be recorded', error);
+      for (const { name } of changes) this.failed.set(name, reason);
+      return operations.filter((operation) => !changes.includes(operation));
+    }
   }
 
   /** Keeps all that was recorded, however the sync ended. On a full disk, the appended lines have to suffice. */
@@ -184,6 +206,9 @@ class Sync {
     const { files, store, profile, prefix, registry, allowed, isDryRun, servers, newId } = this.options;
     const fresh = { id: newId(), profile, prefix, cluster: undefined, servers: [] };
     const { state, marker, problem } = await SyncState.load(files, fresh, known);
+    state.uncovered.release(this.options.releases ?? []);
+    // The folder's own rules cover these paths again, so the user's next edit of the rules decides.
+    state.uncovered.forget(this.options.isIgnored);
     const last = await registry?.lookUp();
     const cluster = await store.clusterId(false);
     // A client of the course knows no prefix, so its index describes other files.
@@ -234,6 +259,7 @@ class Sync {
       await this.temporaries.clearPartials();
       await state.settleIn();
     });
+    await unlessRefused(state.uncovered.save());
     await registry?.record(state.header.id);
     if (state.intents.size === 0) return session;
     await this.settleIntents(state);
@@ -312,7 +338,7 @@ class Sync {
     const { files, store } = this.options;
     if (this.kept && this.scope)
       return this.kept.look(this.scope, await store.readMap(), state, this.options);
-    this.lastScan = undefined;
+    this.lastView = undefined;
     const { base, attributes, header } = state;
     const spellings = new Spellings();
     spellings.addFiles(base);
@@ -341,9 +367,9 @@ class Sync {
     // A folder that is released may contain names that release others.
     while (heldBack.learn(scan, map)) scan = await scanNow();
     followIgnoreRules(state, scan, this.rules.current.isIgnored);
-    this.lastScan = scan;
+    this.lastView = { scan, map, heldBack };
     if (scan.occupied.size > 0) this.options.onSkippedFolders?.(scan.occupied);
-    return { scan, map, heldBack };
+    return this.lastView;
   }
 
   private isHeld(failedChecks: readonly SafetyCheck[]): boolean {

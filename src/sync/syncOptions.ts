@@ -7,6 +7,7 @@ import type { LeftFile } from './names.js';
 import type { AnyOperation, SyncEvent } from './plan.js';
 import type { SafetyCheck, SafetyCheckKind } from './safetyChecks.js';
 import type { Store } from './store.js';
+import type { Release } from './uncoveredPaths.js';
 
 export interface SyncOptions extends IgnoreRules {
   readonly files: FileSystem;
@@ -23,6 +24,8 @@ export interface SyncOptions extends IgnoreRules {
   readonly host: string;
   /** The safety checks that the user has overridden. */
   readonly allowed: ReadonlySet<SafetyCheckKind>;
+  /** The uncovered paths that the user has allowed to be uploaded. */
+  readonly releases?: readonly Release[];
   /** Downloads the files that the folder lacks, instead of deleting them in the store. */
   readonly fetchesMissing?: boolean;
   /** Only the plan is made; nothing changes anywhere. */

@@ -30,4 +30,12 @@ describe('sync with a prefix that the store spells differently', () => {
       expect(await sync.closed, sync.stderr).to.equal(0);
       expect(/the store has the folder "(.*?)"/.exec(sync.stderr)?.[1]).to.equal(stored);
     });
+
+  it('advises the prefix of the last sync if the next one lacks it', async () => {
+    const command = ['sync', config, temporaryFolder(), '--tree'];
+    expect(await surfstore([...command, '--prefix', 'my notes/']).closed).to.equal(0);
+    const sync = surfstore(command);
+    expect(await sync.closed).to.equal(4);
+    expect(sync.stderr).to.include("give --prefix 'my notes/'").and.not.include('--allow');
+  });
 });

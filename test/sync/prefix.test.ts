@@ -50,7 +50,7 @@ describe('a folder with a prefix', () => {
       const before = await a.everything();
       const reason = `the folder was last synced with --prefix "photos/", and now ${now}`;
       expect((await a.sync({ prefix: other })).failedChecks).to.deep.equal([
-        { kind: 'other-folder', reason },
+        { kind: 'other-folder', reason, advice: 'give --prefix photos/' },
       ]);
       expect(await a.everything()).to.deep.equal(before);
       const result = await a.sync({ prefix: other, allowed: new Set(['other-folder']) });

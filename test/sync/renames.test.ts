@@ -1,5 +1,8 @@
 import { expect } from 'chai';
+import { mkdir, rm, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
 import { Machine, manyFiles, twoMachines } from './machines.js';
+import { twoFolders } from './syncedFolder.js';
 
 /** Syncs each in turn; none may leave anything alone. */
 async function syncAll(...machines: readonly Machine[]): Promise<void> {
@@ -128,4 +131,24 @@ describe('a sync of names that change', () => {
     expect(await b.left()).to.include({ img0: 'it was renamed to "10:0", which is left alone' });
     expect(b.files.visible()).to.deep.equal(manyFiles(12, 'img'));
   });
+});
+
+describe('a folder that the store has replaced by a file', () => {
+  for (const [what, reason] of [
+    ['an ignored file', '"docs/in-the-way" (it is ignored)'],
+    ['a symbolic link', '"docs/in-the-way" (it is neither a file nor a folder)'],
+  ] as const)
+    it(`is reported with ${what} that keeps it`, async () => {
+      const { root, store, a } = await twoFolders();
+      const options = { profile: 'tree', isIgnored: (name: string) => what.includes('ignored') && name.endsWith('way') } as const;
+      await mkdir(join(a.path, 'docs'));
+      await a.write('docs/a', 'a');
+      await symlink('elsewhere', join(a.path, 'docs/in-the-way'));
+      await a.sync(options);
+      store.write('docs/a', null);
+      store.write('docs', 'a file');
+      const { left } = await a.sync(options);
+      await rm(root, { recursive: true });
+      expect(left.find(({ name }) => name === 'docs')?.reason).to.include(reason);
+    });
 });

@@ -1,0 +1,153 @@
+import { expect } from 'chai';
+import { mkdir, rename, rm, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ignoreRules } from '../../src/sync/ignoreRules.js';
+import { IncrementalState } from '../../src/sync/incremental.js';
+import type { SyncOptions } from '../../src/sync/syncOptions.js';
+import type { MemoryStore } from './memoryStore.js';
+import { twoFolders, type SyncedFolder } from './syncedFolder.js';
+
+describe('a path that rules from the store uncover', () => {
+  let root: string;
+  let store: MemoryStore;
+  let a: SyncedFolder;
+  let kept: IncrementalState | undefined;
+
+  beforeEach(async () => {
+    ({ root, store, a } = await twoFolders());
+    kept = undefined;
+    await a.write('.surfignore', '.env\nkeys/\n*.log\n');
+    await a.write('.env', 'secret');
+    await a.write('main.c', 'main');
+    await sync();
+  });
+
+  afterEach(() => rm(root, { recursive: true }));
+
+  /** Two syncs, because the first one still obeys the rules that it replaces. @returns the last one's notes */
+  async function sync(changes: Partial<SyncOptions> = {}): Promise<string[]> {
+    let notes: string[] = [];
+    const emit: SyncOptions['emit'] = (event) => void (event.kind === 'note' && notes.push(event.text));
+    for (const options of [changes, {}]) {
+      notes = [];
+      await a.sync({ profile: 'tree', emit, ...(await ignoreRules(a.path)), ...options }, kept);
+    }
+    return notes;
+  }
+
+  for (const [change, rules] of [
+    ['overwritten', 'garbage'],
+    ['deleted', null],
+    ['given an exception', '.env\n!.env\n'],
+  ] as const)
+    it(`stays local when the ignore file is ${change}, until the user releases it`, async () => {
+      store.write('.surfignore', rules);
+      const notes = await sync();
+      expect(store.read('.env')).to.equal(undefined);
+      expect(notes).to.have.length(1);
+      expect(notes[0]).to.include('--allow uncovered=.env');
+      expect(await sync({ releases: ['uncovered=.env'] })).to.deep.equal([]);
+      expect(store.read('.env')).to.equal('secret');
+    });
+
+  it('is remembered while nothing has its name, and without the base', async () => {
+    store.write('.surfignore', null);
+    await sync();
+    await rename(join(a.path, '.env'), join(root, 'away'));
+    expect(await sync()).to.deep.equal([]);
+    await a.write('.env', 'newer secret');
+    await rm(join(a.path, '.surfstore/base'));
+    await sync({ allowed: new Set(['lost-base']) });
+    expect(store.read('.env')).to.equal(undefined);
+  });
+
+  it('does not hold back other paths, nor those that the user uncovers', async () => {
+    await a.write('old.log', 'old');
+    store.write('.surfignore', '.env\n');
+    await a.sync({ profile: 'tree', ...(await ignoreRules(a.path)) });
+    await a.write('new.log', 'new');
+    await a.write('.surfignore', '');
+    await sync();
+    expect(['old.log', 'new.log', '.env'].map((name) => store.read(name))).to.deep.equal([
+      undefined,
+      'new',
+      'secret',
+    ]);
+  });
+
+  it('is not released by a flag that was given before the warning', async () => {
+    store.write('.surfignore', null);
+    await sync({ releases: ['uncovered'] });
+    expect(store.read('.env')).to.equal(undefined);
+  });
+
+  it('receives downloads, but sends neither an edit nor a conflict copy', async () => {
+    await a.write('.surfignore', '.env\nmain.c\n');
+    await sync();
+    store.write('.surfignore', null);
+    store.write('.env', 'planted');
+    store.write('main.c', 'theirs');
+    await sync();
+    expect([await a.text('.env'), await a.text('main.c')]).to.deep.equal(['secret', 'theirs']);
+    await a.write('main.c', 'private edit');
+    await sync();
+    expect(store.read('main.c')).to.equal('theirs');
+    expect([...store.lists.keys()].join()).not.to.include('conflict');
+  });
+
+  it('keeps the content of a folder private, also after the store has put a file into it', async () => {
+    await mkdir(join(a.path, 'keys/customer'), { recursive: true });
+    await a.write('keys/id', 'secret');
+    store.write('.surfignore', '.env\n');
+    await sync();
+    expect(store.read('.surfattributes')).not.to.include('keys');
+    store.write('keys/readme', 'public');
+    expect(await sync()).to.have.length(1);
+    expect(await a.text('keys/readme')).to.equal('public');
+    expect(store.read('keys/id')).to.equal(undefined);
+    expect(store.read('keys/.surfattributes')).not.to.include('customer');
+  });
+
+  it('stays local when the rule was in a conflict copy that another client deletes, also in a watch', async () => {
+    await a.write('.surfignore', '.env\n# mine\n');
+    store.write('.surfignore', 'theirs\n');
+    kept = new IncrementalState(Infinity);
+    await sync();
+    const copy = [...store.lists.keys()].find((name) => name.includes('conflict')) ?? '';
+    store.write(copy, null);
+    await sync();
+    await a.write('.env', 'edited');
+    kept.changedHere('.env');
+    await sync();
+    expect([store.read(copy), store.read('.env')]).to.deep.equal([null, undefined]);
+  });
+
+  it('stays local when the ignore file is a link to a synced file that another client changes', async () => {
+    await a.write('.gitignore', '.env\n.surfignore\n');
+    await rm(join(a.path, '.surfignore'));
+    await symlink('.gitignore', join(a.path, '.surfignore'));
+    await sync();
+    store.write('.gitignore', '.surfignore\n');
+    await sync();
+    expect([await a.text('.surfignore'), store.read('.env')]).to.deep.equal(['.surfignore\n', undefined]);
+  });
+
+  it('stays local when a mistyped rule was holding it back', async () => {
+    await a.write('.surfignore', '.env # private\n');
+    await sync();
+    store.write('.surfignore', '');
+    await sync();
+    expect(store.read('.env')).to.equal(undefined);
+  });
+
+  it('stays local when the sync that replaces the rules does not reach its end', async () => {
+    store.write('.surfignore', 'garbage');
+    const emit: SyncOptions['emit'] = ({ kind }) => {
+      if (kind === 'done') throw new Error('killed');
+    };
+    expect(await sync({ emit }).catch(String)).to.equal('Error: killed');
+    expect(await a.text('.surfignore')).to.equal('garbage');
+    await sync();
+    expect(store.read('.env')).to.equal(undefined);
+  });
+});
