@@ -108,3 +108,8 @@ export function blocksOfEntry(bytes: Uint8Array): Uint8Array[] {
   for (let at = 0; at < bytes.length; at += BLOCK_BYTES) blocks.push(bytes.subarray(at, at + BLOCK_BYTES));
   return blocks;
 }
+
+/** The blocks of an entry that keeps the lines which were not understood. */
+export function encodeEntry({ lines, ignored }: ParsedLines): Uint8Array[] {
+  return blocksOfEntry(new TextEncoder().encode(formatLines(lines) + ignored.map((line) => `${line}\n`).join('')));
+}

@@ -2,7 +2,7 @@
 import {
   type AttributeLines,
   type Attributes,
-  blocksOfEntry,
+  encodeEntry,
   formatLines,
   isEqual,
   noAttributes,
@@ -17,7 +17,7 @@ import { forEachOf } from '../util/concurrency.js';
 import { messageOf } from '../util/errors.js';
 import { type Comparison, covers, namesIn, type Plan } from './plan.js';
 import { CONCURRENT_WRITE, type Report } from './report.js';
-import { bytesOf, type Past, RevertError, type RevertStore } from './store.js';
+import { bytesOf, type Past, RevertError, type RevertStore, versionOf } from './store.js';
 
 const FOLDERS_AT_ONCE = 16;
 /** How often an entry is written again because a sync client has replaced it. */
@@ -165,12 +165,10 @@ export class AttributeRevert {
       if (!report.hasFailed(edit.path) && this.conflicts(edit, lines.get(edit.path)))
         report.fail(edit.path, CONCURRENT_WRITE);
     const applicable = edits.filter(({ path }) => !report.hasFailed(path));
-    const text = formatLines(new Map([...lines, ...applicable.map(({ path, to }) => [path, to] as const)]));
-    const blocks = blocksOfEntry(
-      new TextEncoder().encode(text + ignored.map((line) => `${line}\n`).join('')),
-    );
+    const next = new Map([...lines, ...applicable.map(({ path, to }) => [path, to] as const)]);
     const isWritten =
-      text === formatLines(lines) || (await this.store.writeVersion(name, versionOf(record) + 1, blocks));
+      formatLines(next) === formatLines(lines) ||
+      (await this.store.writeVersion(name, versionOf(record) + 1, encodeEntry({ lines: next, ignored })));
     if (isWritten) this.reportEdits(applicable);
     return isWritten;
   }
@@ -215,9 +213,4 @@ export class AttributeRevert {
       }),
     );
   }
-}
-
-/** 0 for a file that was never written. */
-function versionOf(record: NamedRecord | undefined): number {
-  return record !== undefined && 'hashlist' in record ? record.version : 0;
 }

@@ -1,129 +1,96 @@
-// A revert never publishes an ignored file: it removes no ignore rule, and restores no file that a newer rule ignores.
+// Sync itself holds back what a change of the rules uncovers. Its older releases do not, so a revert removes no rule.
 import { liveRecord, type NamedRecord } from '../protocol/records.js';
-import {
-  CONFLICT_COPY,
-  directoryOf,
-  IGNORE_FILE,
-  isAttributesEntry,
-  MISNAMED_FILE,
-} from '../protocol/treeNames.js';
+import { folderOf, IGNORE_FILE, isAttributesEntry, isIgnoreFile } from '../protocol/treeNames.js';
 import { decodeText } from '../util/decodeText.js';
+import { shellWord } from '../util/shellWord.js';
 import { type Comparison, covers, foldersOf, namesIn, type Plan, refuse } from './plan.js';
 import { bytesOf, fileIfPermitted, type Past, RevertError, type RevertStore } from './store.js';
 
 const BYTES_MAX = 1024 * 1024;
 
-type Rules = readonly string[];
-
-/** Sync obeys these files at the top of a folder. With `--prefix`, that can be any folder of the store. */
-export function isIgnoreFile(path: string): boolean {
-  const name = path.slice(path.lastIndexOf('/') + 1);
-  return name === IGNORE_FILE || name === MISNAMED_FILE || name.startsWith(CONFLICT_COPY);
-}
-
-/** Corrects a plan. An ignore file that the user has named is reverted whatever its rules are. */
-export async function respectIgnoreRules(
-  store: RevertStore,
-  comparison: Comparison,
-  plan: Plan,
-): Promise<void> {
-  const { name: prefix, past, present, isSuggested = false } = comparison;
-  const names = namesIn(comparison);
+/** Corrects the plan for a prefix, or for a name that a program has suggested, and adds warnings to it. */
+export async function respectIgnoreRules(store: RevertStore, scope: Comparison, plan: Plan): Promise<void> {
+  const { name: prefix, past, present, isSuggested = false } = scope;
+  const names = namesIn(scope).filter((name) => !isAttributesEntry(name));
+  const returns = (name: string): boolean => plan.steps.has(name) && !liveRecord(present.records.get(name));
   const remedy = isSuggested ? 'give its name to surfstore revert' : 'give its name';
   const above = [IGNORE_FILE, ...foldersOf(`${prefix}x`).map((folder) => `${folder}/${IGNORE_FILE}`)];
   for (const file of new Set([...above, ...names.filter(isIgnoreFile)])) {
-    const isListed = covers(comparison, file);
+    const [isListed, shown] = [covers(scope, file), JSON.stringify(file)];
     const record = isListed ? present.records.get(file) : await fileIfPermitted(store, file);
+    if (!isListed && record === undefined && names.some(returns))
+      plan.warnings.push(`the token cannot read ${shown}, which may ignore the deleted files that return`);
     if (liveRecord(record) === undefined && !plan.steps.has(file)) continue;
     const old = isListed ? past.records.get(file) : await past.file(file);
-    if (old?.revision === record?.revision && past.backup === undefined) continue;
-    const [now, then] = [await rulesIn(store, store, record), await rulesIn(store, past, old)];
-    if (
-      plan.steps.has(file) &&
-      (isSuggested || file !== prefix) &&
-      !(now && then && ignoresAllOf(then, now))
-    ) {
-      const reason = `sync could then upload files that it ignores now; to revert this file nevertheless, ${remedy}`;
+    const [now, then] = [await readText(store, store, record), await readText(store, past, old)];
+    const kept = plan.steps.has(file) && (isSuggested || file !== prefix) ? lostRules(now, then) : [];
+    const merged = [...(then ? [then.replace(/\r?\n$/, '')] : []), ...kept, ''].join('\n');
+    if (kept.length > 0 && (liveRecord(old) === undefined || merged === now)) {
       plan.steps.delete(file);
-      (liveRecord(old) === undefined ? plan.skipped : plan.refused).set(file, reason);
-    }
-    if (now === undefined) {
-      // Only a file that is deleted now can become public again.
-      for (const name of [...plan.steps.keys()].filter(await matcherOf(file, ['*'])))
-        if (liveRecord(present.records.get(name)) === undefined)
-          refuse(
-            plan,
-            name,
-            `${JSON.stringify(file)} cannot be read, and may ignore it; repair that file, or ${remedy}`,
-          );
-      continue;
-    }
-    if (now.join('\n') === then?.join('\n')) continue;
-    const [isIgnored, wasIgnored] = [await matcherOf(file, now), await matcherOf(file, then ?? [])];
-    const rule = `a rule in ${JSON.stringify(file)}`;
-    if (plan.steps.has(file))
-      for (const name of plan.newer.filter((each) => wasIgnored(each) && !isIgnored(each)))
+      plan.skipped.set(file, `it has newer rules; to revert it exactly, ${remedy}`);
+    } else if (kept.length > 0) plan.texts.set(file, merged);
+    if (kept.length > 0 && liveRecord(old) !== undefined)
+      plan.warnings.push(
+        `${shown} gets its old rules, followed by its newer ones, so that older clients upload no ignored file; to restore it exactly, ${remedy}`,
+      );
+    // Rules that cannot be read may ignore anything.
+    const rules = plan.steps.has(file) ? (plan.texts.get(file) ?? then ?? '') : now;
+    const [ruleNow, ruleThen] = [await matcher(file, rules ?? '*'), await matcher(file, then ?? '')];
+    for (const name of names) {
+      const [rule, isOldRule] = [ruleNow(name), rules !== undefined && ruleThen(name) !== undefined];
+      if (rule === undefined || plan.steps.get(name)?.delete === true) continue;
+      const reason = `the rule ${JSON.stringify(rule)} in ${shown} ignores it now`;
+      const cause = rules === undefined ? `${shown} cannot be read, and may ignore it` : reason;
+      const isStored = plan.steps.has(name) || liveRecord(present.records.get(name)) !== undefined;
+      if (returns(name) && !isOldRule) refuse(plan, name, `${cause}; change that file, or ${remedy}`);
+      else if (rules !== undefined && isStored && (plan.steps.has(name) || rules !== then || now !== then))
         plan.warnings.push(
-          `${JSON.stringify(name)} stays in the store, although ${rule} ignores it again; --delete-newer or rm deletes it`,
+          `${JSON.stringify(name)} is in the store after the revert, although ${reason}, so sync leaves its local copies alone; to delete it, run: surfstore rm ${shellWord(name)}`,
         );
-    else
-      for (const name of names) {
-        if (liveRecord(past.records.get(name)) === undefined || !isIgnored(name) || wasIgnored(name))
-          continue;
-        if (plan.steps.has(name))
-          refuse(plan, name, `${rule} ignores it now; remove that rule, or ${remedy}`);
-        else
-          plan.warnings.push(
-            `sync does not restore local changes of ${JSON.stringify(name)}, because ${rule} ignores it now`,
-          );
-      }
+    }
   }
 }
 
 /**
- * Whether `next` ignores at least what `rules` ignores. The last matching line decides, so each rule must still exist,
- * and no new exception may follow it.
+ * The rules of `now` that must follow `then`, so that both together ignore all that `now` ignores. The last matching
+ * line decides, so a rule is lost if it is missing, or if a new exception follows it.
  */
-export function ignoresAllOf(next: Rules, rules: Rules): boolean {
-  const positionsIn = (lines: Rules): Map<string, number> => new Map(lines.map((line, at) => [line, at]));
-  const [before, after] = [positionsIn(rules), positionsIn(next)];
+export function lostRules(now = '', then = ''): string[] {
+  const [before, after] = [positionsOfRules(now), positionsOfRules(then)];
   const exceptions = [...after].filter(([line]) => line.startsWith('!'));
-  return [...before].every(([rule, at]) => {
-    if (rule.startsWith('!')) return true;
-    const nextAt = after.get(rule);
-    return (
-      nextAt !== undefined &&
-      exceptions.every(([line, lineAt]) => lineAt < nextAt || (before.get(line) ?? -1) > at)
-    );
-  });
+  const isLost = (rule: string, at: number, thenAt = after.get(rule)): boolean =>
+    thenAt === undefined || exceptions.some(([line, lineAt]) => lineAt > thenAt && (before.get(line) ?? -1) < at);
+  return [...before].flatMap(([rule, at]) => (!rule.startsWith('!') && isLost(rule, at) ? rule : []));
 }
 
-async function matcherOf(file: string, rules: Rules): Promise<(name: string) => boolean> {
+function positionsOfRules(text: string): Map<string, number> {
+  const rules = text.split(/[\r\n]/).filter((line) => line.trim() !== '' && !line.startsWith('#'));
+  return new Map(rules.map((line, at) => [line, at]));
+}
+
+/** Returns a function that finds the rule which ignores a name. */
+async function matcher(file: string, text: string): Promise<(name: string) => string | undefined> {
   // The client library needs no other package, so this one is loaded on first use.
   const { default: ignore } = await import('ignore');
-  const folder = directoryOf(file) === '' ? '' : `${directoryOf(file)}/`;
-  const matcher = ignore().add(rules);
+  const [folder, rules] = [folderOf(file), ignore().add(text.split(/[\r\n]/))];
   return (name) => {
     const path = name.slice(folder.length).normalize();
-    return (
-      name.startsWith(folder) && !isAttributesEntry(name) && ignore.isPathValid(path) && matcher.ignores(path)
-    );
+    const result = name.startsWith(folder) && ignore.isPathValid(path) ? rules.test(path) : undefined;
+    return result?.ignored === true ? result.rule?.pattern : undefined;
   };
 }
 
-/** Undefined if the file cannot be read. */
-async function rulesIn(
+/** Empty if the file is missing or is not text, which sync refuses as rules. Undefined if it cannot be read. */
+async function readText(
   store: RevertStore,
   source: Pick<Past, 'read'>,
   record: NamedRecord | undefined,
-): Promise<Rules | undefined> {
+): Promise<string | undefined> {
   const file = liveRecord(record);
-  if (file === undefined || !('hashlist' in file)) return [];
+  if (file === undefined || !('hashlist' in file)) return '';
   try {
-    const lines = decodeText(await bytesOf(source.read(file), BYTES_MAX))
-      .normalize()
-      .split(/[\r\n]/);
-    return lines.filter((line) => line.trim() !== '' && !line.startsWith('#'));
+    const text = decodeText(await bytesOf(source.read(file), BYTES_MAX)).normalize();
+    return text.includes('\0') ? '' : text;
   } catch (error) {
     if (error instanceof RevertError || store.kindOf(error) === 'ofFile') return undefined;
     throw error;

@@ -34,6 +34,8 @@ export interface Comparison extends Scope {
 export interface Plan {
   /** By name. Each step requires the present revision of its name. */
   readonly steps: Map<string, Step>;
+  /** The files that get this text instead of the version in their step. */
+  readonly texts: Map<string, string>;
   /** The names that stay although they did not exist at the target. */
   readonly newer: string[];
   /** The names that are left on purpose, each with the reason. */
@@ -70,6 +72,7 @@ export function planRevert(comparison: Comparison): Plan {
   const { of, past, present, deletesNewer, overwritesExpiring = false } = comparison;
   const plan: Plan = {
     steps: new Map(),
+    texts: new Map(),
     newer: [],
     skipped: new Map(),
     nowExpiring: [],

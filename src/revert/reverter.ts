@@ -2,12 +2,12 @@ import { SiblingCheck } from '../protocol/activity.js';
 import type { Moment } from '../protocol/history.js';
 import { type Listing, versionsOf } from '../protocol/pagedReads.js';
 import { liveRecord, type NamedRecord, NOUNS } from '../protocol/records.js';
-import { DELETIONS_FREE } from '../protocol/treeNames.js';
+import { DELETIONS_FREE, isIgnoreFile } from '../protocol/treeNames.js';
 import { messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
 import { AttributeRevert } from './attributes.js';
 import { HistorySource } from './historySource.js';
-import { isIgnoreFile, respectIgnoreRules } from './ignoreFiles.js';
+import { respectIgnoreRules } from './ignoreFiles.js';
 import { obstaclesToSync } from './obstacles.js';
 import { type Comparison, namesIn, type Plan, planRevert, refuse, type Scope } from './plan.js';
 import { Report, type RevertListener } from './report.js';
@@ -165,7 +165,7 @@ export class Reverter {
       reportSteps(steps, report);
       attributes.reportEdits();
     } else {
-      await new StepWriter(store, past, report).write(steps);
+      await new StepWriter(store, comparison, report).write(steps, plan.texts);
       await attributes.write();
     }
     for (const [name, other] of obstacles)

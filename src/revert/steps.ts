@@ -1,9 +1,11 @@
 // Writes the steps of a revert in batches.
+import { blocksOfEntry } from '../protocol/attributeLines.js';
 import { type Step, STEPS_MAX, type TransactionOutcome } from '../protocol/records.js';
 import { byteLength } from '../protocol/treeNames.js';
 import { messageOf } from '../util/errors.js';
+import type { Comparison } from './plan.js';
 import { CONCURRENT_WRITE, type Report } from './report.js';
-import type { Past, RevertStore } from './store.js';
+import { type RevertStore, versionOf } from './store.js';
 
 /** Fits into the smallest request limit that a server can have. */
 const BATCH_BYTES = 60_000;
@@ -15,14 +17,19 @@ export function reportSteps(steps: Iterable<Step>, report: Report): void {
 export class StepWriter {
   constructor(
     private readonly store: RevertStore,
-    private readonly past: Past,
+    private readonly comparison: Comparison,
     private readonly report: Report,
   ) {}
 
-  async write(steps: Iterable<Step>): Promise<void> {
+  async write(steps: Iterable<Step>, texts: ReadonlyMap<string, string>): Promise<void> {
     let batch: Step[] = [];
     let bytes = 0;
     for (const step of steps) {
+      const text = texts.get(nameOf(step));
+      if (text !== undefined) {
+        await this.writeText(nameOf(step), text);
+        continue;
+      }
       const size = byteLength(JSON.stringify(step));
       if (batch.length === STEPS_MAX || bytes + size > BATCH_BYTES) {
         await this.writeBatch(batch);
@@ -32,6 +39,13 @@ export class StepWriter {
       bytes += size;
     }
     await this.writeBatch(batch);
+  }
+
+  private async writeText(name: string, text: string): Promise<void> {
+    const version = versionOf(this.comparison.present.records.get(name)) + 1;
+    const blocks = blocksOfEntry(new TextEncoder().encode(text));
+    if (await this.store.writeVersion(name, version, blocks)) this.report.add('restore', name);
+    else this.report.fail(name, CONCURRENT_WRITE);
   }
 
   private async writeBatch(steps: Step[]): Promise<void> {
@@ -50,9 +64,9 @@ export class StepWriter {
 
   /** Undefined if the steps have been reported as failed. */
   private async transact(steps: readonly Step[]): Promise<TransactionOutcome | undefined> {
-    const { store, past, report } = this;
+    const { store, comparison, report } = this;
     try {
-      return await store.client.transact(steps, { epoch: await past.backup?.upload(steps) });
+      return await store.client.transact(steps, { epoch: await comparison.past.backup?.upload(steps) });
     } catch (error) {
       // A garbage collection has begun, and may remove the uploaded blocks.
       if (store.kindOf(error) === 'epochMoved') return this.transact(steps);

@@ -39,7 +39,7 @@ describe('revert and undelete', function () {
     const [original, revision] = [tree(), await server.revision()];
     await server.output(`rm -r d; mkdir new; echo 22 | tee a new/e; chmod 755 a b; ${sync}`);
     const damaged = tree();
-    const revert = `surfstore revert app/ --prefix --to ${revision}`;
+    const revert = `admin revert app/ --prefix --to ${revision}`;
     const plan = await server.output(`${revert} --dry-run`);
     expect(plan.split('\n')).to.include.members([
       'restore app/tree/a',
@@ -50,7 +50,7 @@ describe('revert and undelete', function () {
       /--to \d+ --delete-newer/.exec(await server.output(`${revert} --delete-newer; ${sync}`)) ?? [];
     expect(tree()).to.deep.equal(original);
     expect(await server.output(revert)).to.match(/\d\n0 restored\n$/);
-    await server.output(`surfstore revert app/ --prefix ${undo}; ${sync}`);
+    await server.output(`admin revert app/ --prefix ${undo}; ${sync}`);
     expect(tree()).to.deep.equal(damaged);
   });
 
