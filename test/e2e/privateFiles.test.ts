@@ -1,0 +1,104 @@
+import { expect } from 'chai';
+import { describeTree } from '../../lab/system/rescue.js';
+import { moveFile } from '../../src/client/move.js';
+import { HistoryServer } from './historyServer.js';
+
+describe('what is private', function () {
+  this.timeout(180_000);
+  const server = new HistoryServer();
+  const syncOf = (prefix: string, folder = '.'): string =>
+    `surfstore sync ${folder} --tree --prefix app/${prefix}/ >/dev/null`;
+  const isStored = async (name: string): Promise<boolean> =>
+    (await server.client.getRecords({ files: [name] })).files.some((file) => 'hashlist' in file);
+
+  describe('an ignored file', () => {
+    it('stays local when every file is overwritten, and a revert brings its rule back', async () => {
+      const sync = syncOf('garbage');
+      await server.output(`echo .env >.surfignore; echo secret >.env; echo good >main.c; ${sync}`);
+      const to = `--to ${await server.revision()}`;
+      await server.output(
+        `for name in .surfignore main.c; do printf 'garbage\\n!.env\\n' | surfstore put - app/garbage/$name; done`,
+      );
+      for (let syncs = 0; syncs < 2; syncs += 1) await server.expectFailure(sync, 0, '--allow uncovered=.env');
+      await server.expectFailure(`admin revert app/garbage/ --prefix ${to}`, 0, 'followed by its newer ones');
+      expect(await server.output(`${sync}; ${sync}; cat .surfignore main.c`)).to.equal('.env\ngarbage\ngood\n');
+      await server.output(`surfstore revert app/garbage/.surfignore ${to}`);
+      expect(await server.output(`${sync}; ${sync}; cat .surfignore`)).to.equal('.env\n');
+      expect(await isStored('app/garbage/.env')).to.equal(false);
+    });
+
+    it('is uploaded once --allow names it', async () => {
+      const sync = syncOf('allowed');
+      await server.output(`echo '*.key' >.surfignore; echo 1 | tee a.key b.key main.c; ${sync}`);
+      await server.expectFailure(`surfstore rm app/allowed/.surfignore; ${sync}`, 0, '"a.key" is not uploaded');
+      await server.expectFailure(`${sync} --allow mass-deletion uncovered=a.key`, 0, '"b.key" is not uploaded');
+      expect([await isStored('app/allowed/a.key'), await isStored('app/allowed/b.key')]).to.deep.equal([true, false]);
+      await server.output(`${sync} --allow uncovered`);
+      expect(await isStored('app/allowed/b.key')).to.equal(true);
+      await server.expectFailure(`${sync} --allow everything`, 2, 'Allowed choices are');
+    });
+
+    it('keeps a newer rule through a revert, which succeeds and can be repeated', async () => {
+      const sync = syncOf('gained');
+      await server.output(`echo '*.o' >.surfignore; echo good | tee main.c app.log; ${sync}`);
+      const revert = `surfstore revert app/gained/ --prefix --to ${await server.revision()}`;
+      await server.output(`echo bad | tee main.c app.log; ${sync}; echo '*.log' >>.surfignore; ${sync}`);
+      for (let runs = 0; runs < 2; runs += 1) await server.expectFailure(revert, 0, 'followed by its newer ones');
+      expect(await server.output(`${sync}; cat .surfignore main.c; surfstore cat app/gained/app.log`)).to.equal(
+        '*.o\n*.log\ngood\ngood\n',
+      );
+    });
+
+    it('is named with its rule when a revert brings it back into the store', async () => {
+      const sync = syncOf('back');
+      await server.output(`mkdir sub; echo secret >sub/.env; ${sync}; echo '.e*' >.surfignore; ${sync}`);
+      const revert = `revert app/back/sub/ --prefix --to ${await server.revision()}`;
+      await server.output('surfstore rm app/back/sub/.env');
+      await server.expectFailure(`surfstore ${revert} --dry-run`, 0, 'the token cannot read ".surfignore"');
+      for (const flag of ['--dry-run', '']) {
+        const { status, stdout, stderr } = await server.run(`admin ${revert} ${flag}`);
+        expect(stderr).to.match(/the rule "\.e\*" in "app\/back\/.surfignore".*surfstore rm app\/back\/sub\/.env\n/);
+        expect([status, stdout.includes('restore app/back/sub/.env')]).to.deep.equal([0, true]);
+      }
+    });
+  });
+
+  describe('a file that is moved in the store', () => {
+    it('keeps its permissions and its time in every folder', async () => {
+      const [a, b] = [syncOf('moved', 'a'), syncOf('moved', 'b')];
+      await server.output(
+        `mkdir a b a/bin; echo 1 >a/old.key; echo 2 >a/run; chmod 600 a/old.key; chmod 755 a/run; touch -d 2020-01-01 a/old.key a/run; ${a}`,
+      );
+      const [key, run] = ['old.key', 'run'].map((name) =>
+        describeTree(`${server.folder}/a`).find((line) => line.startsWith(name)),
+      );
+      await server.output('surfstore mv app/moved/old.key app/moved/new.key');
+      await moveFile(server.client, 'app/moved/run', 'app/moved/bin/run', {});
+      expect(await server.output('surfstore cat app/moved/.surfattributes')).not.to.match(/old|run/);
+      await server.output([a, b, a, b, a].join('; '));
+      for (const folder of ['a', 'b'])
+        expect(describeTree(`${server.folder}/${folder}`)).to.include.members([
+          key?.replace('old', 'new'),
+          `bin/${run ?? ''}`,
+        ]);
+    });
+
+    it('keeps them when many files of its folder are moved at once, onto deleted names', async () => {
+      const sync = syncOf('many');
+      await server.output(`touch to{0..19}; ${sync}; rm to*; for n in {0..19}; do echo $n >from$n; done`);
+      await server.output(`chmod 600 *; touch -d 2020-01-01 *; ${sync} --allow mass-deletion`);
+      const expected = describeTree(server.folder).map((line) => line.replace('from', 'to'));
+      await Promise.all(
+        expected.map((_line, at) => moveFile(server.client, `app/many/from${at}`, `app/many/to${at}`, {})),
+      );
+      await server.output(sync);
+      expect(describeTree(server.folder)).to.deep.equal(expected);
+    });
+
+    it('cannot give permissions to another file through its name', async () => {
+      await server.output(`echo 1 | tee key other; chmod 600 key; ${syncOf('forged')}`);
+      await moveFile(server.client, 'app/forged/other', 'app/forged/z\n777 - - key', {});
+      expect(await server.output('surfstore cat app/forged/.surfattributes')).not.to.include('777 ');
+    });
+  });
+});
