@@ -82,10 +82,10 @@ export class AttributeChanges {
     return { line: merged, seen: await this.change(name, { mode, mtimeMs }, taken) };
   }
 
-  /** Whether a private file is about to be uploaded. Its sender has a record, and drops the line if the file is gone. */
+  /** Whether a private file is about to be uploaded. Its sender has a record without permissions, and drops the line if the file is gone. */
   private isAwaited(name: string, line: Attributes): boolean {
     const known = this.options.state.attributes.get(name);
-    if (known === undefined) return precedesUpload(line);
+    if (known === undefined || known.seen.mode !== undefined) return precedesUpload(line);
     return this.options.scan.files.has(name) && known.stored.mode === undefined && line.time === undefined;
   }
 

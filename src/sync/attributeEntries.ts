@@ -194,7 +194,9 @@ export class Arrivals {
     // The permissions of a file that was uploaded from here count as a change if they are not the default.
     const usual = await this.state.usualMode();
     const lastMode = known?.seen.mode ?? (mode === usual ? undefined : usual);
-    const wanted = isModeOurs ? mode : (line.mode ?? mode);
+    // A line that cannot be read may say that the file is private.
+    const isUnknown = typeof (await this.entries.in(directoryOf(name))) === 'string';
+    const wanted = isModeOurs ? mode : (line.mode ?? mode ?? (isUnknown ? usual & 0o700 : undefined));
     return {
       mode: wanted === undefined ? undefined : wanted | FILE_MODE_MIN,
       mtimeMs: line.time?.version === version ? line.time.ms : undefined,

@@ -71,11 +71,11 @@ export class AttributeSync {
     );
   }
 
-  /** Call before a plan is carried out. @returns false if the view is out of date, so that its uploads are not private */
-  protect(operations: readonly SyncOperation[], { scan, map }: View): Promise<boolean> {
+  /** Call before a plan is carried out. @returns the uploads that would not be private */
+  protect(operations: readonly SyncOperation[], view: View): Promise<LeftFile[]> {
     const uploads = operations.filter(({ kind }) => kind === 'upload').map(({ name }) => name);
-    this.entries.renew(map);
-    return publishPrivateModes(uploads, scan, this.options.state, this.entries, (name) => {
+    this.entries.renew(view.map);
+    return publishPrivateModes(uploads, view, this.options.state, this.entries, (name) => {
       if (name.endsWith('/')) this.early.push({ kind: 'sendAttributes', name });
     });
   }

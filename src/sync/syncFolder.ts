@@ -144,8 +144,10 @@ class Sync {
       if (scope !== undefined) this.kept?.admit(operations, selected.trees, renames, this.options);
       const held = checksOnPlan(operations, selected.trees, renames, this.kept?.deletions.inStore);
       if (this.isHeld(held)) return this.result(left, held);
-      const isProtected = isDryRun || (await this.attributes?.protect(operations, view)) !== false;
-      if (!isProtected && rounds < ROUNDS_MAX / 2) continue;
+      const exposed = isDryRun ? [] : ((await this.attributes?.protect(operations, view)) ?? []);
+      for (const { name, reason } of exposed)
+        if (reason !== BUSY || rounds >= ROUNDS_MAX / 2) this.failed.set(name, reason);
+      if (exposed.length > 0) continue;
       this.announce(operations, view);
       last = operations.length === 0 || isDryRun ? { scan, map, scope, trees: selected.trees } : undefined;
       if (isDryRun) {

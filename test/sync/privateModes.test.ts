@@ -107,4 +107,32 @@ describe('a private file', () => {
     expect(store.read('keys/.surfattributes')).to.equal(null);
     expect(kindsOf(await b.sync(TREE))).to.deep.equal([]);
   });
+
+  it('is private on arrival if its edit wins over a move in the store, which took its line away', async () => {
+    write('old', 0o755, 0o600);
+    await a.sync(TREE);
+    for (const name of ['keys/id', 'keys/.surfattributes']) store.write(name, null);
+    write('edited', 0o755, 0o600);
+    await sendToWatcher();
+    expect(seen).to.deep.equal(['755 600']);
+  });
+
+  it('is private on arrival if another client has overwritten the attributes with garbage', async () => {
+    store.write('keys/.surfattributes', 'garbage');
+    write('secret', 0o755, 0o600);
+    await sendToWatcher();
+    expect(seen).to.deep.equal(['755 600']);
+  });
+
+  it('arrives private, and is not sent, while the attributes of its folder cannot be read', async () => {
+    write('secret', 0o755, 0o600);
+    await a.sync(TREE);
+    store.lists.set('keys/.surfattributes', { version: 9, hashList: ['a'.repeat(64)] });
+    await b.sync(TREE);
+    expect(modesIn(b)).to.equal('755 600');
+    writeFileSync(join(a.path, 'keys/new'), 'secret', { mode: 0o600 });
+    const { left } = await a.sync(TREE);
+    expect(store.read('keys/new')).to.equal(undefined);
+    expect(left.find(({ name }) => name === 'keys/new')?.reason).to.include('it is private');
+  });
 });
