@@ -148,14 +148,18 @@ class Trial {
       isIgnored(name) && warnings.some((text) => text.includes(JSON.stringify(prefix + name)));
     // The store does not know ignored files, so only sync can report a folder that they keep in the place of a file.
     const isDisplaced = (folder: string, name: string): boolean =>
-      this.reported.get(folder)?.some((file) => file.name === name && file.reason.startsWith(FOLDER_HERE)) === true &&
+      this.reported.get(folder)?.some((file) => file.name === name && file.reason.startsWith(FOLDER_HERE)) ===
+        true &&
       readdirSync(join(folder, name), { recursive: true, encoding: 'utf8' }).some(
         (path) => isIgnored(`${name}/${path}`) || isIgnored(`${name}/${path}/`),
       );
     for (const [name, state] of this.originals)
       for (const [at, folder] of folders.entries())
         if (name === IGNORE_FILE && warnings.some((text) => text.includes('followed by its newer ones')))
-          assert.ok(stateOf(join(folder, name)).startsWith(state.slice(0, -1)), `${name} lacks its old rules`);
+          assert.ok(
+            stateOf(join(folder, name)).startsWith(state.slice(0, -1)),
+            `${name} lacks its old rules`,
+          );
         else if (!failed.has(name) && !isWarnedOf(name) && !isDisplaced(folder, name))
           assert.equal(
             stateOf(join(folder, name)),

@@ -96,7 +96,10 @@ export function syncCommand(program: Command): void {
     .argument('[blocksize]', 'block size in bytes', parseBlockSize, SYNC_BLOCK_BYTES)
     .option('-n, --dry-run', 'print what would be done, and change nothing')
     .addOption(
-      new Option('--allow <what...>', `sync even if this safety check fails; ${RELEASE}[=PATH] uploads what rules from the store no longer ignore`)
+      new Option(
+        '--allow <what...>',
+        `sync even if this safety check fails; ${RELEASE}[=PATH] uploads what rules from the store no longer ignore`,
+      )
         .choices(ALLOW_CHOICES)
         .argParser(parseAllow)
         .default([], 'none'),

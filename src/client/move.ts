@@ -56,7 +56,8 @@ export async function moveFile(
   };
   const turn = turns.get(client) ?? new Semaphore(1);
   turns.set(client, turn);
-  const repeat = async (): Promise<number> => (await tryMove(store, from, to, options.ifRevision)) ?? repeat();
+  const repeat = async (): Promise<number> =>
+    (await tryMove(store, from, to, options.ifRevision)) ?? repeat();
   try {
     return (
       (await tryMove(store, from, to, options.ifRevision)) ??

@@ -111,5 +111,7 @@ export function blocksOfEntry(bytes: Uint8Array): Uint8Array[] {
 
 /** The blocks of an entry that keeps the lines which were not understood. */
 export function encodeEntry({ lines, ignored }: ParsedLines): Uint8Array[] {
-  return blocksOfEntry(new TextEncoder().encode(formatLines(lines) + ignored.map((line) => `${line}\n`).join('')));
+  return blocksOfEntry(
+    new TextEncoder().encode(formatLines(lines) + ignored.map((line) => `${line}\n`).join('')),
+  );
 }

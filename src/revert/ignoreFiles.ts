@@ -23,16 +23,8 @@ export async function respectIgnoreRules(store: RevertStore, scope: Comparison, 
     if (liveRecord(record) === undefined && !plan.steps.has(file)) continue;
     const old = isListed ? past.records.get(file) : await past.file(file);
     const [now, then] = [await readText(store, store, record), await readText(store, past, old)];
-    const kept = plan.steps.has(file) && (isSuggested || file !== prefix) ? lostRules(now, then) : [];
-    const merged = [...(then ? [then.replace(/\r?\n$/, '')] : []), ...kept, ''].join('\n');
-    if (kept.length > 0 && (liveRecord(old) === undefined || merged === now)) {
-      plan.steps.delete(file);
-      plan.skipped.set(file, `it has newer rules; to revert it exactly, ${remedy}`);
-    } else if (kept.length > 0) plan.texts.set(file, merged);
-    if (kept.length > 0 && liveRecord(old) !== undefined)
-      plan.warnings.push(
-        `${shown} gets its old rules, followed by its newer ones, so that older clients upload no ignored file; to restore it exactly, ${remedy}`,
-      );
+    if (now === undefined && old?.revision === record?.revision && past.backup === undefined) continue;
+    if (plan.steps.has(file) && (isSuggested || file !== prefix)) keepRules(plan, file, remedy, now, then);
     // Rules that cannot be read may ignore anything.
     const rules = plan.steps.has(file) ? (plan.texts.get(file) ?? then ?? '') : now;
     const [ruleNow, ruleThen] = [await matcher(file, rules ?? '*'), await matcher(file, then ?? '')];
@@ -51,6 +43,23 @@ export async function respectIgnoreRules(store: RevertStore, scope: Comparison, 
   }
 }
 
+/** Changes the step of an ignore file that would lose a rule. A text is undefined if it cannot be read. */
+function keepRules(plan: Plan, file: string, remedy: string, now?: string, then?: string): void {
+  const [lost, isDeleted] = [lostRules(now, then), plan.steps.get(file)?.delete === true];
+  if (lost.length === 0 && !(isDeleted && now === undefined)) return;
+  const text = [...(then ? [then.replace(/\r?\n$/, '')] : []), ...lost, ''].join('\n');
+  const advice = `to revert it exactly, ${remedy}`;
+  if (then === undefined) refuse(plan, file, `its old rules cannot be read; ${advice}`);
+  else if (isDeleted || text === now) {
+    plan.steps.delete(file);
+    plan.skipped.set(file, `it has newer rules; ${advice}`);
+  } else plan.texts.set(file, text);
+  if (then !== undefined && !isDeleted)
+    plan.warnings.push(
+      `${JSON.stringify(file)} gets its old rules, followed by its newer ones, so that older clients upload no ignored file; ${advice}`,
+    );
+}
+
 /**
  * The rules of `now` that must follow `then`, so that both together ignore all that `now` ignores. The last matching
  * line decides, so a rule is lost if it is missing, or if a new exception follows it.
@@ -59,7 +68,8 @@ export function lostRules(now = '', then = ''): string[] {
   const [before, after] = [positionsOfRules(now), positionsOfRules(then)];
   const exceptions = [...after].filter(([line]) => line.startsWith('!'));
   const isLost = (rule: string, at: number, thenAt = after.get(rule)): boolean =>
-    thenAt === undefined || exceptions.some(([line, lineAt]) => lineAt > thenAt && (before.get(line) ?? -1) < at);
+    thenAt === undefined ||
+    exceptions.some(([line, lineAt]) => lineAt > thenAt && (before.get(line) ?? -1) < at);
   return [...before].flatMap(([rule, at]) => (!rule.startsWith('!') && isLost(rule, at) ? rule : []));
 }
 

@@ -161,7 +161,9 @@ export class Downloads {
     const stat = await files.stat(name);
     if (stat === undefined) return undefined;
     if (scan.folders.has(name))
-      return (await this.removeEmpty(name)) ? undefined : { reason: this.explainFolder(name), isBlocked: true };
+      return (await this.removeEmpty(name))
+        ? undefined
+        : { reason: this.explainFolder(name), isBlocked: true };
     const paths = (): string[] => [...scan.folders.keys(), ...scan.occupied, ...scan.files.keys()];
     this.folded ??= new Map(paths().map((path) => [foldedName(path), path]));
     const caseVariant = this.folded.get(foldedName(name));

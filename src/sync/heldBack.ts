@@ -66,7 +66,8 @@ export class HeldBack {
       uncovered.find(name) !== undefined && !isSame(content, base.get(name)?.content ?? null);
     const unsent = [...scan.files].filter(
       ([name, { content }]) =>
-        (this.isCandidate(name) || isPrivateEdit(name, content)) && !isSame(content, map.files.get(name)?.content ?? null),
+        (this.isCandidate(name) || isPrivateEdit(name, content)) &&
+        !isSame(content, map.files.get(name)?.content ?? null),
     );
     return [...scan.held, ...unsent.map(([name]) => name)];
   }

@@ -71,7 +71,12 @@ export function precedesUpload({ mode, time }: Attributes): boolean {
 }
 
 /** Undefined unless the path is private, or the user has taken permissions from it. */
-function restrictionOf(path: string, scan: Scan, state: SyncState, isInStore: boolean): Restriction | undefined {
+function restrictionOf(
+  path: string,
+  scan: Scan,
+  state: SyncState,
+  isInStore: boolean,
+): Restriction | undefined {
   const isFolder = path.endsWith('/');
   const mode = isFolder ? scan.folders.get(path.slice(0, -1)) : scan.files.get(path)?.stat.mode;
   if (mode === undefined) return undefined;
@@ -79,7 +84,9 @@ function restrictionOf(path: string, scan: Scan, state: SyncState, isInStore: bo
   const lacks = (open: number): boolean => (open & ~mode & 0o077) !== 0;
   const isPrivateFile = !isFolder && lacks(OPEN_FILE);
   const isRestricted =
-    known === undefined ? isFolder && lacks(OPEN_FOLDER) : mode !== known.seen.mode && lacks(known.stored.mode ?? 0);
+    known === undefined
+      ? isFolder && lacks(OPEN_FOLDER)
+      : mode !== known.seen.mode && lacks(known.stored.mode ?? 0);
   if (!isPrivateFile && !isRestricted) return undefined;
   const change: Restriction['change'] = (line) => {
     // A file that was deleted or moved in the store has lost its line, or is about to.

@@ -171,7 +171,11 @@ class Sync {
   }
 
   /** Records what the folder keeps back, if the plan changes its rules. @returns the operations that are safe then */
-  private async guardRules(operations: SyncOperation[], view: View, state: SyncState): Promise<SyncOperation[]> {
+  private async guardRules(
+    operations: SyncOperation[],
+    view: View,
+    state: SyncState,
+  ): Promise<SyncOperation[]> {
     const { options } = this;
     const changes = operations.filter((operation) => changesRules(operation, options));
     if (changes.length === 0) return operations;

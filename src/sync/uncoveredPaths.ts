@@ -30,7 +30,8 @@ export class UncoveredPaths {
   /** The uncovered path that is this one, or a folder above it. */
   find(path: string): string | undefined {
     if (this.paths.size === 0) return undefined;
-    for (let at = keyOf(path); at !== ''; at = parentOf(at)) if (this.paths.has(at)) return this.paths.get(at);
+    for (let at = keyOf(path); at !== ''; at = parentOf(at))
+      if (this.paths.has(at)) return this.paths.get(at);
     return undefined;
   }
 

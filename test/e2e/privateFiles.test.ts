@@ -19,9 +19,12 @@ describe('what is private', function () {
       await server.output(
         `for name in .surfignore main.c; do printf 'garbage\\n!.env\\n' | surfstore put - app/garbage/$name; done`,
       );
-      for (let syncs = 0; syncs < 2; syncs += 1) await server.expectFailure(sync, 0, '--allow uncovered=.env');
+      for (let syncs = 0; syncs < 2; syncs += 1)
+        await server.expectFailure(sync, 0, '--allow uncovered=.env');
       await server.expectFailure(`admin revert app/garbage/ --prefix ${to}`, 0, 'followed by its newer ones');
-      expect(await server.output(`${sync}; ${sync}; cat .surfignore main.c`)).to.equal('.env\ngarbage\ngood\n');
+      expect(await server.output(`${sync}; ${sync}; cat .surfignore main.c`)).to.equal(
+        '.env\ngarbage\ngood\n',
+      );
       await server.output(`surfstore revert app/garbage/.surfignore ${to}`);
       expect(await server.output(`${sync}; ${sync}; cat .surfignore`)).to.equal('.env\n');
       expect(await isStored('app/garbage/.env')).to.equal(false);
@@ -30,9 +33,20 @@ describe('what is private', function () {
     it('is uploaded once --allow names it', async () => {
       const sync = syncOf('allowed');
       await server.output(`echo '*.key' >.surfignore; echo 1 | tee a.key b.key main.c; ${sync}`);
-      await server.expectFailure(`surfstore rm app/allowed/.surfignore; ${sync}`, 0, '"a.key" is not uploaded');
-      await server.expectFailure(`${sync} --allow mass-deletion uncovered=a.key`, 0, '"b.key" is not uploaded');
-      expect([await isStored('app/allowed/a.key'), await isStored('app/allowed/b.key')]).to.deep.equal([true, false]);
+      await server.expectFailure(
+        `surfstore rm app/allowed/.surfignore; ${sync}`,
+        0,
+        '"a.key" is not uploaded',
+      );
+      await server.expectFailure(
+        `${sync} --allow mass-deletion uncovered=a.key`,
+        0,
+        '"b.key" is not uploaded',
+      );
+      expect([await isStored('app/allowed/a.key'), await isStored('app/allowed/b.key')]).to.deep.equal([
+        true,
+        false,
+      ]);
       await server.output(`${sync} --allow uncovered`);
       expect(await isStored('app/allowed/b.key')).to.equal(true);
       await server.expectFailure(`${sync} --allow everything`, 2, 'Allowed choices are');
@@ -43,10 +57,11 @@ describe('what is private', function () {
       await server.output(`echo '*.o' >.surfignore; echo good | tee main.c app.log; ${sync}`);
       const revert = `surfstore revert app/gained/ --prefix --to ${await server.revision()}`;
       await server.output(`echo bad | tee main.c app.log; ${sync}; echo '*.log' >>.surfignore; ${sync}`);
-      for (let runs = 0; runs < 2; runs += 1) await server.expectFailure(revert, 0, 'followed by its newer ones');
-      expect(await server.output(`${sync}; cat .surfignore main.c; surfstore cat app/gained/app.log`)).to.equal(
-        '*.o\n*.log\ngood\ngood\n',
-      );
+      for (let runs = 0; runs < 2; runs += 1)
+        await server.expectFailure(revert, 0, 'followed by its newer ones');
+      expect(
+        await server.output(`${sync}; cat .surfignore main.c; surfstore cat app/gained/app.log`),
+      ).to.equal('*.o\n*.log\ngood\ngood\n');
     });
 
     it('is named with its rule when a revert brings it back into the store', async () => {
@@ -57,7 +72,9 @@ describe('what is private', function () {
       await server.expectFailure(`surfstore ${revert} --dry-run`, 0, 'the token cannot read ".surfignore"');
       for (const flag of ['--dry-run', '']) {
         const { status, stdout, stderr } = await server.run(`admin ${revert} ${flag}`);
-        expect(stderr).to.match(/the rule "\.e\*" in "app\/back\/.surfignore".*surfstore rm app\/back\/sub\/.env\n/);
+        expect(stderr).to.match(
+          /the rule "\.e\*" in "app\/back\/.surfignore".*surfstore rm app\/back\/sub\/.env\n/,
+        );
         expect([status, stdout.includes('restore app/back/sub/.env')]).to.deep.equal([0, true]);
       }
     });

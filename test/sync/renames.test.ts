@@ -140,7 +140,10 @@ describe('a folder that the store has replaced by a file', () => {
   ] as const)
     it(`is reported with ${what} that keeps it`, async () => {
       const { root, store, a } = await twoFolders();
-      const options = { profile: 'tree', isIgnored: (name: string) => what.includes('ignored') && name.endsWith('way') } as const;
+      const options = {
+        profile: 'tree',
+        isIgnored: (name: string) => what.includes('ignored') && name.endsWith('way'),
+      } as const;
       await mkdir(join(a.path, 'docs'));
       await a.write('docs/a', 'a');
       await symlink('elsewhere', join(a.path, 'docs/in-the-way'));
