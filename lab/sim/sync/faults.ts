@@ -22,6 +22,8 @@ export const syncFaultKinds = [
   'lostCaches',
   'lateEvents',
   'lostEvents',
+  'storedRules',
+  'storedMoves',
 ] as const;
 
 export type SyncFault = (typeof syncFaultKinds)[number];

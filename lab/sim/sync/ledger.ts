@@ -64,6 +64,7 @@ export class Ledger {
   /** The first result of each request in the log. */
   private readonly results = new Map<string, CommandResult>();
   private readonly authored = new Map<string, AuthoredText>();
+  private readonly releasedEarly = new Set<string>();
   private readonly texts = new Set<string>();
   /** The texts of hash lists, for each way to cut them. */
   private readonly textOfList = new Map<string, string>();
@@ -106,7 +107,15 @@ export class Ledger {
 
   released(name: string, text: string): void {
     const known = this.authored.get(keyOf(name, text));
-    if (known !== undefined) known.isReleased = true;
+    if (known === undefined) this.releasedEarly.add(keyOf(name, text));
+    else known.isReleased = true;
+  }
+
+  /** A file was moved in the store. A user may have seen it under its new name, and released it, before this is known. */
+  moved(client: number, from: string, to: string, text: string): void {
+    this.released(from, text);
+    this.wrote(client, to, text);
+    if (this.releasedEarly.has(keyOf(to, text))) this.released(to, text);
   }
 
   missed(name: string, text: string): void {
@@ -204,6 +213,8 @@ export class Ledger {
     const command = entry.kind === 'command' ? decodeCommand(entry.command) : undefined;
     if (command?.type !== 'updateFile' || command.hashList === OUTSIDE) {
       this.frontier.apply(entry);
+      for (const [name, { version, hashList }] of command?.type === 'transact' ? this.files : [])
+        this.versions.set(`${version} ${name}`, JSON.stringify(hashList));
       return;
     }
     const { name, version, hashList, request } = command;

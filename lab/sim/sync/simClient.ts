@@ -4,13 +4,16 @@ import type { Trace } from '../trace.js';
 import { systemCodeOf } from '../../../src/sync/fileSystem.js';
 import type { LeftFile } from '../../../src/sync/names.js';
 import { CACHE_FILE, MapCache } from '../../../src/sync/mapCache.js';
-import type { SyncOperation } from '../../../src/sync/plan.js';
+import type { AnyOperation, SyncOperation } from '../../../src/sync/plan.js';
 import { syncFolder } from '../../../src/sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../../../src/sync/syncOptions.js';
 import { Drive } from './drive.js';
 import type { AttributeLedger } from './attributeLedger.js';
 import { ClientProcess, type LastStep } from './clientProcess.js';
 import { MachineFaults } from './machineFaults.js';
+import { isVisible } from './memoryFileSystem.js';
+import type { PrivateModes } from './privateModes.js';
+import { RuleFile } from './ruleFile.js';
 import { SimFolder } from './simFolder.js';
 import { SimRules } from './simRules.js';
 import { SimStore, type StoreWorld } from './simStore.js';
@@ -46,6 +49,8 @@ export interface ClientCounts {
   /** Syncs that have read the map through the change feed. */
   cachedSyncs: number;
   lostCaches: number;
+  /** Syncs that began with a file which rules from the store had uncovered. */
+  uncoveredSyncs: number;
   incrementalRounds: number;
   incrementalOperations: number;
 }
@@ -57,6 +62,7 @@ interface ClientWorld extends StoreWorld {
   readonly prefix: string;
   readonly isWatched: boolean;
   readonly attributes: AttributeLedger;
+  readonly modes: PrivateModes;
   readonly counts: ClientCounts;
 }
 
@@ -69,6 +75,8 @@ export class SimClient {
   watch: SimWatch | undefined;
   private readonly hasOwnIndex: boolean;
   private readonly rules: SimRules;
+  /** Takes the place of `rules` if the rules travel through the store. */
+  private readonly ruleFile: RuleFile | undefined;
   /** Files that a broken copy has lost, or that were deleted while ignored, until the folder has them again. */
   private readonly lost = new Set<string>();
   private clientProcess: ClientProcess | undefined;
@@ -101,7 +109,9 @@ export class SimClient {
           this.lost.delete(name);
           ledger.wrote(id, name, text);
           attributes.wrote(text, atMs);
+          world.modes.gave(name, this.folder.modeOf(name));
         },
+        chose: (name, mode) => world.modes.gave(name, mode),
         released: (name, text) => ledger.released(name, text),
         missed: (name, text) => ledger.missed(name, text),
         missedMode: (name) => attributes.missed(name),
@@ -118,8 +128,13 @@ export class SimClient {
       this.note('mishap', what),
     );
     this.rules = new SimRules(world.names, random.fork(3));
+    const hasRuleFile = world.profile === 'tree' && world.names.faultKinds.includes('storedRules');
+    this.ruleFile = hasRuleFile ? new RuleFile(this.folder, world.names, random.fork(5)) : undefined;
     this.watch = world.isWatched ? new SimWatch(random.fork(4), world.names.faultKinds) : undefined;
-    this.folder.onChanged = (path) => this.watch?.changed(path);
+    this.folder.onChanged = (path) => {
+      this.watch?.changed(path);
+      this.ruleFile?.forgetMissing();
+    };
     this.hasOwnIndex = id === 1 && world.names.faultKinds.includes('ownIndex');
   }
 
@@ -150,11 +165,12 @@ export class SimClient {
     return this.clientProcess !== undefined;
   }
 
-  /** One undisturbed sync. */
-  sync(): Promise<SyncResult> {
+  /** One undisturbed sync. @param obeysRuleFile otherwise nothing is ignored or held back from now on */
+  sync(obeysRuleFile = false): Promise<SyncResult> {
     return new Promise((resolve) => {
       this.onEnd = resolve;
       this.rules.remove();
+      if (!obeysRuleFile) this.ruleFile?.end();
       this.begin(false);
     });
   }
@@ -162,7 +178,8 @@ export class SimClient {
   private thenAct(): void {
     this.world.time.after(this.plan.userMaxMs * this.random.next(), () => {
       if (!this.isChaos) return;
-      const what = this.user.act();
+      const what = this.ruleFile?.mayEdit() ?? this.user.act();
+      this.ruleFile?.forgetMissing();
       this.note('user', what);
       this.thenAct();
     });
@@ -172,7 +189,8 @@ export class SimClient {
     this.world.time.after(this.plan.syncMaxMs * this.random.next(), () => {
       if (!this.isChaos) return;
       if (this.world.names.faultKinds.includes('brokenCopies') && this.random.chance(0.1)) this.breakCopy();
-      if (this.world.names.faultKinds.includes('ignoreRules')) this.changeRules();
+      if (this.world.names.faultKinds.includes('ignoreRules') && this.ruleFile === undefined)
+        this.changeRules();
       if (this.world.names.faultKinds.includes('lostCaches')) this.damageCache();
       this.onEnd = () => this.thenSync();
       this.begin(this.random.chance(this.plan.dryRuns));
@@ -288,6 +306,7 @@ export class SimClient {
       isDryRun,
       isIgnored: this.rules.isIgnored,
       source: this.rules.rule,
+      ...this.ruleFile?.beginSync(),
       trashDays: 30,
       servers: [],
       // A full round begins here, also if it takes over from an incremental round that had a plan.
@@ -303,14 +322,26 @@ export class SimClient {
       newId: () => clientProcess.newId(),
       emit: (event) => {
         hasPlan ||= event.kind === 'planned';
+        if (event.kind === 'planned' && !isDryRun) this.checkPlanned(event.operations);
+        if (event.kind === 'done') world.modes.check(this.id, folder);
         if (event.kind === 'done' && 'version' in event.operation) this.checkDone(event.operation);
       },
       isStopping: () => false,
     };
+    if (this.ruleFile?.hasUncovered === true) world.counts.uncoveredSyncs += 1;
     syncFolder(options, isDryRun ? undefined : this.watch?.kept).then(
       (result) => this.ended(clientProcess, isDryRun, result, cache),
       (error: unknown) => this.failed(clientProcess, error, hasPlan),
     );
+  }
+
+  private checkPlanned(operations: readonly AnyOperation[]): void {
+    for (const { kind, name } of operations)
+      if ((kind === 'upload' || kind === 'conflict') && this.ruleFile?.isPrivate(name) === true)
+        this.world.ledger.fail(
+          'no folder uploads a file that it has ignored, unless its user has allowed that',
+          `${name} by client ${this.id}`,
+        );
   }
 
   private checkDone(operation: SyncOperation): void {
@@ -326,7 +357,7 @@ export class SimClient {
     if (kind !== 'download' && kind !== 'conflict') return;
     // A file that was deleted while ignored comes back, although its time may never have been published. A new file of
     // that name conflicts with it, whoever wrote it.
-    const mayReturn = this.rules.wasEverIgnored(name);
+    const mayReturn = this.rules.wasEverIgnored(name) || this.ruleFile?.wasEverIgnored(name) === true;
     if (mayReturn) attributes.cameBack(ledger.textOf(operation.content) ?? '');
     if (kind !== 'conflict') return;
     counts.conflicts += 1;
@@ -411,7 +442,10 @@ export class SimClient {
     // A change that the client does not know yet is followed by another one.
     const { lastUpdated = KEPT_FILE } = clientProcess;
     const isFile =
-      lastUpdated !== KEPT_FILE && !isAttributesEntry(lastUpdated) && familyOf(lastUpdated) === undefined;
+      lastUpdated !== KEPT_FILE &&
+      isVisible(lastUpdated) &&
+      !isAttributesEntry(lastUpdated) &&
+      familyOf(lastUpdated) === undefined;
     if (isFile && random.chance(0.5))
       world.time.after(RESTART_MAX_MS * random.next(), () => {
         if (this.isChaos) this.note('user', this.user.save(lastUpdated));

@@ -24,6 +24,8 @@ export interface FolderWatch {
   dropped(name: string, text: string): void;
   /** The client replaces a file by one with other permissions. */
   modeReplaced(name: string): void;
+  /** The user has set these permissions. */
+  chose(name: string, mode: number): void;
   /** The client writes these lines of its base, which may be torn. */
   baseWritten(text: string): void;
 }
@@ -158,11 +160,17 @@ export class SimFolder extends MemoryFileSystem {
   }
 
   /** A program writes a new file and gives it this name. */
-  save(path: string, text: string): void {
+  save(path: string, text: string, newMode?: number): void {
     const name = this.spelled(path);
-    const mode = this.names.get(name)?.mode;
+    const mode = newMode ?? this.names.get(name)?.mode;
     this.release(name);
     this.write(name, text);
+    // As if the user had changed the default: a return to it before the next sync cannot be seen.
+    if (newMode !== undefined)
+      this.untoldModes.set(name, {
+        modes: new Set([this.modeOf(name), newMode]),
+        changedMs: this.steadyMs(),
+      });
     if (mode !== undefined) this.at(name).mode = mode;
     this.author(name, text);
   }
@@ -228,6 +236,7 @@ export class SimFolder extends MemoryFileSystem {
       changes.set(each, !modes.has(mode));
       this.untoldModes.set(each, { modes: modes.add(mode), changedMs: this.steadyMs() });
       this.unseenModes.add(each);
+      this.watch.chose(each, mode);
       this.onChanged(each);
     }
     if (file === undefined) this.directories.set(path, mode);

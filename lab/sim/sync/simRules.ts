@@ -52,6 +52,6 @@ export class SimRules {
   }
 }
 
-function matches(rule: string, path: string): boolean {
+export function matches(rule: string, path: string): boolean {
   return rule.endsWith('/') ? path.startsWith(rule) : path === rule;
 }

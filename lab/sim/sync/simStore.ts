@@ -4,7 +4,13 @@ import { StoreRefusal } from '../../../src/client/httpBlocks.js';
 import { ClientError, type ChangePage, type RecordOf } from '../../../src/client/index.js';
 import { SINGLE } from '../../../src/protocol/command.js';
 import { hashListOf } from '../../../src/protocol/hashLists.js';
-import { changePage } from '../../../src/server/stateMachine/changeFeed.js';
+import {
+  type Records,
+  type Step,
+  type TransactionOutcome,
+  transactionOutcomeOf,
+} from '../../../src/protocol/records.js';
+import { changePage, recordOf } from '../../../src/server/stateMachine/changeFeed.js';
 import type { MapCache } from '../../../src/sync/mapCache.js';
 import {
   encodeAppend,
@@ -111,6 +117,26 @@ export class SimStore implements Store {
     this.world.ledger.told(request, result);
     if (result === 'applied' || result === 'refused' || result === 'epochMoved') return result;
     throw new Error(`an update is answered with "${result}"`);
+  }
+
+  /** Undefined while the feature level is too low for revisions. */
+  getFiles(names: readonly string[]): Promise<Records['files'] | undefined> {
+    return this.onLeader('read files', ({ node, state }) =>
+      then(node.read(), () =>
+        state.revisions.isEnabled
+          ? (names.map((name) => recordOf(state, 'files', name)) as Records['files'])
+          : undefined,
+      ),
+    );
+  }
+
+  async transact(steps: readonly Step[], epoch: number | undefined): Promise<TransactionOutcome> {
+    const request = { clientId: this.clientProcess.newId(), sequence: SINGLE };
+    const command = encodeCommand({ type: 'transact', steps, epoch, request });
+    const result = await this.onLeader('transact', ({ node }) => node.propose(command));
+    const outcome = transactionOutcomeOf(result);
+    if (outcome === undefined) throw new ClientError('refused', `${result}: nothing was changed`, 'notDone');
+    return outcome;
   }
 
   async storedBlocks(hashes: readonly string[]): Promise<StoredBlocks> {

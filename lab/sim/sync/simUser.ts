@@ -3,6 +3,7 @@ import type { Prng } from '../prng.js';
 import type { AttributeLedger } from './attributeLedger.js';
 import type { SyncFault } from './faults.js';
 import type { Ledger } from './ledger.js';
+import { privateName } from './privateModes.js';
 import type { SimFolder } from './simFolder.js';
 
 /** Parts that many texts have, so that files share blocks, also with files that are long gone. */
@@ -76,6 +77,7 @@ export class SimUser {
       letterCase: () => this.changeCase(`case${owner()}`, inside()),
       swaps: () => (isTree ? this.swap(`swap${owner()}`) : undefined),
       privateFiles: () => this.chmod(),
+      storedMoves: () => (isTree ? this.savePrivate() : undefined),
       hiddenEdits: () => this.editKeepingTime(),
     };
     for (const fault of names.faultKinds) {
@@ -83,6 +85,15 @@ export class SimUser {
       if (action !== undefined && random.chance(0.15)) return action();
     }
     return undefined;
+  }
+
+  /** Creates a file that only its owner can read from the start. */
+  private savePrivate(): string {
+    const { folder, random } = this;
+    const name = privateName(this.client, (this.texts += 1));
+    const text = this.text(UNIQUE_CHARS);
+    folder.save(name, text, random.pick([0o600, 0o700]));
+    return `save ${name} privately: ${text}`;
   }
 
   /** Edits a file as tag editors and encrypted containers do: its size and modification time stay the same. */

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { contentIn } from '../../../src/protocol/hashLists.js';
-import { isAttributesEntry } from '../../../src/protocol/treeNames.js';
+import { isAttributesEntry, isIgnoreFile } from '../../../src/protocol/treeNames.js';
 import { encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
 import { hashOf } from '../../../src/sync/fileSystem.js';
 import { Prng } from '../prng.js';
@@ -14,6 +14,8 @@ import { DAY_MS } from '../../../src/sync/trashClock.js';
 import { AttributeLedger } from './attributeLedger.js';
 import { Collector } from './collector.js';
 import { Ledger, OUTSIDE, type LedgerCounts } from './ledger.js';
+import { OtherClient } from './otherClient.js';
+import { PrivateModes } from './privateModes.js';
 import { SimBlocks } from './simBlocks.js';
 import type { SimFolder } from './simFolder.js';
 import { SimClient, type ClientCounts } from './simClient.js';
@@ -35,6 +37,7 @@ const LAST_EVENTS = 80;
 const WIRE_FORK = 1;
 const BLOCKS_FORK = 2;
 const LOSSES_FORK = 3;
+const OTHER_FORK = 4;
 const COLLECTORS_FORK = 10;
 const CLIENTS_FORK = 100;
 /** The deadline, after all faults have ended, for operations in flight and for each sync. */
@@ -75,6 +78,7 @@ class SyncRun {
   private readonly ledger: Ledger;
   private readonly attributes: AttributeLedger;
   private readonly clients: readonly SimClient[];
+  private readonly other: OtherClient;
   private readonly collectors: readonly Collector[];
   private readonly lastCollector: Collector;
   private readonly losses: Prng;
@@ -93,6 +97,7 @@ class SyncRun {
     deadlines: 0,
     cachedSyncs: 0,
     lostCaches: 0,
+    uncoveredSyncs: 0,
     incrementalRounds: 0,
     incrementalOperations: 0,
   };
@@ -126,6 +131,7 @@ class SyncRun {
       ...{ time, trace: this.trace, wire: this.wire, blocks: this.blocks, ledger: this.ledger },
       servers: servers.length,
       attributes: this.attributes,
+      modes: new PrivateModes(this.ledger),
       profile: plan.profile,
       prefix: plan.prefix,
       isWatched: plan.isWatched,
@@ -135,6 +141,7 @@ class SyncRun {
     this.clients = plan.folders.map(
       (folder, id) => new SimClient(id, folder, world, random.fork(CLIENTS_FORK + id)),
     );
+    this.other = new OtherClient(world, random.fork(OTHER_FORK));
     const collector = (id: number): Collector =>
       new Collector(time, this.wire, this.blocks, random.fork(COLLECTORS_FORK + id), {
         pauseMaxMs: plan.collectMaxMs,
@@ -159,6 +166,7 @@ class SyncRun {
         ...clientCounts,
         ...ledgerCounts,
         ...blocks.counts,
+        ...this.other.counts,
         resumed: this.clients.reduce((total, { folder }) => total + folder.resumed, 0),
         renamings: this.renamings,
         unknown: wire.unknown,
@@ -176,6 +184,7 @@ class SyncRun {
     for (const fault of this.plan.cluster.faults) this.cluster.schedule(fault);
     for (const client of this.clients) client.start();
     for (const collector of this.collectors) collector.start();
+    if (this.plan.profile === 'tree') this.other.start();
     if (this.plan.lossMaxMs !== null) this.thenLose(this.plan.lossMaxMs);
     if (this.plan.prefix !== '') this.thenWriteOutside(0);
     await this.advance(this.plan.cluster.chaosMs);
@@ -189,18 +198,27 @@ class SyncRun {
     this.blocks.heal();
     for (const client of this.clients) client.stop();
     for (const collector of this.collectors) collector.stop();
+    this.other.stop();
     await this.until('operations in flight complete', () =>
       [
         ...this.clients.map(({ isSyncing }) => isSyncing),
-        ...this.collectors.map(({ isAtWork }) => isAtWork),
+        ...[...this.collectors, this.other].map(({ isAtWork }) => isAtWork),
       ].every((isBusy) => !isBusy),
     );
+    if (this.plan.profile === 'tree' && this.plan.faultKinds.includes('storedRules'))
+      await this.changeRulesOnceMore();
     if (this.plan.isWatched) await this.endWatches();
     await this.settle(0);
     if (!this.plan.faultKinds.includes('brokenCopies')) return;
     // Now the store has every file, so the copy can lose any of them.
     this.clients.at(-1)?.breakCopy();
     await this.settle(DAY_MS);
+  }
+
+  /** Few syncs end under faults, and only the second one after a change of the rules could publish a file. */
+  private async changeRulesOnceMore(): Promise<void> {
+    await this.completed(this.other.changeRules().catch(() => undefined));
+    for (const client of [...this.clients, ...this.clients]) await this.completed(client.sync(true));
   }
 
   /** Unless events were lost, incremental rounds do all the work. */
@@ -339,7 +357,7 @@ class SyncRun {
     this.ledger.look();
     const live = new Map<string, string>();
     for (const [name, { hashList }] of this.ledger.files) {
-      if (isAttributesEntry(name)) continue;
+      if (isAttributesEntry(name) || isIgnoreFile(name)) continue;
       const content = contentIn(hashList);
       if (content === null || 'reason' in content) continue;
       for (const { id } of this.cluster.servers) {

@@ -37,6 +37,13 @@ describe('sync clients on the simulator', () => {
     }
   });
 
+  it('keep private files private while another client changes the rules and moves files', async () => {
+    for (const seed of [2, 6, 7]) {
+      const { violation } = await run(seed, ['storedRules', 'storedMoves']);
+      expect(violation?.message ?? 'none', `seed ${seed}`).to.equal('none');
+    }
+  });
+
   it('produce the same trace for the same seed, and a different one for another seed', async () => {
     const [first, again, other] = [await run(19), await run(19), await run(20)];
     expect(again).to.deep.equal(first);
