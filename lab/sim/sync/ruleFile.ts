@@ -43,6 +43,11 @@ export class RuleFile {
     return [...this.earlier.values()].some(({ isIgnored }) => isIgnored(name));
   }
 
+  /** Whether a sync may skip the folder of this path, because that folder is ignored or uncovered. */
+  mayHide(path: string): boolean {
+    return !this.isOver && this.wasEverIgnored(path);
+  }
+
   /** Now and then the user releases all uncovered files. */
   beginSync(): IgnoreRules & Pick<SyncOptions, 'releases'> {
     const isReleased = this.isOver || this.random.chance(0.1);

@@ -399,13 +399,15 @@ export class SimClient {
     this.onEnd(result);
   }
 
-  /** Temporary files may stay only where a locked folder may have kept the client from removing them. */
+  /** Temporary files may stay only where a locked or ignored folder may have kept the client from removing them. */
   private checkTidy(): void {
     const { names, ledger } = this.world;
     const mayBeLocked = (path: string): boolean =>
       names.faultKinds.includes('lockedFiles') && !path.startsWith('.surfstore/');
     // Those of a killed client's base are written over when it is written next.
-    const stayed = this.folder.temporaries.filter((path) => !mayBeLocked(path) && !path.endsWith('.new'));
+    const stayed = this.folder.temporaries.filter(
+      (path) => !mayBeLocked(path) && this.ruleFile?.mayHide(path) !== true && !path.endsWith('.new'),
+    );
     if (stayed.length > 0)
       ledger.fail('no temporary file outlasts a sync', `folder ${this.id}: ${stayed.join()}`);
   }
