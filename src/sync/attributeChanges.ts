@@ -64,7 +64,7 @@ export class AttributeChanges {
     }
     const isAuthor = known !== undefined && known.seen.ms === undefined;
     const last = known?.seen.mode ?? (isAuthor ? await this.options.state.usualMode() : here.mode);
-    const part = { isAuthor, isModeSet: here.mode !== last };
+    const part = { isAuthor, isModeSet: here.mode !== last || known?.sent !== undefined };
     const merged = mergeFile(known?.stored ?? noAttributes, ours, theirs, part);
     const { time } = merged;
     const isTimeNew = time?.version === version && !isEqual(time, ours.time) && time.ms !== here.time?.ms;

@@ -9,6 +9,8 @@ export interface KnownAttributes {
    * value. A current value that differs from the observed one, or that was never observed, is a local change.
    */
   readonly seen: { readonly mode?: number | undefined; readonly ms?: number | undefined };
+  /** The permissions that were sent ahead of a new file, until the two sides agree on its attributes. */
+  readonly sent?: number | undefined;
 }
 
 /** What this folder has done to a file whose attributes it has not yet agreed with the store. */

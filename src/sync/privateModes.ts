@@ -92,7 +92,7 @@ function restrictionOf(
     // A file that was deleted or moved in the store has lost its line, or is about to.
     const isLineGone = line.mode === undefined || (!isInStore && !precedesUpload(line));
     // Older clients drop the line of a file that the store lacks, so it cannot serve as the base of a merge.
-    if (isPrivateFile && isLineGone) return [{ mode }, { stored: {}, seen: {} }];
+    if (isPrivateFile && isLineGone) return [{ mode }, { stored: {}, seen: {}, sent: mode }];
     // Permissions that have also changed in the store are left to the usual merge.
     if (!isRestricted || line.mode !== known?.stored.mode) return undefined;
     return [

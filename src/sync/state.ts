@@ -452,7 +452,11 @@ export class SyncState {
       // An uploaded file keeps its local modification time, whatever the store has for its old content.
       const known = this.attributes.get(name);
       if (this.isTree && this.intents.has(name))
-        this.attributes.set(name, { stored: known?.stored ?? {}, seen: { mode: known?.seen.mode } });
+        this.attributes.set(name, {
+          ...known,
+          stored: known?.stored ?? {},
+          seen: { mode: known?.seen.mode },
+        });
       this.base.set(name, entry);
       this.intents.delete(name);
       this.placings.delete(name);

@@ -118,7 +118,7 @@ describe('a private file', () => {
   });
 
   it('is private on arrival if another client has overwritten the attributes with garbage', async () => {
-    store.write('keys/.surfattributes', 'garbage');
+    store.write('keys/.surfattributes', '777 - - ../garbage');
     write('secret', 0o755, 0o600);
     await sendToWatcher();
     expect(seen).to.deep.equal(['755 600']);
@@ -134,5 +134,14 @@ describe('a private file', () => {
     const { left } = await a.sync(TREE);
     expect(store.read('keys/new')).to.equal(undefined);
     expect(left.find(({ name }) => name === 'keys/new')?.reason).to.include('it is private');
+  });
+
+  it('keeps the default permissions that its user gives it during its first upload', async () => {
+    write('secret', 0o755, 0o600);
+    store.after = (call) => {
+      if (call === 'update keys/id 1') chmodSync(join(a.path, 'keys/id'), 0o644);
+    };
+    for (const folder of [a, a, b]) await folder.sync(TREE);
+    expect([modesIn(a), modesIn(b)]).to.deep.equal(['755 644', '755 644']);
   });
 });

@@ -27,7 +27,9 @@ describe('a path that rules from the store uncover', () => {
   /** Two syncs, because the first one still obeys the rules that it replaces. @returns the last one's notes */
   async function sync(changes: Partial<SyncOptions> = {}): Promise<string[]> {
     let notes: string[] = [];
-    const emit: SyncOptions['emit'] = (event) => void (event.kind === 'note' && notes.push(event.text));
+    const emit: SyncOptions['emit'] = (event) => {
+      if (event.kind === 'note') notes.push(event.text);
+    };
     for (const options of [changes, {}]) {
       notes = [];
       await a.sync({ profile: 'tree', emit, ...(await ignoreRules(a.path)), ...options }, kept);

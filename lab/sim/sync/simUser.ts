@@ -92,7 +92,9 @@ export class SimUser {
     const { folder, random } = this;
     const name = privateName(this.client, (this.texts += 1));
     const text = this.text(UNIQUE_CHARS);
-    folder.save(name, text, random.pick([0o600, 0o700]));
+    const mode = random.pick([0o600, 0o700]);
+    folder.save(name, text, mode);
+    this.attributes.chose(this.client, name, mode, true);
     return `save ${name} privately: ${text}`;
   }
 
