@@ -406,7 +406,10 @@ export class SimClient {
       names.faultKinds.includes('lockedFiles') && !path.startsWith('.surfstore/');
     // Those of a killed client's base are written over when it is written next.
     const stayed = this.folder.temporaries.filter(
-      (path) => !mayBeLocked(path) && this.ruleFile?.mayHide(path) !== true && !path.endsWith('.new'),
+      (path) =>
+        !mayBeLocked(path) &&
+        !(this.ruleFile?.mayHide(path) ?? this.rules.isIgnored(path)) &&
+        !path.endsWith('.new'),
     );
     if (stayed.length > 0)
       ledger.fail('no temporary file outlasts a sync', `folder ${this.id}: ${stayed.join()}`);
