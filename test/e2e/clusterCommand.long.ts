@@ -99,6 +99,15 @@ describe('surfstore cluster', function () {
     expect(await Promise.all(ports.map(answers))).to.deep.equal([false, false, false]);
   });
 
+  it('gives each server its own --grpc-port', async () => {
+    await program.kill();
+    const { port, close } = await occupyPort();
+    atEnd(close);
+    program = surfstore(['cluster', writeClusterFile(ports), '--etcd', '--grpc-port', String(port - 2)]);
+    expect(await within(program.closed, 10_000, 'the end of all processes')).to.equal(1);
+    expect(program.stderr).to.include(`port ${port} (--grpc-port`);
+  });
+
   it('ends with one line and exit code 1 when one of the servers cannot start', async () => {
     await program.kill();
     atEnd((await occupyPort(ports[1])).close);
