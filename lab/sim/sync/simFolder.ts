@@ -50,7 +50,7 @@ export class SimFolder extends MemoryFileSystem {
   private readonly owed = new Set<string>();
 
   /** The texts that a broken copy has lost or cut, until a sync has brought them back. */
-  private readonly lostInCopy = new Map<string, string>();
+  private readonly lostInCopy = new Map<string, string[]>();
 
   protected override readonly noteRenamed = (from: string, to: string): void => {
     if (this.unseenModes.has(to)) this.watch.missedMode(to);
@@ -143,7 +143,7 @@ export class SimFolder extends MemoryFileSystem {
   /** A copy of the folder has lost this file, or all but its first bytes. */
   loseInCopy(name: string, keptChars: number | undefined): void {
     const text = this.textOf(name);
-    if (!this.lostInCopy.has(name)) this.lostInCopy.set(name, text);
+    this.lostInCopy.set(name, [...(this.lostInCopy.get(name) ?? []), text]);
     if (keptChars === undefined) {
       this.delete(name);
       return;
@@ -338,8 +338,7 @@ export class SimFolder extends MemoryFileSystem {
     this.onChanged(name);
     this.watch.authored(name, text, this.at(name).mtimeMs);
     // To the client this is an edit of the file that the copy has lost.
-    const lost = this.lostInCopy.get(name);
-    if (lost !== undefined) this.watch.released(name, lost);
+    for (const lost of this.lostInCopy.get(name) ?? []) this.watch.released(name, lost);
   }
 
   private release(name: string): void {
