@@ -3,6 +3,7 @@ import { backupFileAt } from '../backup/backupDirectory.js';
 import { readBackup } from '../backup/backupFile.js';
 import { backupPast } from '../backup/backupPast.js';
 import { SavedBlocks } from '../backup/savedBlocks.js';
+import { withLimits } from '../client/collection.js';
 import { MetadataClient, type Moment } from '../client/index.js';
 import { revertStore } from '../client/revertStore.js';
 import { shellWord } from '../config/ownCommand.js';
@@ -125,7 +126,7 @@ function withReverter(
       : `--from-backup ${shellWord(fromBackup)}`;
   return withContents(config, timeout, async (contents) => {
     const client = new MetadataClient({ servers: contents.cluster.servers, deadlineMs: timeout });
-    const reverter = new Reverter(revertStore(client, contents.blocks), request, output);
+    const reverter = new Reverter(revertStore(withLimits(client, {}), contents.blocks), request, output);
     let canUndo: boolean;
     try {
       canUndo = fromBackup === undefined || (await client.getHistory())[of].bytes_max > 0;

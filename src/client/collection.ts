@@ -6,6 +6,7 @@ import { isAttributesEntry } from '../protocol/treeNames.js';
 import type { RevertStore } from '../revert/store.js';
 import { cancellable } from './cancellation.js';
 import { abortError, conflict, revisionMismatch } from './errors.js';
+import { FAILS_WHEN_FULL } from './internals.js';
 import type { FairLock } from './lock.js';
 import { requireName, requireOptions } from './strictOptions.js';
 import type { MetadataClient } from './metadataClient.js';
@@ -199,6 +200,7 @@ export function withLimits(client: MetadataClient, limits: OperationOptions): Re
     getRecords: (names) => client.getRecords(names, limits),
     getHistory: () => client.getHistory(limits),
     holdHistory: (query) => client.holdHistory(query, limits),
-    transact: (steps, options) => client.transact(steps, { ...options, ...limits }),
+    transact: (steps, options) =>
+      client.transact(steps, { ...options, ...limits, ...{ [FAILS_WHEN_FULL]: true } }),
   };
 }

@@ -9,3 +9,6 @@ export const FOR_LOCK = Symbol('forLock');
 
 /** Marks the options of a renewal, which must not wait behind the client's other calls. */
 export const FOR_RENEWAL = Symbol('forRenewal');
+
+/** Marks the options of a write that is not retried while the store is full. */
+export const FAILS_WHEN_FULL = Symbol('failsWhenFull');

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { clearTimeout, performance, setTimeout } from '../util/realTime.js';
 import type { FailureOutcome } from '../protocol/errors.js';
 import { abortError, ClientError, type Failure } from './errors.js';
-import { FOR_RENEWAL } from './internals.js';
+import { FAILS_WHEN_FULL, FOR_RENEWAL } from './internals.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { ServerFailures } from './serverFailures.js';
 
@@ -11,6 +11,9 @@ import { ServerFailures } from './serverFailures.js';
  * unknown one.
  */
 export const ATTEMPT_MS_MIN = 20;
+
+/** The refusals of `StateLimit` and `DiskLimit` that last until somebody makes room. */
+const FULL = /the state takes|make room on the disks/;
 
 export const DEFAULT_DEADLINE_MS = 30_000;
 export const DEFAULT_BACKOFF: BackoffOptions = { minMs: 50, maxMs: 1_000, random: () => Math.random() };
@@ -50,6 +53,7 @@ export class ClientOperation {
   private readonly answering = new Set<number>();
   private failures: ServerFailures | undefined;
   private mayBeDone = false;
+  private readonly failsWhenFull: boolean;
 
   constructor(
     private readonly effect: Effect,
@@ -58,6 +62,7 @@ export class ClientOperation {
   ) {
     const { deadlineMs, signal } = options;
     this.isRenewal = FOR_RENEWAL in Object(options);
+    this.failsWhenFull = FAILS_WHEN_FULL in Object(options);
     const limitMs: unknown = deadlineMs ?? defaults.deadlineMs;
     if (typeof limitMs !== 'number' || Number.isNaN(limitMs))
       throw new TypeError(`deadlineMs must be a number of milliseconds, not ${String(limitMs)}`);
@@ -108,6 +113,8 @@ export class ClientOperation {
     if (!isCutShort) (this.failures ??= new ServerFailures(this.defaults.servers)).note(server, failure);
     if (this.effect === 'write' && failure.outcome === 'unknown') this.mayBeDone = true;
     if (failure.remedy !== 'retry') throw this.refused(failure);
+    if (this.failsWhenFull && failure.kind === 'overloaded' && FULL.test(failure.error.message))
+      throw this.refused({ ...failure, error: new Error(`the store is full: ${failure.error.message}`) });
     this.check();
   }
 

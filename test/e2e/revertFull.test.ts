@@ -1,0 +1,38 @@
+import { expect } from 'chai';
+import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { connect } from '../../src/client/index.js';
+
+describe('a revert that does not fit into a full store', () => {
+  after(stopEverything);
+
+  it('says so without waiting for its deadline', async () => {
+    const flags = ['--state-bytes-max', '100000'];
+    const cluster = await Cluster.start(1, { flags, startMs: LONG_TIMEOUT_MS });
+    const client = connect(cluster.addresses);
+    try {
+      expect(await surfstore(['history', 'keep', cluster.configFile, '--keys', '1MiB']).closed).to.equal(0);
+      const to = await client.keys.set('old', 'x'.repeat(55_000));
+      await client.keys.delete('old');
+      await client.keys.set('new', 'x'.repeat(55_000));
+      const revert = surfstore([
+        'revert',
+        cluster.configFile,
+        'old',
+        '--keys',
+        '--to',
+        `${to}`,
+        '--timeout',
+        '5s',
+      ]);
+      expect(await revert.closed, revert.stderr).to.equal(1);
+      expect(revert.stderr)
+        .to.match(/the store is full.*--state-bytes-max/)
+        .and.not.include('may have been done');
+      const error = await client.revert('old', { of: 'keys', to }).catch((thrown: unknown) => thrown);
+      expect(error).to.include({ code: 'refused' });
+    } finally {
+      client.close();
+    }
+  });
+});
