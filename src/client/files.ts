@@ -40,8 +40,8 @@ export class Files extends Collection<FileRecord> {
    * position. The `stdout` of a child process ends normally even if the process fails, so check its exit code in a
    * generator that first yields the output.
    *
-   * @throws TypeError if another write, a `data` listener or a pipe has read from the stream, or if nothing is left of a
-   *   stream that has been read
+   * @throws TypeError if another write, a `data` listener or a pipe has read from the stream, or if the stream has
+   *   been read to its end
    */
   async write(
     name: string,
@@ -85,13 +85,10 @@ export class Files extends Collection<FileRecord> {
     const blocks = cancellable(read, () => options.signal);
     const stream = Readable.from(blocks, { objectMode: false });
     const { signal } = options;
-    // The generator would notice an abort only when the reader asks for more.
-    if (signal !== undefined)
-      stream.once(
-        'close',
-        onAbort(signal, () => stream.destroy(abortError(signal, 'notDone'))),
-      );
-    return stream;
+    if (signal === undefined) return stream;
+    // The generator would notice an abort only at the next read. A reader that starts later still gets the error.
+    const abort = (): void => void stream.on('error', () => undefined).destroy(abortError(signal, 'notDone'));
+    return stream.once('close', onAbort(signal, abort));
   }
 
   /** Renames a file atomically, and returns its new revision. If the new name is in use, see {@link isConflict}. */

@@ -83,23 +83,20 @@ export class Keys extends Collection<KeyEntry> {
     return client[CALLER].operate('read', requireOptions(options, ['lock']), async (operation) => {
       const limits = (): WriteOptions => ({ signal: operation.signal, deadlineMs: operation.remainingMs() });
       const reserve = new WriteReserve(operation.remainingMs());
-      const attempt = async (): Promise<{ value: Value } | undefined> => {
+      const isLate = (): boolean => operation.remainingMs() <= reserve.ms;
+      for (let lateError = noTimeToWrite; ; lateError = keepsChanging) {
         const old = await reserve.measure('read', this.entry(key, limits()));
         const changing = Promise.resolve(change(old?.text, old)).then((value) => ({ value }));
         const changed = await operation.within(changing).finally(() => operation.checkAborted());
-        if (changed === undefined || operation.remainingMs() <= reserve.ms) throw noTimeToWrite(key);
+        if (changed === undefined || isLate()) throw lateError(key);
         const step = { ...stepOf(key, changed.value, old ?? {}), ifRevision: old?.revision ?? 0 };
         const { applied } = await reserve.measure('write', transactUnder(client, options, [step], limits()));
-        return applied ? changed : undefined;
-      };
-      let written = await attempt();
-      try {
-        while (written === undefined) written = await operation.pause().then(attempt);
-      } catch (error) {
-        if (!isTimeout(error) || (error as ClientError).outcome === 'unknown') throw error;
-        throw conflict('deadline', `other clients keep changing the key ${JSON.stringify(key)}`);
+        if (applied) return changed.value;
+        await operation.pause().catch((error: unknown) => {
+          throw isTimeout(error) ? keepsChanging(key) : error;
+        });
+        if (isLate()) throw keepsChanging(key);
       }
-      return written.value;
     });
   }
 
@@ -118,6 +115,10 @@ export class Keys extends Collection<KeyEntry> {
     };
     return { name, revision, text, ttlMs, lease, bytes, json };
   }
+}
+
+function keepsChanging(key: string): ClientError {
+  return conflict('deadline', `other clients keep changing the key ${JSON.stringify(key)}`);
 }
 
 function noTimeToWrite(key: string): ClientError {

@@ -1,13 +1,20 @@
 import {
   type Attributes,
   encodeEntry,
+  isPrivate,
   type ParsedLines,
   parseLines,
   TEXT_BYTES_MAX,
 } from '../protocol/attributeLines.js';
 import { keyOf } from '../protocol/blocks.js';
 import { contentIn, hashListOf, isTombstone } from '../protocol/hashLists.js';
-import type { FileRecord, FileStep, Records, TransactionOutcome } from '../protocol/records.js';
+import {
+  type FileRecord,
+  type FileStep,
+  type Records,
+  type TransactionOutcome,
+  versionOf,
+} from '../protocol/records.js';
 import {
   attributesEntryOf,
   directoryOf,
@@ -15,11 +22,12 @@ import {
   isOutside,
   problemOfName,
 } from '../protocol/treeNames.js';
-import { bytesOf, RevertError, versionOf } from '../revert/store.js';
+import { bytesOf, RevertError } from '../revert/store.js';
 import { ClientBlocks } from './clientBlocks.js';
 import { transactUnder, type WriteOptions } from './collection.js';
-import { type BlockStore, readContent, writeContent } from './contents.js';
+import { type BlockStore, ContentError, readContent, writeContent } from './contents.js';
 import { ClientError, conflict, fileNotFound } from './errors.js';
+import { warnOnce } from './ignoredArguments.js';
 import { CALLER } from './internals.js';
 import type { MetadataClient } from './metadataClient.js';
 import { Semaphore } from './operation.js';
@@ -88,10 +96,12 @@ export async function tryMove(
     { file: to, ifRevision: 0, hashlist: file.hashlist },
   ] as const;
   const moveAlone = (): Promise<TransactionOutcome> => store.transact(steps);
+  let mode: number | undefined;
   const move = async (): Promise<TransactionOutcome> => {
     const version = versionOf(target) + 1;
     const entries = await movedAttributes(store, file, to, version);
     if (entries.length === 0) return moveAlone();
+    mode = entries[0]?.lines.get(to)?.mode;
     const contents = entries.map(encodeEntry);
     const updates = entries.map(({ name, version: last }, at) => {
       const hashes = contents[at]?.map(keyOf) ?? [];
@@ -102,13 +112,21 @@ export async function tryMove(
     );
   };
   const isExpected = (ifRevision ?? file.revision) === file.revision;
-  const outcome = isExpected
-    ? await move().catch((error: unknown) => {
-        if (error instanceof ClientError && error.code === 'denied' && error.outcome === 'notDone')
-          return moveAlone();
-        throw error;
-      })
-    : undefined;
+  const moveWithoutAttributes = (error: unknown): Promise<TransactionOutcome> => {
+    if (error instanceof ClientError && error.code === 'denied' && error.outcome === 'notDone')
+      return moveAlone();
+    if (!(error instanceof ContentError)) throw error;
+    // If the attributes cannot even be read, sync keeps its downloads in their folder private.
+    if (isPrivate(to, mode))
+      throw new ContentError(
+        `${JSON.stringify(from)} is private, and was not renamed, because its permissions cannot be stored: ${error.message}`,
+      );
+    warnOnce(
+      'a file is renamed without its permissions and time, because a block of them cannot be read or stored',
+    );
+    return moveAlone();
+  };
+  const outcome = isExpected ? await move().catch(moveWithoutAttributes) : undefined;
   if (outcome?.applied === true) return outcome.revision;
   if (outcome !== undefined && outcome.failed >= steps.length) return undefined;
   const reason =
@@ -138,7 +156,7 @@ async function movedAttributes(
   return [{ ...target, lines: new Map([...target.lines, [to, moved]]) }, ...(isSameFolder ? [] : [rest])];
 }
 
-/** Undefined if sync cannot use the entry either. @throws ContentError if a block is missing, which may be temporary */
+/** Undefined if sync cannot use the entry either. @throws ContentError if a block is missing */
 async function readEntry(store: MoveStore, directory: string): Promise<Entry | undefined> {
   const name = attributesEntryOf(directory);
   const [record] = await store.getFiles([name]);

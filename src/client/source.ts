@@ -3,6 +3,7 @@ import { Readable } from 'node:stream';
 import type { ReadableStream } from 'node:stream/web';
 import { isUint8Array } from 'node:util/types';
 import { SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
+import { warnOnce } from './ignoredArguments.js';
 import type { ClientOperation } from './operation.js';
 import { described } from './values.js';
 
@@ -52,7 +53,11 @@ export class Source {
         yield* copiesOf(chunk);
       }
     }
-    if (this.wasRead && !this.hasChunks) throw alreadyRead();
+    if (this.wasRead && !this.hasChunks) {
+      // An iterator that cannot be closed may be one that its iterable has rewound.
+      if (isNodeStream(this.content) || iterator.return !== undefined) throw alreadyRead();
+      warnOnce('files.write stores an empty file from an iterator that an earlier write has read');
+    }
     this.hasEnded = true;
     yield Buffer.from(held);
   }
@@ -73,10 +78,11 @@ export class Source {
     return this.claim(iterator, () => iterator);
   }
 
-  /** A source from which only a header was read is valid, so one that was read is refused only if nothing is left. */
+  /** A source from which only a header was read is valid, so it counts as read only if it has ended. */
   private claim(identity: object, open: () => Chunks): Chunks {
     if (uses.get(identity) === 'reading') throw alreadyRead();
-    this.wasRead = uses.has(identity) || Readable.isDisturbed(identity as Readable);
+    const stream = identity as Readable;
+    this.wasRead = uses.has(identity) || (Readable.isDisturbed(stream) && !Readable.isReadable(stream));
     this.iterator = open();
     this.identity = identity;
     uses.set(identity, 'reading');
@@ -98,8 +104,9 @@ function isWebStream(content: unknown): content is ReadableStream<unknown> {
 function attachTo(stream: Readable): Chunks {
   // An error after the iteration would otherwise end the process.
   stream.on('error', () => undefined);
-  if (stream.readableDidRead && (stream.readableFlowing === true || stream.listenerCount('data') > 0))
-    throw alreadyRead();
+  if (stream.readableDidRead && (stream.readableFlowing === true || isPiped(stream))) throw alreadyRead();
+  if (stream.readableDidRead && stream.listenerCount('data') > 0)
+    warnOnce('files.write stores a paused stream without the bytes that its data listener may have received');
   const iterator = stream[Symbol.asyncIterator]();
   // The stream emits `data` for each chunk that anyone reads, so the count reveals a second reader.
   let unreceived = 0;
@@ -116,6 +123,11 @@ function attachTo(stream: Readable): Chunks {
       return next;
     },
   };
+}
+
+/** A pipe pauses its source while the destination is busy. No public property tells that from a pause by the caller. */
+function isPiped(stream: Readable & { readonly _readableState?: { readonly pipes?: unknown } }): boolean {
+  return [stream._readableState?.pipes ?? []].flat().length > 0;
 }
 
 /** The stream's own iterator could not cancel it while a read is pending. */

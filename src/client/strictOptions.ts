@@ -1,5 +1,4 @@
 import type { NameSpace } from '../protocol/records.js';
-import { REVERT_FLAGS } from '../revert/request.js';
 import { LIMITS } from './ignoredArguments.js';
 import type { OperationOptions } from './operation.js';
 import { described, isPlainObject } from './values.js';
@@ -10,13 +9,15 @@ interface OptionType {
 }
 
 const FLAG: OptionType = {
-  accepts: (value) => typeof (value ?? false) === 'boolean',
+  accepts: (value) => !value || value === true || value === 1,
   expected: 'true or false',
 };
 
-/** The options whose type no later step checks. The text `'false'`, for example, would count as true. */
+/** The options whose type no later step checks. As a flag, the text `'false'` would widen a revert. */
 const TYPES: Readonly<Record<string, OptionType>> = {
-  ...Object.fromEntries(['prefix', ...REVERT_FLAGS].map((name) => [name, FLAG])),
+  ...Object.fromEntries(
+    ['prefix', 'deleteNewer', 'overwriteExpiring', 'partial'].map((name) => [name, FLAG]),
+  ),
   ifRevision: {
     accepts: (value) => typeof value === 'number',
     expected: 'a revision, or 0 for a name that must not exist',

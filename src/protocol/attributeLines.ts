@@ -88,7 +88,7 @@ export function syncedTimeMs(mtimeMs: number): number | undefined {
 /** Names come from other clients, and may be hostile. */
 function isPathInFolder(name: string, path: string): boolean {
   const bare = name.replace(/\/$/, '');
-  if (bare.includes('/')) return false;
+  if (bare === '' || bare.includes('/')) return false;
   const own = path.replace(/\/$/, '');
   return problemOfName(own, 'tree') === undefined && !isOutside(own, 'tree');
 }
@@ -114,4 +114,9 @@ export function encodeEntry({ lines, ignored }: ParsedLines): Uint8Array[] {
   return blocksOfEntry(
     new TextEncoder().encode(formatLines(lines) + ignored.map((line) => `${line}\n`).join('')),
   );
+}
+
+/** Whether group or others may do less with a file, or a folder that ends with a slash, than under the usual umask. */
+export function isPrivate(path: string, mode: number | undefined): boolean {
+  return mode !== undefined && ((path.endsWith('/') ? 0o055 : 0o044) & ~mode) !== 0;
 }

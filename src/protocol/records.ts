@@ -143,3 +143,8 @@ export function liveRecord(record: NamedRecord | undefined): FileRecord | KeyRec
 
 /** A {@link FileRecord} in a page of files, a {@link KeyRecord} in a page of keys, or a {@link RemovedRecord} in either. */
 export type RecordOf<Of extends NameSpace> = (Of extends 'files' ? FileRecord : KeyRecord) | RemovedRecord;
+
+/** 0 for a file that was never written. */
+export function versionOf(record: NamedRecord | undefined): number {
+  return record !== undefined && 'hashlist' in record ? record.version : 0;
+}

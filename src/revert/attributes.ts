@@ -5,19 +5,20 @@ import {
   encodeEntry,
   formatLines,
   isEqual,
+  isPrivate,
   noAttributes,
   type ParsedLines,
   parseLines,
   TEXT_BYTES_MAX,
 } from '../protocol/attributeLines.js';
 import { versionsOf } from '../protocol/pagedReads.js';
-import { liveRecord, type NamedRecord } from '../protocol/records.js';
+import { liveRecord, type NamedRecord, versionOf } from '../protocol/records.js';
 import { attributesEntryOf, directoryOf, isAttributesEntry } from '../protocol/treeNames.js';
 import { forEachOf } from '../util/concurrency.js';
 import { messageOf } from '../util/errors.js';
 import { type Comparison, covers, namesIn, type Plan } from './plan.js';
 import { CONCURRENT_WRITE, type Report } from './report.js';
-import { bytesOf, type Past, RevertError, type RevertStore, versionOf } from './store.js';
+import { bytesOf, type Past, RevertError, type RevertStore } from './store.js';
 
 const FOLDERS_AT_ONCE = 16;
 /** How often an entry is written again because a sync client has replaced it. */
@@ -30,11 +31,12 @@ interface Edit {
   readonly path: string;
   readonly from: Attributes;
   readonly to: Attributes;
+  readonly isEarly?: true;
 }
 
 /**
- * All of the past is read before the first write, and the entries are written after the files. These writes therefore
- * cannot evict anything that the revert still needs, although the hold does not account for them.
+ * All of the past is read before the first write. The hold does not account for the entries, so they are written after
+ * the files where possible, when they cannot evict anything that the revert still needs.
  */
 export class AttributeRevert {
   /** Whether `sync --tree` has recorded any of the folders. */
@@ -76,12 +78,20 @@ export class AttributeRevert {
     for (const { path } of edits) if (!this.files.steps.has(path)) this.report.add('attributes', path);
   }
 
-  async write(): Promise<void> {
-    await this.forEachFolder(this.edits, async (directory, edits) => {
+  /** Before the files, only the permissions of private paths that return are written, so that no download is readable. */
+  async write(when: 'before' | 'after'): Promise<void> {
+    await this.forEachFolder(this.edits, async (directory, all) => {
+      const edits = when === 'after' ? all : all.flatMap((edit) => this.earlyEdit(edit));
       for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts += 1)
-        if (await this.tryWrite(attributesEntryOf(directory), edits)) return;
+        if (edits.length === 0 || (await this.tryWrite(attributesEntryOf(directory), edits))) return;
       throw new RevertError(CONCURRENT_WRITE);
     });
+  }
+
+  private earlyEdit({ path, from, to: { mode } }: Edit): Edit[] {
+    const isLive = liveRecord(this.comparison.present.records.get(path)) !== undefined;
+    const returns = path.endsWith('/') ? from.mode === undefined : this.files.steps.has(path) && !isLive;
+    return returns && isPrivate(path, mode) ? [{ path, from, to: { mode }, isEarly: true }] : [];
   }
 
   private async editsIn(directory: string, paths: readonly string[]): Promise<Edit[]> {
@@ -169,7 +179,7 @@ export class AttributeRevert {
     const isWritten =
       formatLines(next) === formatLines(lines) ||
       (await this.store.writeVersion(name, versionOf(record) + 1, encodeEntry({ lines: next, ignored })));
-    if (isWritten) this.reportEdits(applicable);
+    if (isWritten) this.reportEdits(applicable.filter(({ isEarly }) => isEarly !== true));
     return isWritten;
   }
 

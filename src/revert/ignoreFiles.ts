@@ -56,7 +56,7 @@ function keepRules(plan: Plan, file: string, remedy: string, now?: string, then?
   } else plan.texts.set(file, text);
   if (then !== undefined && !isDeleted)
     plan.warnings.push(
-      `${JSON.stringify(file)} gets its old rules, followed by its newer ones, so that older clients upload no ignored file; ${advice}`,
+      `${JSON.stringify(file)} ${text === now ? 'already has' : 'gets'} its old rules, followed by its newer ones, so that older clients upload no ignored file; ${advice}`,
     );
 }
 

@@ -165,8 +165,9 @@ export class Reverter {
       reportSteps(steps, report);
       attributes.reportEdits();
     } else {
+      await attributes.write('before');
       await new StepWriter(store, comparison, report).write(steps, plan.texts);
-      await attributes.write();
+      await attributes.write('after');
     }
     for (const [name, other] of obstacles)
       report.fail(

@@ -1,11 +1,11 @@
 // Writes the steps of a revert in batches.
 import { blocksOfEntry } from '../protocol/attributeLines.js';
-import { type Step, STEPS_MAX, type TransactionOutcome } from '../protocol/records.js';
+import { type Step, STEPS_MAX, type TransactionOutcome, versionOf } from '../protocol/records.js';
 import { byteLength } from '../protocol/treeNames.js';
 import { messageOf } from '../util/errors.js';
 import type { Comparison } from './plan.js';
 import { CONCURRENT_WRITE, type Report } from './report.js';
-import { type RevertStore, versionOf } from './store.js';
+import type { RevertStore } from './store.js';
 
 /** Fits into the smallest request limit that a server can have. */
 const BATCH_BYTES = 60_000;

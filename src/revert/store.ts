@@ -85,8 +85,3 @@ export async function fileIfPermitted(store: RevertStore, name: string): Promise
     throw error;
   }
 }
-
-/** 0 for a file that was never written. */
-export function versionOf(record: NamedRecord | undefined): number {
-  return record !== undefined && 'hashlist' in record ? record.version : 0;
-}

@@ -5,7 +5,7 @@ import {
   formatLines,
   type AttributeLines,
 } from '../protocol/attributeLines.js';
-import { attributesEntryOf, problemOfName } from '../protocol/treeNames.js';
+import { attributesEntryOf, directoryOf, problemOfName } from '../protocol/treeNames.js';
 import { Arrivals, AttributeEntries, type FolderEntry } from './attributeEntries.js';
 import { AttributeChanges } from './attributeChanges.js';
 import type { KnownAttributes } from './attributeMerge.js';
@@ -53,6 +53,8 @@ export class AttributeSync {
   private readonly entries: AttributeEntries;
   /** The changes of folders that preceded the contents. They are reported with the other attributes. */
   private readonly early: AttributeOperation[] = [];
+  /** The damaged entries that those changes have replaced, each with its problem. */
+  private readonly replaced = new Map<string, string>();
 
   /** @param arrived the paths that this sync has downloaded or created */
   constructor(
@@ -75,8 +77,9 @@ export class AttributeSync {
   protect(operations: readonly SyncOperation[], view: View): Promise<LeftFile[]> {
     const uploads = operations.filter(({ kind }) => kind === 'upload').map(({ name }) => name);
     this.entries.renew(view.map);
-    return publishPrivateModes(uploads, view, this.options.state, this.entries, (name) => {
+    return publishPrivateModes(uploads, view, this.options.state, this.entries, (name, { problem }) => {
       if (name.endsWith('/')) this.early.push({ kind: 'sendAttributes', name });
+      if (problem !== undefined) this.replaced.set(attributesEntryOf(directoryOf(name)), problem);
     });
   }
 
@@ -110,7 +113,7 @@ export class AttributeSync {
       left = [...round.left, ...round.open];
       if (round.open.length === 0) break;
     }
-    return { operations, left };
+    return { operations, left: [...[...this.replaced].map(([name, reason]) => ({ name, reason })), ...left] };
   }
 
   private report(operations: readonly AttributeOperation[]): void {

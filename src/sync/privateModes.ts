@@ -1,17 +1,13 @@
-import { type Attributes, noAttributes } from '../protocol/attributeLines.js';
+import { type Attributes, isPrivate, noAttributes } from '../protocol/attributeLines.js';
 import { directoryOf } from '../protocol/treeNames.js';
 import { forEachOf } from '../util/concurrency.js';
-import type { AttributeEntries } from './attributeEntries.js';
+import type { AttributeEntries, FolderEntry } from './attributeEntries.js';
 import type { KnownAttributes } from './attributeMerge.js';
 import type { LeftFile } from './names.js';
 import { failureOf } from './operations.js';
 import { BUSY, type Scan } from './scan.js';
 import type { View } from './selection.js';
 import type { SyncState } from './state.js';
-
-/** What group and others may do with a new file or folder under the usual umask. */
-const OPEN_FILE = 0o044;
-const OPEN_FOLDER = 0o055;
 
 const FOLDERS_AT_ONCE = 16;
 
@@ -33,7 +29,7 @@ export async function publishPrivateModes(
   { scan, map }: View,
   state: SyncState,
   entries: AttributeEntries,
-  onSent: (path: string) => void,
+  onSent: (path: string, replaced: FolderEntry) => void,
 ): Promise<LeftFile[]> {
   const paths = new Set(uploads);
   for (const path of paths) if (directoryOf(path) !== '') paths.add(`${directoryOf(path)}/`);
@@ -81,12 +77,11 @@ function restrictionOf(
   const mode = isFolder ? scan.folders.get(path.slice(0, -1)) : scan.files.get(path)?.stat.mode;
   if (mode === undefined) return undefined;
   const known = state.attributes.get(path);
-  const lacks = (open: number): boolean => (open & ~mode & 0o077) !== 0;
-  const isPrivateFile = !isFolder && lacks(OPEN_FILE);
+  const isPrivateFile = !isFolder && isPrivate(path, mode);
   const isRestricted =
     known === undefined
-      ? isFolder && lacks(OPEN_FOLDER)
-      : mode !== known.seen.mode && lacks(known.stored.mode ?? 0);
+      ? isFolder && isPrivate(path, mode)
+      : mode !== known.seen.mode && ((known.stored.mode ?? 0) & ~mode & 0o077) !== 0;
   if (!isPrivateFile && !isRestricted) return undefined;
   const change: Restriction['change'] = (line) => {
     // A file that was deleted or moved in the store has lost its line, or is about to.
@@ -108,7 +103,7 @@ async function publish(
   directory: string,
   restrictions: readonly Restriction[],
   entries: AttributeEntries,
-  onSent: (path: string) => void,
+  onSent: (path: string, replaced: FolderEntry) => void,
 ): Promise<string | undefined> {
   const failure = 'it is private, and its permissions cannot be sent first';
   try {
@@ -125,7 +120,7 @@ async function publish(
     const result = await entries.write(directory, lines, records);
     if (typeof result === 'string') return BUSY;
     // A store that refuses the entry for good has no attributes for this folder, which the sync reports later.
-    if ('version' in result) for (const [path] of records) onSent(path);
+    if ('version' in result) for (const [path] of records) onSent(path, entry);
     return undefined;
   } catch (error) {
     return failureOf(failure, error);

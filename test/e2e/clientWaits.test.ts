@@ -8,7 +8,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect } from 'chai';
 import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { OpenCall, until } from '../../lab/cluster/waiting.js';
-import { type Client, connect, isConflict, MetadataClient } from '../../src/client/index.js';
+import { type Client, ClientError, connect, isConflict, MetadataClient } from '../../src/client/index.js';
 
 type Verdict = 'pass' | 'hold' | 'refuse';
 
@@ -280,18 +280,27 @@ describe('the waits of the client of connect()', function () {
       expect(error).to.include({ code: 'deadline', outcome: 'notDone' });
     });
 
-    it('is a conflict with a known outcome if it passes during a repeated read', async () => {
-      client.close();
-      client = connect({ servers: [{ id: 0, host: '127.0.0.1', port: gate.port }] });
+    it('is a conflict with a known outcome if it leaves no time to repeat a write', async () => {
+      let calls = 0;
       const change = async () => {
+        if ((calls += 1) > 1) await new Promise(() => undefined);
         await direct.keys.set('contended', 'theirs');
-        gate.judge = (path) => (path === '/records' ? 'hold' : 'pass');
         return 'ours';
       };
-      const error: unknown = await client.keys
-        .update('contended', change, { deadlineMs: 1_500 })
+      const error: unknown = await direct.keys
+        .update('contended', change, { deadlineMs: 3_000 })
         .catch((e: unknown) => e);
       expect(error).to.satisfy(isConflict).and.include({ outcome: 'notDone' });
+    });
+
+    it("is not blamed for the callback's own timeout", async () => {
+      const own = new ClientError('noLeader', 'of another cluster', 'notDone');
+      const change = async (text?: string) => {
+        if (text !== undefined) throw own;
+        await direct.keys.set('raced', 'theirs');
+        return 'ours';
+      };
+      expect(await direct.keys.update('raced', change).catch((e: unknown) => e)).to.equal(own);
     });
   });
 

@@ -79,7 +79,6 @@ describe('the client of connect(), with a limited token', function () {
       for (const [call, message] of [
         [revert({ prefix: 'app/t/a' }), 'prefix must be true or false, not a string'],
         ...['deleteNewer', 'overwriteExpiring', 'partial'].map((flag) => [revert({ [flag]: 'false' }), flag]),
-        [revert({ dryRun: '' }), 'dryRun must be'],
         [revert({ of: ['keys'] }), 'give a name, of and to'],
         [revert({ to: new Date(NaN) }), 'give a name, of and to'],
         [revert({ signal: new AbortController() }), 'signal must be an AbortSignal'],
@@ -92,6 +91,7 @@ describe('the client of connect(), with a limited token', function () {
           .to.be.instanceOf(TypeError)
           .with.property('message')
           .include(message);
+      expect(await revert({ prefix: 1, deleteNewer: 0, dryRun: 'yes' })()).to.include({ isComplete: true });
       expect((await all(keys.list('app/t/'))).map((key) => key.revision)).to.deep.equal([revision, revision]);
     });
 
@@ -150,6 +150,12 @@ describe('the client of connect(), with a limited token', function () {
       expect(bytes?.hashlist).to.deep.equal(copy?.hashlist).and.deep.equal(stream?.hashlist);
       expect(content.equals(await buffer(files.createReadStream('app/f/copy')))).to.equal(true);
       expect(await files.read('app/f/empty')).to.have.length(0);
+    });
+
+    it('gives the abort of a stream to a reader that starts later', async () => {
+      const stream = client.files.createReadStream('app/f/bytes', { signal: AbortSignal.abort() });
+      await new Promise((resolve) => stream.once('close', resolve));
+      expect(await failureOf(buffer(stream))).to.include({ code: 'aborted' });
     });
 
     it('moves and deletes', async () => {

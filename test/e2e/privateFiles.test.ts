@@ -1,6 +1,8 @@
 import { expect } from 'chai';
 import { describeTree } from '../../lab/system/rescue.js';
-import { moveFile } from '../../src/client/move.js';
+import { ClientBlocks } from '../../src/client/clientBlocks.js';
+import { ContentError } from '../../src/client/contents.js';
+import { moveFile, type MoveStore, tryMove } from '../../src/client/move.js';
 import { HistoryServer } from './historyServer.js';
 
 describe('what is private', function () {
@@ -80,6 +82,23 @@ describe('what is private', function () {
     });
   });
 
+  describe('a private file that a revert brings back', () => {
+    it('has its permissions in the store before its content, and so has its folder', async () => {
+      const sync = syncOf('undeleted');
+      await server.output(`mkdir -m 700 ssh; echo 1 | tee key ssh/id kept; chmod 600 key; ${sync}`);
+      const to = await server.revision();
+      await server.output(`rm -r key ssh; ${sync}; admin revert app/undeleted/ --prefix --to ${to}`);
+      const { files } = await server.client.getRecords({ files: ['app/undeleted/key'] });
+      const before = await server.output(
+        `surfstore cat app/undeleted/.surfattributes --at ${(files[0]?.revision ?? 0) - 1}`,
+      );
+      expect(before)
+        .to.match(/^600 .*key$/m)
+        .and.match(/^700 .*ssh\/$/m);
+      expect(await server.output(`${sync}; stat -c %a key ssh`)).to.equal('600\n700\n');
+    });
+  });
+
   describe('a file that is moved in the store', () => {
     it('keeps its permissions and its time in every folder', async () => {
       const [a, b] = [syncOf('moved', 'a'), syncOf('moved', 'b')];
@@ -110,6 +129,30 @@ describe('what is private', function () {
       );
       await server.output(sync);
       expect(describeTree(server.folder)).to.deep.equal(expected);
+    });
+
+    it('is moved with a warning if a block of the attributes is missing', async () => {
+      await server.write(
+        { file: 'app/damaged/a', hashlist: [] },
+        { file: 'app/damaged/.surfattributes', hashlist: ['0'.repeat(64)] },
+      );
+      await server.expectFailure('surfstore mv app/damaged/a app/damaged/b', 0, 'without its permissions');
+      expect(await isStored('app/damaged/b')).to.equal(true);
+    });
+
+    it('stays where it is if the block store is full, but only if it is private', async () => {
+      await server.output(`echo 1 | tee key open; chmod 600 key; chmod 644 open; ${syncOf('full')}`);
+      const blocks = new ClientBlocks(server.client);
+      const full: MoveStore = {
+        ...blocks.with({}),
+        putBlock: () => Promise.reject(new ContentError('no room')),
+        getFiles: async (files) => (await server.client.getRecords({ files })).files,
+        transact: (steps) => server.client.transact(steps),
+      };
+      const move = (name: string) => tryMove(full, `app/full/${name}`, `app/full/${name}2`).catch(String);
+      expect(await move('open')).to.be.a('number');
+      expect(await move('key')).to.match(/is private, and was not renamed.*no room/);
+      blocks.close();
     });
 
     it('cannot give permissions to another file through its name', async () => {

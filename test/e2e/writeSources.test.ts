@@ -208,13 +208,25 @@ describe('the sources of files.write', () => {
       await client.files.write('f', source);
       await expectFile(small);
     }
+    await client.files.write('f', Object.assign(rewinding, { next: () => Promise.resolve({ done: true }) }));
+    await expectFile('');
   });
 
   it('stores the rest of a paused stream whose header the program has read', async () => {
-    const source = new PassThrough().end('head body');
-    source.read(5);
-    await client.files.write('f', source);
-    await expectFile('body');
+    for (const body of ['body', '']) {
+      const source = new PassThrough().end(`head ${body}`);
+      source.read(5);
+      await client.files.write('f', source);
+      await expectFile(body);
+    }
+  });
+
+  it('stores all of a paused stream that the program has peeked at, and listens to', async () => {
+    const source = createReadStream(fileOf(large));
+    await once(source, 'readable');
+    source.unshift(source.read(4));
+    await client.files.write('f', source.on('data', () => undefined).pause());
+    await expectFile(large);
   });
 
   it('leaves a generator usable if the write fails before it reads', async () => {

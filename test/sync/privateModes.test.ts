@@ -33,7 +33,7 @@ describe('a private file', () => {
   }
 
   /** The receiver syncs after every update in the store, as a watch does. */
-  async function sendToWatcher(): Promise<void> {
+  async function sendToWatcher(left: string[] = []): Promise<void> {
     let isReceiving = false;
     store.after = async (call) => {
       if (isReceiving || !call.startsWith('update')) return;
@@ -46,7 +46,7 @@ describe('a private file', () => {
       });
       isReceiving = false;
     };
-    expect((await a.sync(TREE)).left).to.deep.equal([]);
+    expect((await a.sync(TREE)).left.map(({ name }) => name)).to.deep.equal(left);
     store.after = () => undefined;
   }
 
@@ -120,8 +120,17 @@ describe('a private file', () => {
   it('is private on arrival if another client has overwritten the attributes with garbage', async () => {
     store.write('keys/.surfattributes', '777 - - ../garbage');
     write('secret', 0o755, 0o600);
-    await sendToWatcher();
+    await sendToWatcher(['keys/.surfattributes']);
     expect(seen).to.deep.equal(['755 600']);
+  });
+
+  it('reports the garbage that its permissions have replaced', async () => {
+    store.write('keys/.surfattributes', 'garbage');
+    write('secret', 0o755, 0o600);
+    const { left } = await a.sync(TREE);
+    expect(left)
+      .to.containSubset([{ name: 'keys/.surfattributes' }])
+      .and.have.length(1);
   });
 
   it('arrives private, and is not sent, while the attributes of its folder cannot be read', async () => {
