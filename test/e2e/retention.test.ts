@@ -137,7 +137,11 @@ describe('a retention time', function () {
     expect(await run(`surfstore kv get k --at ${exact} --raw`)).to.include({ stdout: 'old', stderr: '' });
   });
 
-  for (const [servers, order] of [[1, 'leader first'], [3, 'leader first'], [3, 'all at once']] as const)
+  for (const [servers, order] of [
+    [1, 'leader first'],
+    [3, 'leader first'],
+    [3, 'all at once'],
+  ] as const)
     it(`has a timestamp for the last write before a graceful shutdown of a cluster of ${servers}, ${order}`, async () => {
       await start(servers);
       const leader = await cluster.leader();
