@@ -36,7 +36,8 @@ export class Files extends Collection<FileRecord> {
    * Replaces a file atomically, and returns its new revision. If the stream or the upload fails, the old version stays.
    * A stream of more than 3 GiB needs the option `size`, its approximate length in bytes.
    *
-   * Give each call a new stream or generator, also when you repeat a write. A paused stream is stored from its current
+   * Give each call a new stream or generator, also when you repeat a write: a generator that your program has
+   * already run to its end cannot be told from an empty one. A paused stream is stored from its current
    * position. The `stdout` of a child process ends normally even if the process fails, so check its exit code in a
    * generator that first yields the output.
    *

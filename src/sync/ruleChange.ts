@@ -12,6 +12,11 @@ export function changesRules({ kind, name }: SyncOperation, { linkTarget }: Igno
   return (!name.includes('/') && isIgnoreFile(folded)) || folded === foldedName(linkTarget ?? '');
 }
 
+/** Whether a rule in force ignores a path. The rules of a conflict copy do not count, since the user will delete it. */
+export function isCovered(path: string, { isIgnored, doubtAbout }: IgnoreRules): boolean {
+  return isIgnored(path) && doubtAbout?.(path)?.isOnlyCase !== false;
+}
+
 /**
  * A change of the folder's rules by the store. Before it, all that the folder keeps back is recorded as uncovered, so
  * that a client which is killed at any step publishes nothing. Afterwards, the paths that the new rules cover are
@@ -43,7 +48,7 @@ export class RuleChange {
     const [guessBefore, guessAfter] = [before, after].map((rules) => rules?.guess?.([]));
     const isStillHeld = (path: string): boolean =>
       added.has(path) && guessAfter?.(path) !== undefined && guessAfter(path) === guessBefore?.(path);
-    uncovered.forget((path) => after?.isIgnored(path) === true || isStillHeld(path));
+    uncovered.forget((path) => (after !== undefined && isCovered(path, after)) || isStillHeld(path));
     await unlessRefused(uncovered.save());
     return [...added].filter((path) => uncovered.find(path) === path);
   }

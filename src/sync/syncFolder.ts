@@ -19,7 +19,7 @@ import { carryOut, type RoundOutcome } from './operations.js';
 import { isSame, plan, type AnyOperation, type Content, type SyncOperation } from './plan.js';
 import { ruleFor } from './nearMisses.js';
 import { storeUnder } from './prefix.js';
-import { changesRules, RuleChange } from './ruleChange.js';
+import { changesRules, isCovered, RuleChange } from './ruleChange.js';
 import { BUSY, rescanFiles, scanFolder, type Scan } from './scan.js';
 import { NeedsFullRound, type Scope } from './scope.js';
 import { selectFiles, type Selection, type View } from './selection.js';
@@ -214,7 +214,7 @@ class Sync {
     const { state, marker, problem } = await SyncState.load(files, fresh, known);
     state.uncovered.release(this.options.releases ?? []);
     // The folder's own rules cover these paths again, so the user's next edit of the rules decides.
-    state.uncovered.forget(this.options.isIgnored);
+    state.uncovered.forget((path) => isCovered(path, this.options));
     const last = await registry?.lookUp();
     const cluster = await store.clusterId(false);
     // A client of the course knows no prefix, so its index describes other files.

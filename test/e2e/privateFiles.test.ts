@@ -32,6 +32,14 @@ describe('what is private', function () {
       expect(await isStored('app/garbage/.env')).to.equal(false);
     });
 
+    it('stays local when the user deletes the conflict copy that alone has its rule', async () => {
+      const sync = syncOf('conflict');
+      await server.output(`echo .env >.surfignore; echo secret >.env; ${sync}; echo '*.o' >>.surfignore`);
+      await server.run(`echo other | surfstore put - app/conflict/.surfignore; ${sync}`);
+      await server.expectFailure(`rm .*conflict*; ${sync}`, 0, '--allow uncovered=.env');
+      expect(await isStored('app/conflict/.env')).to.equal(false);
+    });
+
     it('is uploaded once --allow names it', async () => {
       const sync = syncOf('allowed');
       await server.output(`echo '*.key' >.surfignore; echo 1 | tee a.key b.key main.c; ${sync}`);
