@@ -96,12 +96,12 @@ export async function tryMove(
     { file: to, ifRevision: 0, hashlist: file.hashlist },
   ] as const;
   const moveAlone = (): Promise<TransactionOutcome> => store.transact(steps);
-  let mode: number | undefined;
+  let mayBePrivate = true;
   const move = async (): Promise<TransactionOutcome> => {
     const version = versionOf(target) + 1;
     const entries = await movedAttributes(store, file, to, version);
     if (entries.length === 0) return moveAlone();
-    mode = entries[0]?.lines.get(to)?.mode;
+    mayBePrivate = isPrivate(to, entries[0]?.lines.get(to)?.mode);
     const contents = entries.map(encodeEntry);
     const updates = entries.map(({ name, version: last }, at) => {
       const hashes = contents[at]?.map(keyOf) ?? [];
@@ -116,14 +116,11 @@ export async function tryMove(
     if (error instanceof ClientError && error.code === 'denied' && error.outcome === 'notDone')
       return moveAlone();
     if (!(error instanceof ContentError)) throw error;
-    // If the attributes cannot even be read, sync keeps its downloads in their folder private.
-    if (isPrivate(to, mode))
+    if (mayBePrivate)
       throw new ContentError(
-        `${JSON.stringify(from)} is private, and was not renamed, because its permissions cannot be stored: ${error.message}`,
+        `${JSON.stringify(from)} was not renamed, because it may be private, and the permissions in .surfattributes cannot move with it: ${error.message}`,
       );
-    warnOnce(
-      'a file is renamed without its permissions and time, because a block of them cannot be read or stored',
-    );
+    warnOnce('a file is renamed without its permissions and time, because their block cannot be stored');
     return moveAlone();
   };
   const outcome = isExpected ? await move().catch(moveWithoutAttributes) : undefined;
@@ -156,7 +153,7 @@ async function movedAttributes(
   return [{ ...target, lines: new Map([...target.lines, [to, moved]]) }, ...(isSameFolder ? [] : [rest])];
 }
 
-/** Undefined if sync cannot use the entry either. @throws ContentError if a block is missing */
+/** Undefined if sync cannot use the entry either. @throws ContentError if a block is missing, which may be temporary */
 async function readEntry(store: MoveStore, directory: string): Promise<Entry | undefined> {
   const name = attributesEntryOf(directory);
   const [record] = await store.getFiles([name]);

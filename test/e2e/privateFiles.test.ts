@@ -139,12 +139,15 @@ describe('what is private', function () {
       expect(describeTree(server.folder)).to.deep.equal(expected);
     });
 
-    it('is moved with a warning if a block of the attributes is missing', async () => {
+    it('stays where it is while a block of the attributes is missing', async () => {
       await server.write(
         { file: 'app/damaged/a', hashlist: [] },
         { file: 'app/damaged/.surfattributes', hashlist: ['0'.repeat(64)] },
       );
-      await server.expectFailure('surfstore mv app/damaged/a app/damaged/b', 0, 'without its permissions');
+      await server.expectFailure('surfstore mv app/damaged/a app/damaged/b', 1, 'may be private');
+      await server.output(
+        'surfstore rm app/damaged/.surfattributes; surfstore mv app/damaged/a app/damaged/b',
+      );
       expect(await isStored('app/damaged/b')).to.equal(true);
     });
 
@@ -159,7 +162,7 @@ describe('what is private', function () {
       };
       const move = (name: string) => tryMove(full, `app/full/${name}`, `app/full/${name}2`).catch(String);
       expect(await move('open')).to.be.a('number');
-      expect(await move('key')).to.match(/is private, and was not renamed.*no room/);
+      expect(await move('key')).to.match(/was not renamed, because it may be private.*no room/);
       blocks.close();
     });
 
