@@ -24,7 +24,7 @@ export class UncoveredPaths {
 
   async load(): Promise<void> {
     const text = (await readText(this.files, UNCOVERED_FILE)) ?? '';
-    for (const path of text.split(/\r?\n/)) if (path !== '') this.paths.set(keyOf(path), path);
+    for (const path of text.split(/[\r\n]/)) if (path !== '') this.paths.set(keyOf(path), path);
   }
 
   /** The uncovered path that is this one, or a folder above it. */
@@ -69,7 +69,7 @@ export function uncoveredWarning(path: string): string {
   );
 }
 
-/** Rules match in any letter case, and a disk may change the spelling of a name. */
+/** Rules match in any letter case, and a disk may change the spelling of a name. An editor may add spaces to a line. */
 function keyOf(path: string): string {
-  return foldedName(path.replace(/\/$/, ''));
+  return foldedName(path.trimEnd().replace(/\/$/, ''));
 }

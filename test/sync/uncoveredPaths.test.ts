@@ -37,6 +37,14 @@ describe('a path that rules from the store uncover', () => {
     return notes;
   }
 
+  it('stays local after an editor has saved the list of such paths', async () => {
+    store.write('.surfignore', null);
+    await sync();
+    await a.write('.surfstore/uncovered', '\uFEFFother\r.env \r');
+    await sync();
+    expect(store.read('.env')).to.equal(undefined);
+  });
+
   for (const [change, rules] of [
     ['overwritten', 'garbage'],
     ['deleted', null],
