@@ -245,9 +245,10 @@ describe('the sources of files.write', () => {
   });
 
   it('fails if the program reads from the stream during the write', async () => {
-    const source = createReadStream(fileOf(large));
+    const source = new PassThrough();
     const failure = expectRefusal(source);
-    await buffer(source).catch(() => undefined);
+    // In the same turn, because a write that is first to get every chunk rightly succeeds.
+    source.end('stolen and the rest').read(6);
     expect(await failure).to.be.instanceOf(TypeError);
   });
 });
