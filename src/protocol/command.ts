@@ -10,6 +10,9 @@ export const LEVEL = 4;
 /** The feature level of `configuration` entries, and so of membership changes. */
 export const MEMBERSHIP_LEVEL = 2;
 
+/** The feature level of values that need no escaping in the log, and of the higher default limit of the state. */
+export const CAPACITY_LEVEL = 5;
+
 /** A `raiseLevel` command, or the first chunk of a snapshot, whose first record names its level. */
 const NAMES_LEVEL = /^(?:\{"type":"raiseLevel",|\[\{)"level":(\d+)[,}]/;
 
