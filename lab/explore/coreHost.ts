@@ -1,6 +1,6 @@
 import { RaftCore } from '../../src/raft/core.js';
 import type { RequestedChange } from '../../src/raft/membership/configuration.js';
-import { answersRequest, type Input, type StorageBatch } from '../../src/raft/output.js';
+import { answersRequest, type Input, type ReceivedChunk, type StorageBatch } from '../../src/raft/output.js';
 import { isRequest, type RequestMessage, type ResponseMessage, type Snapshot } from '../../src/raft/types.js';
 import { ELECTION_TICKS } from './fields.js';
 import { COMMAND, Host, type AwaitedRequest } from './host.js';
@@ -24,6 +24,8 @@ const slots: Readonly<Record<RequestMessage['type'], number>> = {
 export class CoreHost extends Host {
   private running: RaftCore | undefined;
   private calls = 0;
+  /** They follow from the core's incoming snapshot. */
+  private chunks: readonly string[] = [];
 
   get core(): RaftCore | undefined {
     return this.running;
@@ -53,7 +55,7 @@ export class CoreHost extends Host {
       else if (request !== undefined) this.reply(request, message);
     }
     if (request !== undefined && !answersRequest(output)) this.reply(request, null);
-    if (output.received !== null) this.staging.push(output.received);
+    if (output.received !== null) this.collect(output.received);
     if (output.installed !== null) this.install([...output.installed.chunks], output.installed.last.index);
     for (const entry of output.committed) this.apply(entry);
   }
@@ -114,6 +116,11 @@ export class CoreHost extends Host {
 
   protected driverFacts(): null {
     return null;
+  }
+
+  private collect({ snapshot, number, isLast, data }: ReceivedChunk): void {
+    this.chunks = [...this.chunks.slice(0, number), data];
+    if (isLast) this.staging.push({ ...snapshot, chunks: this.chunks });
   }
 
   private sendRequest(request: RequestMessage): void {

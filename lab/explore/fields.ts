@@ -76,7 +76,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
   },
   RaftState: {
     ...all('kept', 'term', 'votedFor', 'log', 'snapshot', 'commitIndex', 'applyingIndex', 'role', 'leaderId'),
-    ...all('kept', 'electionTimer', 'isDiskSlow'),
+    ...all('kept', 'electionTimer', 'isDiskSlow', 'isLoading'),
     ...all('ignored', 'config', 'peers', 'majority', 'draft', 'changes', 'leaderHeardAt', 'persistedBatch'),
     ...all('ignored', 'configuration', 'configurationEntry'),
     ...all({ as: writesUntil }, 'batchNumber', 'voteBatch'),
@@ -158,7 +158,9 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
   },
   RaftLog: {
     ...all('kept', 'entries', 'base', 'stable'),
-    ...all('ignored', 'membershipEntries', 'completedBatch'),
+    ...all('ignored', 'membershipEntries', 'completedBatch', 'heldBytes'),
+    // No model releases entries from memory.
+    ...all('ignored', 'released', 'page'),
     barrier: {
       as: ({ batch, index }: { batch: number; index: number }, core) =>
         writesUntil(batch, core) === 0 ? null : [writesUntil(batch, core), index],

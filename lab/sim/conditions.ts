@@ -29,6 +29,7 @@ export const allConditions = [
   'history',
   'etcd',
   'settings',
+  'smallHeaps',
 ] as const;
 export type Condition = (typeof allConditions)[number];
 
@@ -56,6 +57,7 @@ const DISKLESS_FORK = 10;
 const REVISIONS_FORK = 11;
 const MEMBERS_FORK = 12;
 const SETTINGS_FORK = 13;
+const HEAPS_FORK = 14;
 
 /** A plan with some of these conditions in it, each from its own random stream. */
 export function withConditions(plan: Plan, conditions: readonly Condition[], random: Prng): Plan {
@@ -75,6 +77,10 @@ export function withConditions(plan: Plan, conditions: readonly Condition[], ran
   if (has('revisions') || has('history') || has('etcd'))
     wider = withRevisions(wider, random.fork(REVISIONS_FORK), has);
   if (has('members')) wider = withMembershipChanges(wider, random.fork(MEMBERS_FORK));
+  if (has('smallHeaps')) {
+    const heldBytesMax = random.fork(HEAPS_FORK).pick([0, 300, 3_000]);
+    wider = { ...wider, snapshots: { ...wider.snapshots, heldBytesMax } };
+  }
   if (has('liveness')) wider = { ...wider, isLivenessJudged: true };
   return has('settings') ? withSettings(wider, random.fork(SETTINGS_FORK)) : wider;
 }

@@ -42,6 +42,8 @@ export interface SnapshotPlan {
   readonly entriesMax: number;
   readonly chunkChars: number;
   readonly tailEntriesMax: number;
+  /** With this, servers read older entries back from their disks, and often drop their state to load a snapshot. */
+  readonly heldBytesMax?: number;
 }
 
 /** The clients of history and leases. */

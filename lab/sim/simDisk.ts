@@ -1,4 +1,6 @@
+import { entryBytes, isMembershipEntry } from '../../src/raft/log.js';
 import type { StorageBatch } from '../../src/raft/output.js';
+import { TermRuns } from '../../src/raft/termRuns.js';
 import type { Entry, EntryId, HardState, Identity, Snapshot, MemberStatus } from '../../src/raft/types.js';
 import { StagedSnapshots } from '../../src/server/storage/storage.js';
 import { nothingStored, type Storage, type StoredState } from '../../src/node/storage.js';
@@ -6,6 +8,9 @@ import type { Prng } from './prng.js';
 import { SafetyViolation, type FormerDirectory } from './safety.js';
 import type { SimHost } from './simHost.js';
 import { fillsSlot, isConfiguration, votersIn } from './voters.js';
+
+const PAGE_ENTRIES_MAX = 40;
+const READ_MS_MAX = 10;
 
 /** The log on a simulated disk. It also keeps the compacted entries, which the safety checker still needs. */
 export class DiskLog {
@@ -228,15 +233,18 @@ export class SimDisk {
     for (let left = count; left > 0 && this.writes.length > 0; left -= 1) this.finishWrites(1);
   }
 
-  /** The storage of one process on this disk. */
-  open(host: SimHost): Storage {
+  /** The storage of one process on this disk. @param heldBytesMax as in an `EntryReader`, if there is to be one */
+  open(host: SimHost, heldBytesMax?: number): Storage {
     const isSlow = this.behaviour.isSlow ?? this.syncMaxMs > 2;
     return {
       isSlow,
+      ...(heldBytesMax !== undefined && {
+        reader: { heldBytesMax, read: (from, done) => this.read(host, from, (page) => done(null, page)) },
+      }),
       persist: (batch, done) => this.persist(host, batch, done),
       stage: (snapshot, done) =>
         this.begin({ host, staged: snapshot, done: (error) => done(error, snapshot) }),
-      load: (done) => this.whenIdle((error) => done(error, this.stored())),
+      load: (done) => this.whenIdle((error) => done(error, this.stored(heldBytesMax !== undefined))),
       close: (done) => this.whenIdle(() => done()),
     };
   }
@@ -284,9 +292,24 @@ export class SimDisk {
     if (directory !== null) this.formerDirectories.push({ directory, durableLog: [...this.durableLog] });
   }
 
-  private stored(): StoredState {
-    const { hardState, identity, snapshot, durable } = this;
-    return { hardState, identity, snapshot, base: durable.base, entries: durable.kept };
+  /** @param releasesEntries whether the log is loaded without a random number of its first entries */
+  private stored(releasesEntries: boolean): StoredState {
+    const { hardState, identity, snapshot } = this;
+    const { base, kept: entries } = this.durable;
+    if (!releasesEntries) return { hardState, identity, snapshot, base, entries };
+    const first = entries.splice(0, this.random.between(0, entries.length));
+    const released = {
+      terms: TermRuns.after(base).append(first),
+      membershipEntries: first.filter(isMembershipEntry),
+      bytes: first.reduce((sum, entry) => sum + entryBytes(entry), 0),
+    };
+    return { hardState, identity, snapshot, base, released, entries };
+  }
+
+  /** The page is read at once and arrives later, when the log may have changed. */
+  private read(host: SimHost, from: number, done: (page: readonly Entry[]) => void): void {
+    const page = this.durableLog.slice(from - 1, from - 1 + this.random.between(1, PAGE_ENTRIES_MAX));
+    host.after(READ_MS_MAX * this.random.next(), () => done(page));
   }
 
   private persist(host: SimHost, batch: StorageBatch, done: (error: Error | null) => void): void {

@@ -18,6 +18,7 @@ import type { Command } from '../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState, StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/node/stateMachine.js';
+import type { SnapshotPlan } from './plan.js';
 import type { Prng } from './prng.js';
 import { levelToOpen, versionOfLevel, versionWithoutLevels, type ServerVersion } from './versions.js';
 import type { FormerDirectory, WatchedServer } from './safety.js';
@@ -39,7 +40,7 @@ export interface SimServerSettings {
   readonly electionMinTicks: number;
   readonly exchange: ExchangeSettings;
   readonly waitingCallsMax: number;
-  readonly snapshots: SnapshotPolicy;
+  readonly snapshots: SnapshotPolicy & Pick<SnapshotPlan, 'heldBytesMax'>;
   readonly sessionsMax: number;
   /** As `--level-after`. @default servers have no levels */
   readonly levelAfterMs?: number | undefined;
@@ -276,7 +277,8 @@ export class SimServer implements WatchedServer, AtPlace {
         id: this.id,
         servers: this.editedFile ?? Array.from({ length: settings.serverCount }, (_, id) => id),
       },
-      storage: this.disk.open(host),
+      storage: this.disk.open(host, settings.snapshots.heldBytesMax),
+      lacksRoomForSnapshot: () => settings.snapshots.heldBytesMax !== undefined && pieces.next() < 0.5,
       transport: this.network.transportFor(this, host, settings.exchange),
       stateMachine: this.watched(state),
       ticker: new GridTicker(settings.tickMs, host.clock, settings.deferredTicksMax),
@@ -372,6 +374,7 @@ export class SimServer implements WatchedServer, AtPlace {
         this.events.lifecycle(this.place, state);
         follow();
       },
+      stateDropped: follow,
       snapshotTaken: ({ index }) => this.events.snapshotTaken(this.place, index),
       snapshotInstalled: ({ index }) => this.events.snapshotReceived?.(this.place, index),
       snapshotUnusable: (error) => this.events.broken(error),
@@ -397,6 +400,7 @@ export class SimServer implements WatchedServer, AtPlace {
         return result;
       },
       snapshot: (chunkChars) => state.snapshot(chunkChars),
+      drop: () => state.drop(),
       load: () => {
         const loader = state.load();
         return {

@@ -1,4 +1,5 @@
-import type { StoredState } from '../node/storage.js';
+import { promisify } from 'node:util';
+import type { EntryReader, StoredState } from '../node/storage.js';
 import { boundIdentity } from '../raft/membership/bootstrap.js';
 import { recoveredConfiguration } from '../raft/membership/configuration.js';
 import type { Identity, NodeId, Snapshot } from '../raft/types.js';
@@ -22,15 +23,20 @@ interface Recovery {
  * @param firstRevision replaces the clock as the source of new revisions
  * @throws BackupError
  */
-export function recoveryOf(
+export async function recoveryOf(
   stored: StoredState,
   server: NodeId,
   servers: readonly NodeId[],
-  firstRevision?: number,
-): Recovery {
+  {
+    firstRevision,
+    reader,
+  }: { readonly firstRevision?: number | undefined; readonly reader?: EntryReader } = {},
+): Promise<Recovery> {
   const state = stateOf(stored.snapshot);
   const committed = state.revisions.isEnabled ? state.revisions.current : 0;
   // The entries keep their old revisions while they are applied, because their conditions name those.
+  while (reader !== undefined && state.lastApplied < (stored.released?.terms.lastIndex ?? 0))
+    for (const entry of await promisify(reader.read)(state.lastApplied + 1)) state.apply(entry);
   for (const entry of stored.entries) if (entry.index > state.lastApplied) state.apply(entry);
   // A directory that has never taken part in an election has term 0, which no entry may have.
   const term = Math.max(1, stored.hardState.term);

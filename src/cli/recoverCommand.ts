@@ -60,7 +60,7 @@ async function run(
       return;
     }
     const members = withoutPlaceholders(cluster.servers).map(({ id }) => id);
-    const recovery = recoveryOf(stored, server.id, members, firstRevision);
+    const recovery = await recoveryOf(stored, server.id, members, { firstRevision, reader: storage.reader });
     await writeFirstSnapshot(storage, recovery.snapshot, recovery.identity);
     print(historyText(recovery.firstRevision, recovery.level));
     print(whatToDo(server.id, members.length));
@@ -80,8 +80,8 @@ function restoreOwnership(dataDir: string): void {
   }
 }
 
-function description({ hardState, identity, snapshot, base, entries }: StoredState): string {
-  const last = entries.at(-1) ?? base;
+function description({ hardState, identity, snapshot, base, released, entries }: StoredState): string {
+  const last = entries.at(-1) ?? released?.terms.last ?? base;
   return [
     `cluster ${identity?.cluster ?? 'without an id'}, term ${hardState.term}, log up to entry ${last.index} of term ${last.term}` +
       (snapshot === null ? '' : `, snapshot up to entry ${snapshot.last.index}`),

@@ -54,6 +54,8 @@ export interface NodeListener {
   diskSlow?(ticks: number): void;
   /** A snapshot of the local state machine is stored, and the entries that it covers are dropped. */
   snapshotTaken?(last: EntryId): void;
+  /** The state machine has dropped its contents to make room for a leader's snapshot, and serves no calls meanwhile. */
+  stateDropped?(last: EntryId): void;
   /** The state machine was replaced by a leader's snapshot. */
   snapshotInstalled?(last: EntryId, chunks: number): void;
   /** A received snapshot cannot be decoded by the state machine. */
@@ -105,6 +107,7 @@ export function listeners(
     identityChanged: toAll('identityChanged'),
     diskSlow: toAll('diskSlow'),
     snapshotTaken: toAll('snapshotTaken'),
+    stateDropped: toAll('stateDropped'),
     snapshotInstalled: toAll('snapshotInstalled'),
     snapshotUnusable: toAll('snapshotUnusable'),
     failed: toAll('failed'),

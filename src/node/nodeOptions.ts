@@ -34,6 +34,8 @@ export interface RaftNodeOptions<Result> extends GroupOptions {
   readonly waitingCallsMax: number;
   /** While this server is the leader, refuses commands that would exceed the state size limit. Unlimited if omitted. */
   readonly stateLimit?: Pick<StateLimit, 'reserve'>;
+  /** Whether the state machine must drop its contents before more of a leader's snapshot is loaded. @default never */
+  readonly lacksRoomForSnapshot?: () => boolean;
   readonly listener?: NodeListener;
 }
 

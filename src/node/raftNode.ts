@@ -24,7 +24,7 @@ import type { StoredState } from './storage.js';
 import { CutLinks } from './cutLinks.js';
 import type { PeerRequestHandler } from './transport.js';
 import { GroupCommit } from './groupCommit.js';
-import { notTaken, ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
+import { loadingSnapshot, notTaken, ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
 import { errorOf } from '../util/errors.js';
 import type { NodeListener } from './listener.js';
 import { Lifecycle, REPLACED, type DownState } from './lifecycle.js';
@@ -59,6 +59,8 @@ export class RaftNode<Result> implements PeerRequestHandler {
   /** Client requests, which are passed to the core in batches. */
   private readonly proposals: GroupCommit<Proposal>;
   private readonly reads: GroupCommit<ReadRequest>;
+  /** The first index of each read of released entries that is in flight. */
+  private readonly entryReads = new Set<number>();
   private queue: QueuedInput[] = [];
   private draining = false;
   private core: RaftCore | undefined;
@@ -99,7 +101,9 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.snapshots = new Snapshots(
       { ...options, listener, policy: options.snapshots },
       {
-        staged: (snapshot) => this.post({ type: 'snapshotStaged', snapshot }),
+        staged: (snapshot, needsLoading = false) =>
+          this.post({ type: 'snapshotStaged', snapshot, needsLoading }),
+        loaded: () => this.post({ type: 'snapshotLoaded' }),
         unusable: () => this.post({ type: 'snapshotUnusable' }),
         failed: (error) => this.fail(error),
       },
@@ -131,9 +135,10 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return this.core?.knownLeader ?? null;
   }
 
-  /** @throws ServiceError when this server is down, for any reason */
+  /** @throws ServiceError when this server is down, for any reason, or has no state to serve its clients from */
   requireRunning(): void {
     this.lifecycle.requireRunning();
+    if (this.snapshots.isLoading) throw loadingSnapshot();
   }
 
   /** The index of the last entry applied to the state machine. */
@@ -224,13 +229,17 @@ export class RaftNode<Result> implements PeerRequestHandler {
   /** @throws ServiceError when this server is down, for any reason */
   receive(request: RequestMessage, reply: Reply): void {
     this.cutLinks.deliver(request.from, () => {
-      this.requireRunning();
+      this.lifecycle.requireRunning();
       this.peers.called(request.from);
-      this.post(
-        { type: 'receive', message: this.isShuttingDown ? withoutTransferRequest(request) : request },
-        reply,
-      );
+      this.post({ type: 'receive', message: this.acceptedPartOf(request) }, reply);
     });
+  }
+
+  /** A chunk that the storage has no time for counts as a poll, so the leader sends it again at its next heartbeat. */
+  private acceptedPartOf(request: RequestMessage): RequestMessage {
+    if (request.type === 'heartbeat' && this.isShuttingDown) return { ...request, handOver: undefined };
+    const isRefused = request.type === 'installSnapshot' && this.snapshots.isBacklogged;
+    return isRefused ? { ...request, chunk: request.chunkCount, data: '' } : request;
   }
 
   /** Reports evidence that this peer is down. It has an effect only if the peer is the leader. */
@@ -333,6 +342,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.queue = [];
     for (const groups of [this.proposals, this.reads]) groups.clear();
     this.persistQueue.reset();
+    this.entryReads.clear();
     this.snapshots.cancel();
     this.peers.reset();
     // As when a process exits, closing the connections lets the peers notice immediately, without a timeout.
@@ -360,10 +370,11 @@ export class RaftNode<Result> implements PeerRequestHandler {
 
   /** Starts the core. Returns an error if the stored state is inconsistent. */
   private run(raft: RaftConfig, stored: StoredState, presumeLeader: boolean): Error | null {
-    const { randomElectionTicks, generateId, ticker } = this.options;
+    const { randomElectionTicks, generateId, ticker, storage } = this.options;
+    const config = { ...raft, heldBytesMax: storage.reader?.heldBytesMax ?? Infinity };
     const past = { ...stored, applied: this.lastApplied, presumeLeader };
     try {
-      this.core = new RaftCore(raft, past, randomElectionTicks, generateId);
+      this.core = new RaftCore(config, past, randomElectionTicks, generateId);
     } catch (error) {
       return errorOf(error);
     }
@@ -421,15 +432,29 @@ export class RaftNode<Result> implements PeerRequestHandler {
     if (this.lifecycle.state !== 'running') return;
     output.messages.forEach(deliver);
     if (reply !== undefined && !answersRequest(output)) this.answer(reply, null);
+    for (const index of output.entriesWanted) this.readEntries(index);
     this.applyAndSettle(output);
     if (output.leadershipTransferResult !== null) this.endLeadershipTransfer(output.leadershipTransferResult);
     if (input.type === 'snapshotStaged') this.snapshots.settled(input.snapshot);
   }
 
+  private readEntries(from: number): void {
+    const { entryReads, lifecycle } = this;
+    const { epoch } = lifecycle;
+    if (entryReads.has(from)) return;
+    entryReads.add(from);
+    this.options.storage.reader?.read(from, (error, entries) => {
+      if (error !== null) this.fail(error);
+      if (epoch !== lifecycle.epoch) return;
+      entryReads.delete(from);
+      this.post({ type: 'entriesRead', entries });
+    });
+  }
+
   private applyAndSettle(output: Output): void {
     const { pending, options } = this;
     for (const { request, entry } of output.accepted) pending.accepted(request, entry);
-    this.snapshots.onOutput(output);
+    this.snapshots.onOutput(output, this.core?.isReceivingSnapshot === true);
     for (const entry of output.committed) pending.entryApplied(entry, options.stateMachine.apply(entry));
     if (output.committed.length > 0) this.listener.applied?.(output.committed.length);
     this.snapshots.applied(output.committed);
@@ -474,8 +499,4 @@ export class RaftNode<Result> implements PeerRequestHandler {
       throw error;
     }
   }
-}
-
-function withoutTransferRequest(request: RequestMessage): RequestMessage {
-  return request.type === 'heartbeat' ? { ...request, handOver: undefined } : request;
 }

@@ -36,7 +36,7 @@ export function whyNotReady(
     return `no leader: this server knows of none${cutOff ?? '; a majority may be down, or an election in progress'}`;
   const denial = deniedCalls?.get(core.leader);
   if (denial !== undefined) return `no leader: this server cannot call server ${core.leader}: ${denial}`;
-  if (lastApplied < core.leaderCommit)
-    return `catching up: ${lastApplied} of ${core.leaderCommit} entries are applied here`;
+  const target = Math.max(core.leaderCommit, core.releasedIndex);
+  if (lastApplied < target) return `catching up: ${lastApplied} of ${target} entries are applied here`;
   return undefined;
 }

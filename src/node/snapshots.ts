@@ -2,11 +2,12 @@ import { entryBytes } from '../raft/log.js';
 import type { Output } from '../raft/output.js';
 import type { Entry, Snapshot, EntryId, SnapshotChunks } from '../raft/types.js';
 import type { Sliced } from '../wire/slices/sliced.js';
-import type { StateMachine, SnapshotReader, SnapshotLoader } from './stateMachine.js';
+import type { StateMachine, SnapshotReader } from './stateMachine.js';
 import type { Storage, StoredState, StreamedSnapshot } from './storage.js';
 import { type Defer, inPieces } from './clock.js';
-import { errorOf } from '../util/errors.js';
 import type { NodeListener } from './listener.js';
+import { advance, ReencodedChunks } from './snapshotChunks.js';
+import { SnapshotLoading, SnapshotReceiver } from './snapshotReceiver.js';
 
 /** The parts of a node that snapshots use. */
 interface SnapshotParts {
@@ -15,11 +16,13 @@ interface SnapshotParts {
   readonly storage: Storage;
   readonly defer: Defer;
   readonly listener: NodeListener;
+  readonly lacksRoomForSnapshot?: () => boolean;
 }
 
 /** Events for the core. */
 interface SnapshotEvents {
-  staged(snapshot: Snapshot): void;
+  staged(snapshot: Snapshot, needsLoading?: boolean): void;
+  loaded(): void;
   unusable(): void;
   failed(error: Error): void;
 }
@@ -44,8 +47,13 @@ export class Snapshots {
       (snapshot) => storage.stage(snapshot, this.whenStaged()),
       storage.stageStream && ((snapshot, done) => storage.stageStream?.(snapshot, this.whenStaged(done))),
     );
-    this.receiver = new SnapshotReceiver(stateMachine, storage, defer, {
-      ready: (snapshot) => events.staged(snapshot),
+    this.receiver = new SnapshotReceiver(parts, {
+      ready: (snapshot, needsLoading) => events.staged(snapshot, needsLoading),
+      dropped: ({ last }) => listener.stateDropped?.(last),
+      installed: ({ last, chunks }, wasDropped) => {
+        listener.snapshotInstalled?.(last, chunks.length);
+        if (wasDropped) events.loaded();
+      },
       unusable: (error) => {
         listener.snapshotUnusable?.(error);
         events.unusable();
@@ -54,46 +62,55 @@ export class Snapshots {
     });
   }
 
+  /** Whether the state machine has dropped its contents, and is loading a leader's snapshot. */
+  get isLoading(): boolean {
+    return this.receiver.isLoading;
+  }
+
+  /** Whether the storage has to write the chunks that were received before it can take another. */
+  get isBacklogged(): boolean {
+    return this.receiver.isBacklogged;
+  }
+
   /**
    * Loads the stored snapshot if the state machine is behind it, as it is in a new process.
    *
    * @param done may be called before this returns
    */
-  recover({ snapshot, entries }: StoredState, done: (error: Error | null) => void): void {
+  recover({ snapshot, released, entries }: StoredState, done: (error: Error | null) => void): void {
     const { stateMachine, defer } = this.parts;
     const isBehind = snapshot !== null && snapshot.last.index > stateMachine.lastApplied;
     const ready = (): void => {
       const covered = snapshot?.last.index ?? 0;
       const isApplied = ({ index }: Entry): boolean => index > covered && index <= stateMachine.lastApplied;
-      this.taker.reset(snapshot, entries.filter(isApplied));
+      this.taker.reset(snapshot, [...(released?.membershipEntries ?? []), ...entries].filter(isApplied));
+      if (released !== undefined && stateMachine.lastApplied > covered) this.taker.noteBytes(released.bytes);
       done(null);
     };
     if (!isBehind) {
       ready();
       return;
     }
-    this.cancelRecovery = loadSnapshot(snapshot, stateMachine, defer, (error, loader) => {
-      if (error !== null) {
-        done(error);
-        return;
-      }
-      loader.install(snapshot.last.index);
+    const loading = new SnapshotLoading(snapshot, stateMachine.load(), defer);
+    this.cancelRecovery = () => loading.cancel();
+    loading.load(done, () => {
+      // The loader refers to the state that it has built, which a later snapshot must be able to free.
+      this.cancelRecovery = () => undefined;
+      loading.install();
       ready();
     });
   }
 
   /** Handles the snapshots in a step's output, before its entries are applied. */
-  onOutput({ received, installed, batch }: Output): void {
+  onOutput({ received, installed, batch }: Output, isReceiving: boolean): void {
     const { listener } = this.parts;
-    if (received !== null) {
-      // The received snapshot is newer than any that could be taken locally in the meantime.
-      this.taker.cancel();
-      this.receiver.begin(received);
-    }
+    // The received snapshot is newer than any that could be taken locally in the meantime.
+    if (received?.isLast === true) this.taker.cancel();
+    if (received !== null) this.receiver.add(received);
+    else if (!isReceiving) this.receiver.abandon();
     if (installed !== null) {
-      this.receiver.install(installed);
       this.taker.reset(installed, []);
-      listener.snapshotInstalled?.(installed.last, installed.chunks.length);
+      this.receiver.install(installed);
     } else if (batch !== null && batch.snapshot !== null) {
       listener.snapshotTaken?.(batch.snapshot);
     }
@@ -109,7 +126,8 @@ export class Snapshots {
     const last = entries.at(-1);
     if (last === undefined) return;
     for (const entry of entries) this.taker.note(entry);
-    this.taker.takeIfDue(last);
+    // A snapshot that waited for the storage would keep the old state in memory while the leader's is loaded.
+    if (!this.receiver.isStreaming) this.taker.takeIfDue(last);
   }
 
   /** Cancels all snapshot work in progress. */
@@ -173,8 +191,12 @@ export class SnapshotTaker {
   /** Counts an applied entry towards the next snapshot. */
   note(entry: Entry): void {
     this.entries += 1;
-    this.bytes += entryBytes(entry);
+    this.noteBytes(entryBytes(entry));
     if (entry.kind === 'configuration') this.configuration = entry;
+  }
+
+  noteBytes(bytes: number): void {
+    this.bytes += bytes;
   }
 
   /** Starts a snapshot up to `last`, the last applied entry, if one is due and none is in progress. */
@@ -239,15 +261,6 @@ export class SnapshotTaker {
 /** Longer chunks stay in memory: they are requested inside a step, where re-encoding would delay heartbeats. */
 const REMADE_CHARS_MAX = 1024 * 1024;
 
-/** The number of slices of a long chunk that are processed per event-loop iteration: a few milliseconds of work. */
-const SLICES_PER_TURN = 4;
-
-function advance<Result>(work: Sliced<Result>): IteratorResult<undefined, Result> {
-  let slice = work.next();
-  for (let done = 1; done < SLICES_PER_TURN && slice.done !== true; done += 1) slice = work.next();
-  return slice;
-}
-
 function* nextChunk(reader: SnapshotReader): Sliced<string | undefined> {
   return reader.nextInSlices === undefined ? reader.next().value : yield* reader.nextInSlices();
 }
@@ -265,150 +278,9 @@ async function* chunksOf(reader: SnapshotReader, defer: Defer): AsyncIterable<st
   }
 }
 
-function* addChunk(loader: SnapshotLoader, chunk: string): Sliced<void> {
-  if (loader.addInSlices === undefined) loader.add(chunk);
-  else yield* loader.addInSlices(chunk);
-}
-
-/**
- * Chunks that are re-encoded on every access. They share values with the state, so an in-memory snapshot needs little
- * extra memory until those values are overwritten.
- */
-class ReencodedChunks implements SnapshotChunks {
-  chars = 0;
-  private readonly makers: (() => string)[] = [];
-
-  get length(): number {
-    return this.makers.length;
-  }
-
-  add(chars: number, make: () => string): void {
-    this.chars += chars;
-    this.makers.push(make);
-  }
-
-  at(index: number): string | undefined {
-    return this.makers.at(index)?.();
-  }
-
-  *[Symbol.iterator](): IterableIterator<string> {
-    for (const make of this.makers) yield make();
-  }
-}
-
 function sizeOf(chunks: SnapshotChunks): number {
   if (chunks.chars !== undefined) return chunks.chars;
   let size = 0;
   for (const chunk of chunks) size += chunk.length;
   return size;
-}
-
-/** The outcomes of a snapshot's preparation. */
-interface ReceiverEvents {
-  /** The snapshot is durable, and ready to be installed. */
-  ready(snapshot: Snapshot): void;
-  /** The state machine cannot decode the snapshot. */
-  unusable(error: Error): void;
-  /** The storage failed; the node cannot recover from that. */
-  failed(error: Error): void;
-}
-
-/** Prepares a leader's snapshot for installation by staging it in the storage and decoding it, concurrently. */
-export class SnapshotReceiver {
-  private giveUp: (() => void) | undefined;
-  private loader: SnapshotLoader | undefined;
-  private current: Snapshot | undefined;
-
-  constructor(
-    private readonly stateMachine: Pick<StateMachine<unknown>, 'load'>,
-    private readonly storage: Pick<Storage, 'stage'>,
-    private readonly defer: Defer,
-    private readonly events: ReceiverEvents,
-  ) {}
-
-  begin(snapshot: Snapshot): void {
-    this.cancel();
-    this.current = snapshot;
-    let isGivenUp = false;
-    let stored: Snapshot | null = null;
-    const readyIfBoth = (): void => {
-      if (stored !== null && this.loader !== undefined) this.events.ready(stored);
-    };
-    const stopLoading = loadSnapshot(snapshot, this.stateMachine, this.defer, (error, loader) => {
-      if (error !== null) {
-        this.cancel();
-        this.events.unusable(error);
-        return;
-      }
-      this.loader = loader;
-      readyIfBoth();
-    });
-    this.giveUp = () => {
-      isGivenUp = true;
-      stopLoading();
-    };
-    this.storage.stage(snapshot, (error, staged) => {
-      if (error !== null) this.events.failed(error);
-      else if (!isGivenUp) {
-        stored = staged;
-        this.current = staged;
-        readyIfBoth();
-      }
-    });
-  }
-
-  /** Replaces the contents of the state machine by the prepared snapshot. */
-  install({ last }: Snapshot): void {
-    const { loader } = this;
-    if (loader === undefined) throw new Error(`no snapshot up to entry ${last.index} is ready`);
-    this.cancel();
-    loader.install(last.index);
-  }
-
-  /** Discards this snapshot, whether in progress or ready. Any other snapshot is kept. */
-  forget(snapshot: Snapshot): void {
-    if (this.current === snapshot) this.cancel();
-  }
-
-  /** Discards the current snapshot, whether in progress or ready. */
-  cancel(): void {
-    this.giveUp?.();
-    this.giveUp = undefined;
-    this.loader = undefined;
-    this.current = undefined;
-  }
-}
-
-/**
- * Decodes a snapshot chunk by chunk, without changing the state machine.
- * @param done receives the loader when it is ready to be installed, or the error in the snapshot
- * @returns a function that cancels the loading
- */
-function loadSnapshot(
-  snapshot: Snapshot,
-  stateMachine: Pick<StateMachine<unknown>, 'load'>,
-  defer: Defer,
-  done: (error: Error | null, loader: SnapshotLoader) => void,
-): () => void {
-  const loader = stateMachine.load();
-  let next = 0;
-  let adding: Sliced<void> | undefined;
-  return inPieces(defer, () => {
-    if (adding === undefined) {
-      const chunk = snapshot.chunks.at(next);
-      next += 1;
-      if (chunk === undefined) {
-        done(null, loader);
-        return false;
-      }
-      adding = addChunk(loader, chunk);
-    }
-    try {
-      if (advance(adding).done === true) adding = undefined;
-      return true;
-    } catch (error) {
-      done(errorOf(error), loader);
-      return false;
-    }
-  });
 }

@@ -11,6 +11,11 @@ export interface SnapshotLoader {
   /** An incremental version of `add`, for a chunk that may be long. */
   addInSlices?(chunk: string): Sliced<void>;
   /**
+   * Validates a later chunk as far as that is possible without keeping it.
+   * @throws SnapshotError
+   */
+  check?(chunk: string): Sliced<void>;
+  /**
    * Atomically replaces the contents of the state machine. `lastApplied` is the index of the last entry that the
    * snapshot covers.
    */
@@ -46,4 +51,6 @@ export interface StateMachine<Result> {
   snapshot(chunkChars: number): SnapshotReader;
   /** Begins to load a snapshot. */
   load(): SnapshotLoader;
+  /** Frees the memory of the contents, which must be neither read nor changed until a snapshot is installed. */
+  drop?(): void;
 }

@@ -1,3 +1,4 @@
+import type { ReleasedEntries } from '../raft/log.js';
 import type { StorageBatch } from '../raft/output.js';
 import type { Entry, EntryId, HardState, Identity, Snapshot } from '../raft/types.js';
 
@@ -11,6 +12,8 @@ export interface StoredState {
   readonly identity: Identity | null;
   readonly snapshot: Snapshot | null;
   readonly base: EntryId;
+  /** Present if `entries` is only the end of the log. {@link Storage.reader} reads the entries before it. */
+  readonly released?: ReleasedEntries;
   readonly entries: readonly Entry[];
 }
 
@@ -23,6 +26,17 @@ export const nothingStored: StoredState = Object.freeze({
   entries: [],
 });
 
+/** Reads durable entries back, so that the core need not keep them in memory. */
+export interface EntryReader {
+  /** The size of the committed entries that should stay in memory. */
+  readonly heldBytesMax: number;
+  /** Reads some consecutive entries, beginning with `from`; none if that entry has been compacted away. */
+  readonly read: (from: number, done: (error: Error | null, entries: readonly Entry[]) => void) => void;
+}
+
+/** Thrown by the chunks of a streamed snapshot that will never be complete. */
+export class SnapshotAbandoned extends Error {}
+
 /**
  * Where a server keeps its term, vote, log and snapshot.
  *
@@ -33,6 +47,8 @@ export const nothingStored: StoredState = Object.freeze({
 export interface Storage {
   /** Whether most writes take longer than a message to another server. @default false */
   readonly isSlow?: boolean;
+  /** Without it, the core holds the whole log in memory. */
+  readonly reader?: EntryReader;
   persist(batch: StorageBatch, done: (error: Error | null) => void): void;
   /**
    * Writes a new snapshot incrementally, without replacing the stored one or blocking batches. `done` is called once
@@ -41,7 +57,10 @@ export interface Storage {
    * that end no later than that entry are then discarded, and a restart discards all that never took effect.
    */
   stage(snapshot: Snapshot, done: (error: Error | null, staged: Snapshot) => void): void;
-  /** Like `stage`, for a storage that keeps no chunk in memory. It saves encoding a local snapshot twice. */
+  /**
+   * Like `stage`, for a storage that keeps no chunk in memory. After {@link SnapshotAbandoned}, what was written is
+   * discarded, and `done` is not called.
+   */
   stageStream?(snapshot: StreamedSnapshot, done: (error: Error | null, staged: Snapshot) => void): void;
   /** Reads back everything submitted so far, once it is durable; a new storage yields `nothingStored`. */
   load(done: (error: Error | null, stored: StoredState) => void): void;

@@ -125,3 +125,8 @@ export function cutOffText(peers: readonly NodeId[]): string {
   const whom = `${peers.length === 1 ? 'server' : 'servers'} ${peers.join(', ')}`;
   return `cut off on purpose from ${whom}: makeUnreachableFrom([]) ends it`;
 }
+
+/** The refusal of a follower that has dropped its state to make room for the leader's snapshot. */
+export function loadingSnapshot(): ServiceError {
+  return new ServiceError('stopped', 'this server is loading a snapshot; use another server, or try again');
+}

@@ -70,6 +70,12 @@ export interface RaftConfig {
    */
   readonly tailEntriesMax: number;
   readonly tailBytesMax: number;
+  /**
+   * Beyond this size, the oldest committed entries are released from memory. The storage must be able to read them back.
+   *
+   * @default Infinity
+   */
+  readonly heldBytesMax?: number;
   /** Proposals beyond this size of uncommitted log are refused as overload. */
   readonly uncommittedBytesMax: number;
 }

@@ -3,7 +3,7 @@ import { Elections } from './election.js';
 import { Follower } from './follower.js';
 import { LeadershipTransfer } from './leadershipTransfer.js';
 import { Invariants } from './invariants.js';
-import { RaftLog, type LogTail } from './log.js';
+import { RaftLog, type LogTail, type ReleasedEntries } from './log.js';
 import { Membership } from './membership/membership.js';
 import { NOTHING, type Input, type Output, type RequestNumber } from './output.js';
 import { Roles } from './roles.js';
@@ -31,6 +31,8 @@ interface RecoveredState {
   readonly identity?: Identity | null;
   /** The entry before the first one kept; index 0, term 0 until the log is compacted. */
   readonly base?: EntryId;
+  /** The entries between `base` and `entries`, if there are any. */
+  readonly released?: ReleasedEntries;
   readonly entries: readonly Entry[];
   /** @default null */
   readonly snapshot?: Snapshot | null;
@@ -87,7 +89,7 @@ export class RaftCore {
     generateId: () => string = () => '',
   ) {
     validateRaftConfig(config);
-    const log = new RaftLog(recovered.entries, recovered.base);
+    const log = new RaftLog(recovered.entries, recovered.base, recovered.released);
     const { hardState, identity = null, snapshot = null, applied } = recovered;
     this.state = new RaftState(config, log, hardState, snapshot, applied, randomElectionTicks);
     if (recovered.presumeLeader === true) this.state.leaderContactTicks = 0;
@@ -137,7 +139,12 @@ export class RaftCore {
     return this.roles.leader?.reads.size ?? 0;
   }
 
-  /** The entry at `index`, while the log holds it. */
+  /** Whether the chunks that were `received` so far are still needed. */
+  get isReceivingSnapshot(): boolean {
+    return this.follower.isReceivingSnapshot;
+  }
+
+  /** The entry at `index`, while the log holds it in memory. */
   entryAt(index: number): Entry | undefined {
     return this.state.log.entryAt(index);
   }
@@ -194,7 +201,13 @@ export class RaftCore {
         leader?.persisted();
         break;
       case 'snapshotStaged':
-        this.snapshotStaged(input.snapshot);
+        this.snapshotStaged(input.snapshot, input.needsLoading === true);
+        break;
+      case 'snapshotLoaded':
+        state.isLoading = false;
+        break;
+      case 'entriesRead':
+        state.log.page = input.entries;
         break;
       case 'snapshotUnusable':
         follower.forgetSnapshot();
@@ -236,8 +249,19 @@ export class RaftCore {
     draft.identity = membership.stored.takeChange(state.nextBatch);
     draft.mismatches = membership.takeMismatches();
     const output = state.takeOutput();
+    this.releaseEntries();
     this.invariants.check(roles.leader?.followers);
     return output;
+  }
+
+  /** Releases half of the limit at a time, so that few steps have to move the remaining entries. */
+  private releaseEntries(): void {
+    const { log, config, commitIndex } = this.state;
+    const { heldBytesMax = Infinity } = config;
+    const uncommittedBytes = this.roles.leader?.uncommittedBytes ?? 0;
+    if (log.page.length > 0) log.page = [];
+    if (log.heldBytes > heldBytesMax + uncommittedBytes)
+      log.release(Math.min(commitIndex, log.stableIndex), heldBytesMax / 2 + uncommittedBytes);
   }
 
   /** Attaches the sender metadata as of the end of the step, and the metadata that the recipient may have lost. */
@@ -290,7 +314,7 @@ export class RaftCore {
     else state.draft.leadershipTransferResult = { leader: state.leaderId, successor: to, failure: null };
   }
 
-  private snapshotStaged(snapshot: Snapshot): void {
+  private snapshotStaged(snapshot: Snapshot, needsLoading: boolean): void {
     const { state } = this;
     const { leader } = this.roles;
     const { index } = snapshot.last;
@@ -298,7 +322,8 @@ export class RaftCore {
     if (index <= (state.snapshot?.last.index ?? 0)) return;
     if (index <= state.applyingIndex) adoptSnapshot(state, snapshot, leader?.followers.values() ?? []);
     // A leader's log holds all committed entries, so it catches up by itself.
-    else if (wasReceived && leader === null) installSnapshot(state, snapshot);
+    else if (wasReceived && leader === null) installSnapshot(state, snapshot, needsLoading);
+    if (state.isLoading) this.roles.stepDown();
   }
 
   /** Validates sender and term once, before any role handles the message. */

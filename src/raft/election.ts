@@ -38,6 +38,11 @@ export class Elections {
     return this.state.ticksSinceStart < this.state.config.voteDelayTicks;
   }
 
+  /** A server that is loading a snapshot votes, but could not serve as the leader. */
+  private get mayCampaign(): boolean {
+    return this.membership.isVoter && !this.mayHaveForgottenVote && !this.state.isLoading;
+  }
+
   /** Figure 2, RequestVote 2: at most one vote per term, and only for a log that is at least as up-to-date. */
   handleRequestVote(request: RequestVote): void {
     const { state } = this;
@@ -130,7 +135,7 @@ export class Elections {
     const { state, membership } = this;
     const hasAskedAgain = this.askAgain();
     // While its vote is being written the election cannot be decided: another campaign would only waste the term.
-    if (this.mayHaveForgottenVote || state.isVoting || !membership.isVoter) return hasAskedAgain;
+    if (!this.mayCampaign || state.isVoting) return hasAskedAgain;
     state.electionTimer.elapsed += 1;
     if (state.electionTimer.ticksLeft > 0 || !membership.isAnnounced) return hasAskedAgain;
     this.campaign(state.electionTimer.isShortened ? 'leaderLost' : 'electionTimeout');
@@ -139,13 +144,12 @@ export class Elections {
 
   /** Campaigns without waiting for the election timeout. */
   campaignNow(): void {
-    if (this.state.role !== 'leader' && this.membership.isVoter && !this.mayHaveForgottenVote)
-      this.campaign('requested');
+    if (this.state.role !== 'leader' && this.mayCampaign) this.campaign('requested');
   }
 
   /** @param offered the leader's last entry, if the leader is transferring leadership to this server */
   mayTakeOver(offered: EntryId | undefined): boolean {
-    if (offered === undefined || !this.membership.isVoter || this.mayHaveForgottenVote) return false;
+    if (offered === undefined || !this.mayCampaign) return false;
     const { lastIndex, lastTerm, stableIndex } = this.state.log;
     return offered.term === lastTerm && offered.index === lastIndex && stableIndex === lastIndex;
   }
@@ -242,7 +246,7 @@ export class Elections {
     const { state, candidacy } = this;
     if (candidacy === null) return;
     const votes = candidacy.votes.add(voter);
-    if (!votes.has(state.id) || votes.size < state.majority || !this.membership.isVoter) return;
+    if (!votes.has(state.id) || votes.size < state.majority || !this.mayCampaign) return;
     state.trace({ kind: 'elected', term: state.term, votes: [...votes].sort((a, b) => a - b) });
     this.roles.becomeLeader();
   }

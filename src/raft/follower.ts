@@ -23,7 +23,8 @@ interface IncomingSnapshot {
   readonly term: number;
   readonly last: EntryId;
   readonly chunkCount: number;
-  readonly chunks: string[];
+  /** The chunks before this one have been handed to the driver. */
+  nextChunk: number;
 }
 
 /**
@@ -42,6 +43,10 @@ export class Follower {
     private readonly state: RaftState,
     private readonly membership: Pick<Membership, 'isAddressee' | 'rollback'>,
   ) {}
+
+  get isReceivingSnapshot(): boolean {
+    return this.incoming !== null;
+  }
 
   /** Figure 2, AppendEntries 1: "Reply false if term < currentTerm". The answer confirms no read. */
   refuseOutdated(outdated: LeaderRequest): void {
@@ -195,6 +200,11 @@ export class Follower {
     const { from, term, last, chunkCount, configuration } = request;
     this.noteLeaderCommit(last.index);
     state.commitToEntry(last);
+    // Entries that it acknowledged now could make this server the only one that can be elected, while it cannot lead.
+    if (state.isLoading) {
+      this.answerChunk(request, 0, chunkCount);
+      return;
+    }
     if (last.index <= state.commitIndex) {
       this.forgetPartialSnapshot();
       this.answerChunk(request, last.index, chunkCount);
@@ -208,14 +218,20 @@ export class Follower {
     }
     const incoming: IncomingSnapshot = continues(this.incoming, request)
       ? this.incoming
-      : { from, term, last, chunkCount, chunks: [] };
+      : { from, term, last, chunkCount, nextChunk: 0 };
     this.incoming = incoming;
     // A duplicate or an early chunk changes nothing.
-    if (request.chunk === incoming.chunks.length && request.chunk < chunkCount)
-      incoming.chunks.push(request.data);
-    if (isComplete(incoming))
-      state.draft.received = { last, chunks: [...incoming.chunks], ...(configuration && { configuration }) };
-    this.answerChunk(request, 0, incoming.chunks.length);
+    if (request.chunk === incoming.nextChunk && request.chunk < chunkCount) {
+      incoming.nextChunk += 1;
+      const snapshot = { last, ...(configuration && { configuration }) };
+      state.draft.received = {
+        snapshot,
+        number: request.chunk,
+        isLast: isComplete(incoming),
+        data: request.data,
+      };
+    }
+    this.answerChunk(request, 0, incoming.nextChunk);
   }
 
   /** A response that acknowledges entries waits until they are durable; a request for the next chunk need not wait. */
@@ -271,5 +287,5 @@ function continues(
 }
 
 function isComplete(incoming: IncomingSnapshot | null): incoming is IncomingSnapshot {
-  return incoming !== null && incoming.chunks.length === incoming.chunkCount;
+  return incoming !== null && incoming.nextChunk === incoming.chunkCount;
 }

@@ -90,9 +90,11 @@ export class Leader {
 
   /** Whether the whole log is committed and durable here, and no client waits for a majority to know that. */
   get hasAnsweredAllWrites(): boolean {
-    const { log, commitIndex } = this.state;
+    const { log, commitIndex, applyingIndex } = this.state;
     const isApplicable = Math.min(commitIndex, log.stableIndex) === log.lastIndex;
-    return isApplicable && this.acknowledged >= this.pacing.awaitedIndex;
+    return (
+      isApplicable && applyingIndex >= log.releasedIndex && this.acknowledged >= this.pacing.awaitedIndex
+    );
   }
 
   /** The number of coming ticks in which no timer fires. */
@@ -282,7 +284,7 @@ export class Leader {
     for (const [peer, progress] of this.followers) {
       const isUpToDate = isCommitNear && !progress.isPaused && progress.matchIndex === lastIndex;
       progress.resume();
-      if (progress.isReady && !isUpToDate) this.sendAppend(peer, progress);
+      if (progress.isReady && !isUpToDate && !this.waitsForEntries(progress)) this.sendAppend(peer, progress);
       else this.sendHeartbeat(peer, progress);
     }
   }
@@ -366,12 +368,26 @@ export class Leader {
     const { commitIndex } = this.state;
     for (const [peer, progress] of this.followers) {
       if (!progress.isReady) continue;
+      if (this.waitsForEntries(progress)) {
+        this.state.draft.entriesWanted.push(progress.nextIndex);
+        continue;
+      }
       const isAwaited =
         this.hasWork(progress) || progress.mayNotKnow(Math.min(commitIndex, pacing.awaitedIndex));
       if (!isAwaited && !progress.mayNotKnow(commitIndex)) continue;
       if (pacing.mayWait(peer, progress, isAwaited, this.acknowledged)) this.isAppendDeferred = true;
       else this.sendAppend(peer, progress);
     }
+  }
+
+  /**
+   * Whether the follower's next entry has to be read from the storage first. A probe is sent without that entry, so that
+   * a follower that is down causes no reads.
+   */
+  private waitsForEntries({ nextIndex, isProbing }: Progress): boolean {
+    const { log } = this.state;
+    const isReleased = nextIndex <= log.releasedIndex && nextIndex >= log.firstIndex;
+    return isReleased && !isProbing && log.entryAt(nextIndex) === undefined;
   }
 
   /** Whether the follower needs a snapshot or entries, or has to confirm a read. */

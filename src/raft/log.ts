@@ -1,3 +1,4 @@
+import { TermRuns } from './termRuns.js';
 import { InvariantViolation, type ConflictHint, type Entry, type EntryId } from './types.js';
 
 /** An entry's share of the byte limits: its command in UTF-16 units and a constant for the rest. */
@@ -14,12 +15,36 @@ export interface LogTail {
   readonly entries: readonly Entry[];
 }
 
+/** What stays in memory of the entries at the beginning of a log that only the storage holds. */
+export interface ReleasedEntries {
+  readonly terms: TermRuns;
+  readonly membershipEntries: readonly Entry[];
+  /** Their size, as by {@link entryBytes}. */
+  readonly bytes: number;
+}
+
+/** Whether the entry says who the members are. */
+export function isMembershipEntry({ kind }: Entry): boolean {
+  return kind !== 'command' && kind !== 'noop';
+}
+
 /**
  * A server's log: entries `firstIndex` to `lastIndex`, and the identity of the entry before them (index 0,
  * term 0 until the log is compacted). It also knows how far it is durable: `stableIndex` follows the
  * completions of storage batches.
+ *
+ * A log can be as large as the state, so its older entries may be *released*: the storage holds them, and only their
+ * terms stay here. The core asks the driver for the released entries that it needs (`Output.entriesWanted`).
+ *
+ *     base | released: terms only | held in memory
+ *            firstIndex             releasedIndex + 1 .. lastIndex
  */
 export class RaftLog {
+  /** The size of the entries that are held in memory. */
+  heldBytes = 0;
+  /** Released entries that the driver has read back. They are available for one step. */
+  page: readonly Entry[] = [];
+  private released: TermRuns;
   private readonly entries: Entry[] = [];
   /** The entries that say who the members are. The array is replaced whenever they change. */
   membershipEntries: readonly Entry[] = [];
@@ -38,11 +63,14 @@ export class RaftLog {
   private barrier = { batch: 0, index: 0 };
   private completedBatch = 0;
 
-  /** @param recovered entries read from storage, contiguous after `base` */
+  /** @param recovered entries read from storage, contiguous after `base`, or after `released` */
   constructor(
     recovered: readonly Entry[] = [],
     private base: EntryId = { term: 0, index: 0 },
+    released?: ReleasedEntries,
   ) {
+    this.released = released?.terms ?? TermRuns.after(base);
+    this.membershipEntries = released?.membershipEntries ?? [];
     this.append(recovered);
     this.stable = this.lastIndex;
   }
@@ -52,11 +80,16 @@ export class RaftLog {
   }
 
   get lastIndex(): number {
-    return this.base.index + this.entries.length;
+    return this.releasedIndex + this.entries.length;
+  }
+
+  /** The entries after this index are held in memory. */
+  get releasedIndex(): number {
+    return this.released.lastIndex;
   }
 
   get lastTerm(): number {
-    return this.entries.at(-1)?.term ?? this.base.term;
+    return this.entries.at(-1)?.term ?? this.released.last.term;
   }
 
   /** The last index that is known to be durable here. */
@@ -66,8 +99,8 @@ export class RaftLog {
 
   /** The term of the entry at `index`, or undefined when the log does not hold it. */
   termAt(index: number): number | undefined {
-    if (index === this.base.index) return this.base.term;
-    return this.entries[index - this.firstIndex]?.term;
+    if (index > this.releasedIndex) return this.entryAt(index)?.term;
+    return index < this.base.index ? undefined : this.released.termAt(index);
   }
 
   /** Whether no entry after `index` has been compacted away. */
@@ -75,26 +108,35 @@ export class RaftLog {
     return index >= this.base.index;
   }
 
+  /** Undefined for a released entry, unless it is in the current {@link page}. */
   entryAt(index: number): Entry | undefined {
-    return this.entries[index - this.firstIndex];
+    const { releasedIndex, page } = this;
+    if (index > releasedIndex) return this.entries[index - releasedIndex - 1];
+    const entry = page[0] && page[index - page[0].index];
+    // The log may have been truncated while the page was read. The same index and term mean the same entry.
+    return entry?.term === this.termAt(index) ? entry : undefined;
   }
 
-  /** Entries `from` to `to`, both included. */
+  /** Those of the entries `from` to `to`, both included, that are held in memory. */
   slice(from: number, to: number): Entry[] {
-    return this.entries.slice(from - this.firstIndex, to - this.firstIndex + 1);
+    const { releasedIndex } = this;
+    return this.entries.slice(Math.max(0, from - releasedIndex - 1), Math.max(0, to - releasedIndex));
   }
 
   /** The newest entries, or as many as there are. */
   get tail(): LogTail {
-    const from = Math.max(this.firstIndex, this.lastIndex - TAIL_ENTRIES + 1);
+    const from = Math.max(this.releasedIndex + 1, this.lastIndex - TAIL_ENTRIES + 1);
     return {
       base: { term: this.termAt(from - 1) ?? 0, index: from - 1 },
       entries: this.slice(from, this.lastIndex),
     };
   }
 
-  /** Entries `from` to `to`, within the limits. The first entry is always included, however large it is. */
-  batch(from: number, to: number, entriesMax: number, bytesMax: number): Entry[] {
+  /**
+   * Entries `from` to `to`, within the limits and up to the first that is not in memory. The first entry is included
+   * however large it is.
+   */
+  batch(from: number, to: number, entriesMax = Infinity, bytesMax = Infinity): Entry[] {
     const batch: Entry[] = [];
     let bytes = 0;
     for (let index = from; index <= to && batch.length < entriesMax; index += 1) {
@@ -116,9 +158,27 @@ export class RaftLog {
         );
       }
       this.entries.push(entry);
-      if (entry.kind !== 'command' && entry.kind !== 'noop')
-        this.setMembershipEntries([...this.membershipEntries, entry]);
+      this.heldBytes += entryBytes(entry);
+      if (isMembershipEntry(entry)) this.setMembershipEntries([...this.membershipEntries, entry]);
     }
+  }
+
+  /** Releases the oldest entries, none after `index`, until `bytesMax` are held. They must be durable. */
+  release(index: number, bytesMax: number): void {
+    let count = 0;
+    let bytes = this.heldBytes;
+    for (const entry of this.entries) {
+      if (entry.index > index || bytes <= bytesMax) break;
+      bytes -= entryBytes(entry);
+      count += 1;
+    }
+    if (count > 0) this.released = this.released.append(this.remove(0, count));
+  }
+
+  private remove(position: number, count = Infinity): Entry[] {
+    const removed = this.entries.splice(position, count);
+    for (const entry of removed) this.heldBytes -= entryBytes(entry);
+    return removed;
   }
 
   private setMembershipEntries(entries: readonly Entry[]): void {
@@ -132,7 +192,8 @@ export class RaftLog {
    */
   truncateFrom(index: number, batch: number): void {
     if (index < this.firstIndex) throw new InvariantViolation(`truncation at ${index}, before the log`);
-    this.entries.length = index - this.firstIndex;
+    this.remove(Math.max(0, index - this.releasedIndex - 1));
+    if (index <= this.releasedIndex) this.released = this.released.truncateFrom(index);
     this.setMembershipEntries(this.membershipEntries.filter((entry) => entry.index < index));
     this.stable = Math.min(this.stable, index - 1);
     const isOpen = this.completedBatch < this.barrier.batch;
@@ -146,7 +207,8 @@ export class RaftLog {
     const term = this.termAt(index);
     if (term === undefined)
       throw new InvariantViolation(`compaction to ${index}, which the log does not hold`);
-    this.entries.splice(0, index - this.base.index);
+    this.remove(0, index - this.releasedIndex);
+    this.released = this.released.compactTo({ term, index });
     this.setMembershipEntries(this.membershipEntries.filter((entry) => entry.index > index));
     this.base = { term, index };
   }
@@ -157,7 +219,8 @@ export class RaftLog {
    * @param batch number of the storage batch that will make this durable
    */
   resetTo(last: EntryId, batch: number): void {
-    this.entries.length = 0;
+    this.remove(0);
+    this.released = TermRuns.after(last);
     this.setMembershipEntries([]);
     this.base = last;
     this.stable = 0;
@@ -193,15 +256,18 @@ export class RaftLog {
   conflictHint(prevLogIndex: number): ConflictHint {
     const term = this.termAt(prevLogIndex);
     if (term === undefined) return { term: 0, index: this.lastIndex + 1 };
-    let index = prevLogIndex;
-    while (index > this.firstIndex && this.termAt(index - 1) === term) index -= 1;
-    return { term, index };
+    return { term, index: Math.min(prevLogIndex, this.lastIndexOfTermAtMost(term - 1, prevLogIndex) + 1) };
   }
 
   /** The last index at or below `from` whose entry has a term of at most `term`. */
   lastIndexOfTermAtMost(term: number, from: number): number {
-    let index = Math.min(from, this.lastIndex);
-    while (index > this.base.index && (this.termAt(index) ?? 0) > term) index -= 1;
-    return index;
+    let high = Math.min(from, this.lastIndex);
+    // Terms never decrease along a log, which may have millions of entries.
+    for (let low = this.base.index; low < high;) {
+      const middle = Math.ceil((low + high) / 2);
+      if ((this.termAt(middle) ?? 0) > term) high = middle - 1;
+      else low = middle;
+    }
+    return high;
   }
 }

@@ -74,9 +74,13 @@ export type Input =
   | { readonly type: 'persisted'; readonly batch: number; readonly last: EntryId }
   /**
    * The storage has durably staged this snapshot: one that the local state machine took, or one that was `received` and
-   * that the state machine is ready to install.
+   * that the state machine is ready to install. `needsLoading`: the state machine has room for that snapshot only after
+   * it has dropped its contents, so the installation lasts until `snapshotLoaded`.
    */
-  | { readonly type: 'snapshotStaged'; readonly snapshot: Snapshot }
+  | { readonly type: 'snapshotStaged'; readonly snapshot: Snapshot; readonly needsLoading?: boolean }
+  | { readonly type: 'snapshotLoaded' }
+  /** Consecutive entries from one of the indexes in `entriesWanted` on. */
+  | { readonly type: 'entriesRead'; readonly entries: readonly Entry[] }
   /** The state machine cannot decode the snapshot that was `received`. */
   | { readonly type: 'snapshotUnusable' }
   /** As though the election timeout had passed. */
@@ -141,6 +145,14 @@ export interface LeadershipTransferResult {
   readonly failure: LeadershipTransferFailure | null;
 }
 
+/** A chunk of a leader's snapshot. Chunks come in order, and chunk 0 replaces whatever was received before it. */
+export interface ReceivedChunk {
+  readonly snapshot: Omit<Snapshot, 'chunks'>;
+  readonly number: number;
+  readonly isLast: boolean;
+  readonly data: string;
+}
+
 /** The work that one step asks of the driver, which handles the fields in this order. */
 export interface Output {
   /** The configuration that counts from now on; null: unchanged. */
@@ -153,12 +165,14 @@ export interface Output {
   readonly messagesAfterPersist: readonly Message[];
   /** Proposals that are in the log now, and where. */
   readonly accepted: readonly { readonly request: RequestNumber; readonly entry: EntryId }[];
-  /** A leader's snapshot has arrived completely: to be staged in the storage and prepared in the state machine. */
-  readonly received: Snapshot | null;
+  /** After the last chunk, the snapshot is to be staged in the storage and prepared in the state machine. */
+  readonly received: ReceivedChunk | null;
   /** The snapshot that replaces all contents of the state machine now. */
   readonly installed: Snapshot | null;
   /** Newly committed and locally durable entries, to be applied in order. */
   readonly committed: readonly Entry[];
+  /** The released entries from each of these indexes on are to be read from the storage. Repeated until they arrive. */
+  readonly entriesWanted: readonly number[];
   /** The quorum commit index: the highest index that a majority knows to be committed; null if unchanged. */
   readonly acknowledged: number | null;
   /** Reads that may be answered once `index` is applied. */
@@ -213,6 +227,7 @@ export function emptyDraft(): OutputDraft {
     received: null,
     installed: null,
     committed: [],
+    entriesWanted: [],
     acknowledged: null,
     readable: [],
     dropped: [],

@@ -16,7 +16,7 @@ export function adoptSnapshot(state: RaftState, snapshot: Snapshot, followers: I
 }
 
 /** Figure 13, steps 6 to 8: a leader's snapshot replaces the log, unless the log has committed all of it meanwhile. */
-export function installSnapshot(state: RaftState, snapshot: Snapshot): void {
+export function installSnapshot(state: RaftState, snapshot: Snapshot, needsLoading: boolean): void {
   const { last } = snapshot;
   state.commitToEntry(last);
   if (last.index <= state.commitIndex) return;
@@ -27,6 +27,7 @@ export function installSnapshot(state: RaftState, snapshot: Snapshot): void {
   state.refreshConfiguration();
   state.commitTo(last.index);
   state.applyingIndex = last.index;
+  state.isLoading = needsLoading;
   state.changes.snapshot = last;
   state.changes.compactTo = last;
   state.draft.installed = snapshot;
@@ -53,7 +54,7 @@ function tailStart({ config, log }: RaftState, last: number): number {
   let bytes = 0;
   while (index >= log.firstIndex && last - index < config.tailEntriesMax) {
     const entry = log.entryAt(index);
-    bytes += entry === undefined ? 0 : entryBytes(entry);
+    bytes += entry === undefined ? Infinity : entryBytes(entry);
     if (bytes > config.tailBytesMax) break;
     index -= 1;
   }

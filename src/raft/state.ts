@@ -38,6 +38,8 @@ export class RaftState {
   commitIndex: number;
   /** lastApplied: entries up to here have been handed to the driver, which applies them. */
   applyingIndex: number;
+  /** Whether the state machine is loading an installed snapshot. Until then it can neither apply entries nor lead. */
+  isLoading = false;
   role: Role = 'follower';
   /** The leader of the current term, if known. */
   leaderId: NodeId | null = null;
@@ -184,9 +186,10 @@ export class RaftState {
     const draft = this.draft;
     this.draft = emptyDraft();
     const applicable = Math.min(this.commitIndex, this.log.stableIndex);
-    if (applicable > this.applyingIndex) {
-      draft.committed = this.log.slice(this.applyingIndex + 1, applicable);
-      this.applyingIndex = applicable;
+    if (applicable > this.applyingIndex && !this.isLoading) {
+      draft.committed = this.log.batch(this.applyingIndex + 1, applicable);
+      this.applyingIndex += draft.committed.length;
+      if (applicable > this.applyingIndex) draft.entriesWanted.push(this.applyingIndex + 1);
     }
     draft.batch = this.takeBatch(draft.identity);
     return draft;

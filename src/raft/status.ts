@@ -25,6 +25,10 @@ export interface CoreStatus {
   /** The last entry that the snapshot covers; 0 without one. */
   readonly snapshotIndex: number;
   readonly firstIndex: number;
+  /** The entries up to this index are only in the storage or in the snapshot. */
+  readonly releasedIndex: number;
+  /** The size of the later entries, which are in memory. */
+  readonly heldLogBytes: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
   readonly commitIndex: number;
@@ -75,6 +79,8 @@ export function statusOf(
     leader: state.leaderId,
     snapshotIndex: state.snapshot?.last.index ?? 0,
     firstIndex: log.firstIndex,
+    releasedIndex: log.releasedIndex,
+    heldLogBytes: log.heldBytes,
     lastIndex: log.lastIndex,
     lastTerm: log.lastTerm,
     commitIndex,
@@ -106,6 +112,8 @@ export function initialStatus(id: NodeId, servers: readonly NodeId[] = [id]): Co
     leader: null,
     snapshotIndex: 0,
     firstIndex: 1,
+    releasedIndex: 0,
+    heldLogBytes: 0,
     lastIndex: 0,
     lastTerm: 0,
     commitIndex: 0,

@@ -37,13 +37,13 @@ function directoryWith(commands: readonly Command[], compacted = 0): StoredState
 }
 
 function recoveryOf(stored: StoredState, firstRevision?: number): ReturnType<typeof recoveryOfServer> {
-  return recoveryOfServer(stored, 1, [0, 1, 2], firstRevision);
+  return recoveryOfServer(stored, 1, [0, 1, 2], { firstRevision });
 }
 
 /** The state of a server that starts on the recovered directory. */
-function recovered(stored: StoredState, firstRevision?: number): ServiceState {
+async function recovered(stored: StoredState, firstRevision?: number): Promise<ServiceState> {
   const state = new ServiceState();
-  const recovery = recoveryOf(stored, firstRevision);
+  const recovery = await recoveryOf(stored, firstRevision);
   const loader = state.load();
   for (const chunk of recovery.snapshot.chunks) loader.add(chunk);
   loader.install(recovery.snapshot.last.index);
@@ -56,14 +56,14 @@ describe('recovering a directory', () => {
   beforeEach(() => (Date.now = () => NOW));
   afterEach(() => (Date.now = now));
 
-  it('raises a log of a lower level to level 2, with revisions from the clock', () => {
+  it('raises a log of a lower level to level 2, with revisions from the clock', async () => {
     const stored = directoryWith([put]);
-    expect(recovered(stored).level.current).to.equal(2);
-    expect(recovered(stored).revisions.current).to.equal(1_000 * NOW);
+    expect((await recovered(stored)).level.current).to.equal(2);
+    expect((await recovered(stored)).revisions.current).to.equal(1_000 * NOW);
   });
 
-  it('makes the directory the only voter of a new cluster, and the other servers its learners', () => {
-    const { identity, snapshot } = recoveryOf(directoryWith([put]));
+  it('makes the directory the only voter of a new cluster, and the other servers its learners', async () => {
+    const { identity, snapshot } = await recoveryOf(directoryWith([put]));
     expect(readConfiguration(snapshot.configuration ?? expect.fail())).to.deep.equal({
       index: 3,
       cluster: identity.cluster,
@@ -82,11 +82,11 @@ describe('recovering a directory', () => {
         [{ type: 'raiseLevel', level: 2 }, { type: 'beginTimeline', id: 'lost' }, put],
         compacted,
       );
-      const { revisions } = recovered(stored);
+      const { revisions } = await recovered(stored);
       expect([revisions.current, revisions.includes('lost', 3)]).to.deep.equal([1_000 * NOW, false]);
     });
 
-  it('applies a chain of conditional writes, and then gives a new revision to all that the snapshot lacks', () => {
+  it('applies a chain of conditional writes, and then gives a new revision to all that the snapshot lacks', async () => {
     const commands: Command[] = [
       { type: 'raiseLevel', level: 2 },
       put,
@@ -106,7 +106,7 @@ describe('recovering a directory', () => {
         ],
       },
     ];
-    const state = recovered(directoryWith(commands, 3), 100);
+    const state = await recovered(directoryWith(commands, 3), 100);
     const { files, keys } = state;
     const records = [keys.recordOf('k'), keys.recordOf('lock'), files.recordOf('f'), files.recordOf('g')];
     expect(records.map((record) => record?.revision)).to.deep.equal([3, 100, 100, 100]);
@@ -129,9 +129,9 @@ describe('recovering a directory', () => {
     );
   });
 
-  it('replaces the shared revision of older records too, unless the snapshot has it', () => {
+  it('replaces the shared revision of older records too, unless the snapshot has it', async () => {
     const revisionWith = (compacted: number): number => {
-      const { revisions, keys } = recovered(
+      const { revisions, keys } = await recovered(
         directoryWith([put, { type: 'raiseLevel', level: 2 }], compacted),
         100,
       );
@@ -140,7 +140,7 @@ describe('recovering a directory', () => {
     expect([revisionWith(2), revisionWith(3)]).to.deep.equal([100, 3]);
   });
 
-  it('keeps leases, binary values and the settings of the history, but no past versions', () => {
+  it('keeps leases, binary values and the settings of the history, but no past versions', async () => {
     const binary = { value: '/w==', encoding: 'base64', lease: '7' } as const;
     const commands: Command[] = [
       { type: 'raiseLevel', level: 3, historyBytes: 50_000 },
@@ -154,32 +154,34 @@ describe('recovering a directory', () => {
         ],
       },
     ];
-    const { level, files, keys, leases, historyBytes } = recovered(directoryWith(commands, 3), 100);
+    const { level, files, keys, leases, historyBytes } = await recovered(directoryWith(commands, 3), 100);
     expect([level.current, leases.has('7'), historyBytes]).to.deep.equal([3, true, 0]);
     expect(keys.recordOf('k')).to.include({ ...binary, revision: 100 });
     for (const { history } of [files, keys])
       expect(history.retention).to.include({ bytesMax: 50_000, compactionRevision: 100, completeAfter: 100 });
   });
 
-  it('begins a new epoch, because the blocks of an upload may have been on the lost disks', () => {
-    expect(recovered(directoryWith([put])).epoch.current).to.be.at.least(100_000);
+  it('begins a new epoch, because the blocks of an upload may have been on the lost disks', async () => {
+    expect((await recovered(directoryWith([put]))).epoch.current).to.be.at.least(100_000);
   });
 
-  it('refuses a clock that is behind the stored revision, and never lowers the revision', () => {
+  it('refuses a clock that is behind the stored revision, and never lowers the revision', async () => {
     const atLeast = 1_000 * NOW + 5;
     const stored = directoryWith([{ type: 'raiseLevel', level: 2, atLeast }], 2);
-    expect(() => recoveryOf(stored)).to.throw(`too early for the stored revision ${atLeast}; set the clock`);
-    expect(recovered(stored, atLeast + 100).revisions.current).to.equal(atLeast + 100);
-    expect(recovered(stored, 7).revisions.current).to.equal(atLeast + 1);
+    expect(await recoveryOf(stored).catch(String)).to.include(
+      `too early for the stored revision ${atLeast}; set the clock`,
+    );
+    expect((await recovered(stored, atLeast + 100)).revisions.current).to.equal(atLeast + 100);
+    expect((await recovered(stored, 7)).revisions.current).to.equal(atLeast + 1);
   });
 
-  it('refuses a clock after 2200', () => {
+  it('refuses a clock after 2200', async () => {
     Date.now = () => Date.UTC(2201, 0);
-    expect(() => recoveryOf(directoryWith([]))).to.throw('after the year 2200');
+    expect(await recoveryOf(directoryWith([])).catch(String)).to.include('after the year 2200');
   });
 
-  it('gives the entry of a directory without a term the first term', () => {
-    const { snapshot } = recoveryOf({
+  it('gives the entry of a directory without a term the first term', async () => {
+    const { snapshot } = await recoveryOf({
       ...directoryWith([]),
       hardState: { term: 0, votedFor: null },
       entries: [],

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { SnapshotReceiver } from '../../src/node/snapshots.js';
+import { SnapshotReceiver } from '../../src/node/snapshotReceiver.js';
 import type { Snapshot } from '../../src/raft/types.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { ManualDefer } from '../support/manualParts.js';
@@ -17,30 +17,51 @@ class Bench {
   readonly storage = new ManualStorage();
   readonly turns = new ManualDefer();
   readonly events: string[] = [];
-  readonly receiver = new SnapshotReceiver(this.state, this.storage, this.turns.defer, {
-    ready: ({ last }) => this.events.push(`ready ${last.index}`),
-    unusable: ({ name }) => this.events.push(`unusable: ${name}`),
-    failed: ({ message }) => this.events.push(`failed: ${message}`),
-  });
+  /** The number of chunks that fit beside the old contents. */
+  room = Infinity;
+  private staged = GOOD;
+  readonly receiver = new SnapshotReceiver(
+    {
+      stateMachine: this.state,
+      storage: this.storage,
+      defer: this.turns.defer,
+      lacksRoomForSnapshot: () => (this.room -= 1) < 0,
+    },
+    {
+      ready: (snapshot, needsLoading) => {
+        this.staged = snapshot;
+        this.events.push(`ready ${snapshot.last.index}${needsLoading ? ' to be loaded' : ''}`);
+      },
+      dropped: () => this.events.push('dropped'),
+      installed: (_snapshot, wasDropped) => wasDropped && this.events.push('loaded'),
+      unusable: ({ name }) => this.events.push(`unusable: ${name}`),
+      failed: ({ message }) => this.events.push(`failed: ${message}`),
+    },
+  );
 
   constructor() {
     this.storage.disk.hold();
   }
+
+  receive({ last, chunks }: Snapshot): void {
+    for (const [number, data] of [...chunks].entries())
+      this.receiver.add({ snapshot: { last }, number, isLast: number === chunks.length - 1, data });
+  }
+
+  install(): void {
+    this.receiver.install(this.staged);
+  }
+
+  get names(): string[] {
+    return this.state.files.list().map(([name]) => name);
+  }
 }
 
 describe('snapshot receiver', () => {
-  it('a snapshot is ready when it is both staged and loaded, and not before', () => {
+  it('a snapshot is ready when it is staged and then loaded, and not before', () => {
     const bench = new Bench();
-    bench.receiver.begin(GOOD);
-    bench.turns.work(LOADING);
-    expect(bench.events).to.deep.equal([]);
-    bench.storage.disk.complete();
-    expect(bench.events).to.deep.equal(['ready 9']);
-  });
-
-  it('in the other order too', () => {
-    const bench = new Bench();
-    bench.receiver.begin(GOOD);
+    bench.receive(GOOD);
+    bench.turns.workAll();
     bench.storage.disk.complete();
     bench.turns.work(LOADING - 1);
     expect(bench.events).to.deep.equal([]);
@@ -48,10 +69,43 @@ describe('snapshot receiver', () => {
     expect(bench.events).to.deep.equal(['ready 9']);
   });
 
+  describe('without room for two states', () => {
+    function holdingOldState(room: number): Bench {
+      const bench = new Bench();
+      bench.storage.disk.free();
+      const loader = bench.state.load();
+      loader.add('[["old",1,[]]]');
+      loader.install(1);
+      bench.room = room;
+      return bench;
+    }
+
+    for (const room of [0, 1])
+      it(`after ${room} chunks drops the old state at the installation, and loads the rest`, () => {
+        const bench = holdingOldState(room);
+        bench.receive(GOOD);
+        bench.turns.workAll();
+        expect([bench.events, bench.names]).to.deep.equal([['ready 9 to be loaded'], ['old']]);
+        bench.install();
+        expect([bench.receiver.isLoading, bench.names]).to.deep.equal([true, []]);
+        expect(() => bench.state.requireContents()).to.throw('loading a snapshot');
+        bench.turns.workAll();
+        expect(bench.events).to.deep.equal(['ready 9 to be loaded', 'dropped', 'loaded']);
+        expect([bench.names, bench.state.requireContents().lastApplied]).to.deep.equal([['a', 'b'], 9]);
+      });
+
+    it('keeps the old state if a later chunk makes no sense', () => {
+      const bench = holdingOldState(0);
+      bench.receive(BAD);
+      bench.turns.workAll();
+      expect([bench.events, bench.names]).to.deep.equal([['unusable: SnapshotError'], ['old']]);
+    });
+  });
+
   it('with a storage that is done at once', () => {
     const bench = new Bench();
     bench.storage.disk.free();
-    bench.receiver.begin(GOOD);
+    bench.receive(GOOD);
     bench.turns.workAll();
     expect(bench.events).to.deep.equal(['ready 9']);
   });
@@ -59,10 +113,10 @@ describe('snapshot receiver', () => {
   it('the state machine does not change before the installation', () => {
     const bench = new Bench();
     bench.storage.disk.free();
-    bench.receiver.begin(GOOD);
+    bench.receive(GOOD);
     bench.turns.workAll();
     expect([bench.state.files.size, bench.state.lastApplied]).to.deep.equal([0, 0]);
-    bench.receiver.install(GOOD);
+    bench.install();
     expect(bench.state.files.list().map(([name]) => name)).to.deep.equal(['a', 'b']);
     expect(bench.state.lastApplied).to.equal(9);
   });
@@ -70,43 +124,40 @@ describe('snapshot receiver', () => {
   it('installs once, and only what is ready', () => {
     const bench = new Bench();
     bench.storage.disk.free();
-    expect(() => bench.receiver.install(GOOD)).to.throw('no snapshot up to entry 9 is ready');
-    bench.receiver.begin(GOOD);
+    expect(() => bench.install()).to.throw('no snapshot up to entry 9 is ready');
+    bench.receive(GOOD);
     bench.turns.work(LOADING - 1);
-    expect(() => bench.receiver.install(GOOD)).to.throw('is ready');
+    expect(() => bench.install()).to.throw('is ready');
     bench.turns.workAll();
-    bench.receiver.install(GOOD);
-    expect(() => bench.receiver.install(GOOD)).to.throw('is ready');
+    bench.install();
+    expect(() => bench.install()).to.throw('is ready');
   });
 
-  for (const isStaged of [true, false]) {
-    it(`tells of a snapshot that makes no sense, once, ${isStaged ? 'after' : 'before'} it is staged`, () => {
-      const bench = new Bench();
-      bench.receiver.begin(BAD);
-      if (isStaged) bench.storage.disk.complete();
-      bench.turns.workAll();
-      bench.storage.disk.complete(Infinity);
-      expect(bench.events).to.deep.equal(['unusable: SnapshotError']);
-      expect(() => bench.receiver.install(BAD)).to.throw('is ready');
-      expect(bench.state.files.size).to.equal(0);
-    });
-  }
+  it('tells of a snapshot that makes no sense, once', () => {
+    const bench = new Bench();
+    bench.receive(BAD);
+    bench.storage.disk.complete();
+    bench.turns.workAll();
+    expect(bench.events).to.deep.equal(['unusable: SnapshotError']);
+    expect(() => bench.install()).to.throw('is ready');
+    expect(bench.state.files.size).to.equal(0);
+  });
 
   it('and takes a good one after it', () => {
     const bench = new Bench();
     bench.storage.disk.free();
-    bench.receiver.begin(BAD);
+    bench.receive(BAD);
     bench.turns.workAll();
-    bench.receiver.begin(OTHER);
+    bench.receive(OTHER);
     bench.turns.workAll();
     expect(bench.events).to.deep.equal(['unusable: SnapshotError', 'ready 12']);
-    bench.receiver.install(OTHER);
+    bench.install();
     expect(bench.state.files.versionOf('c')).to.equal(3);
   });
 
   it('t47 a storage failure is reported, even after the receiver was cancelled', () => {
     const bench = new Bench();
-    bench.receiver.begin(GOOD);
+    bench.receive(GOOD);
     bench.receiver.cancel();
     bench.storage.disk.breakDown();
     bench.storage.disk.complete();
@@ -118,7 +169,7 @@ describe('snapshot receiver', () => {
       for (const isStaged of [true, false]) {
         it(`after ${pieces} pieces, ${isStaged ? '' : 'not '}staged, is never ready`, () => {
           const bench = new Bench();
-          bench.receiver.begin(GOOD);
+          bench.receive(GOOD);
           if (isStaged && pieces < LOADING) bench.storage.disk.complete();
           bench.turns.work(pieces);
           bench.receiver.cancel();
@@ -126,22 +177,24 @@ describe('snapshot receiver', () => {
           bench.turns.workAll();
           bench.storage.disk.complete(Infinity);
           expect(bench.events).to.deep.equal([]);
-          expect(() => bench.receiver.install(GOOD)).to.throw('is ready');
+          expect(() => bench.install()).to.throw('is ready');
         });
       }
     }
 
     it('for another one: only that is ready', () => {
       const bench = new Bench();
-      bench.receiver.begin(GOOD);
+      bench.receive(GOOD);
       bench.turns.work();
-      bench.receiver.begin(OTHER);
+      bench.receive(OTHER);
       bench.turns.workAll();
       bench.storage.disk.complete();
-      expect(bench.events, 'the first one is staged, the second one loaded').to.deep.equal([]);
+      bench.turns.workAll();
+      expect(bench.events, 'only the first one is staged').to.deep.equal([]);
       bench.storage.disk.complete();
+      bench.turns.workAll();
       expect(bench.events).to.deep.equal(['ready 12']);
-      bench.receiver.install(OTHER);
+      bench.install();
       expect(bench.state.files.list().map(([name]) => name)).to.deep.equal(['c']);
     });
   });

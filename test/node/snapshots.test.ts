@@ -1,11 +1,12 @@
 import { expect } from 'chai';
+import { whyNotReady } from '../../src/node/readiness.js';
 import { RaftNode } from '../../src/node/raftNode.js';
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { Entry, RequestMessage, ResponseMessage, Snapshot } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import { append, chunkOf } from '../support/coreHarness.js';
+import { append, chunkOf, heartbeat, requestVote } from '../support/coreHarness.js';
 import { ManualDefer, ManualTicker } from '../support/manualParts.js';
 import { viewsKept } from '../support/viewsKept.js';
 import { ManualStorage } from '../support/manualStorage.js';
@@ -30,6 +31,7 @@ class Process {
   readonly events: string[] = [];
   readonly replies: (ResponseMessage | null)[] = [];
   readonly node: RaftNode<CommandResult>;
+  lacksRoom = false;
 
   constructor(readonly storage = new ManualStorage()) {
     storage.disk.committed = () => Array.from({ length: 99 }, (_, k) => update(k + 1));
@@ -43,6 +45,7 @@ class Process {
       snapshots: { entriesMax: 4, bytesMax: Infinity, chunkChars: 1 },
       randomElectionTicks: () => 80,
       replyAfter: 'majority',
+      lacksRoomForSnapshot: () => this.lacksRoom,
       waitingCallsMax: 5,
       listener: {
         roleChanged: () => undefined,
@@ -99,6 +102,53 @@ class Process {
     return this.storage.batches.flatMap(({ snapshot }) => (snapshot === null ? [] : [snapshot.index]));
   }
 }
+
+describe('a follower that has dropped its state to load a snapshot', () => {
+  let process: Process;
+
+  beforeEach(() => {
+    process = new Process();
+    process.lacksRoom = true;
+    process.append(1, 2);
+    process.send();
+    process.turns.work(1 + LOADING);
+    expect([process.names, process.named]).to.deep.equal([[], [9]]);
+  });
+
+  it('is not ready and serves no client, until the snapshot is loaded', () => {
+    expect(whyNotReady(process.node.status)).to.equal('catching up: 2 of 9 entries are applied here');
+    expect(() => process.node.whenApplied(1)).to.throw('loading a snapshot');
+    process.ask();
+    expect(process.lastReply).to.include({ matchIndex: 0, nextChunk: 3 });
+    process.turns.workAll();
+    process.ask();
+    expect(process.lastReply).to.include({ matchIndex: 9 });
+    expect([process.names, whyNotReady(process.node.status)]).to.deep.equal([['g1', 'g2', 'g3'], undefined]);
+  });
+
+  it('answers heartbeats and votes, but does not campaign', () => {
+    process.receive(heartbeat(ME, 1) as RequestMessage);
+    expect(process.lastReply).to.include({ type: 'heartbeatResponse', commitIndex: 9 });
+    process.ticker.tick(200);
+    process.node.campaign();
+    expect(process.node.status.core.role).to.equal('follower');
+    process.receive(requestVote(ME, 2, { term: 2, lastLogTerm: 1, lastLogIndex: 9 }) as RequestMessage);
+    expect(process.lastReply).to.include({ type: 'requestVoteResponse', granted: true });
+  });
+
+  it('applies the entries that it has received meanwhile afterwards', () => {
+    process.append(10, 10);
+    expect(process.names).to.deep.equal([]);
+    process.turns.workAll();
+    expect(process.names).to.deep.equal(['g1', 'g2', 'g3', 'f10']);
+  });
+
+  it('loads the snapshot from its storage after a crash', () => {
+    process.crashAndRestore();
+    process.turns.workAll();
+    expect([process.names, process.node.status.lifecycle]).to.deep.equal([['g1', 'g2', 'g3'], 'running']);
+  });
+});
 
 describe('a node’s own snapshots', () => {
   it('are taken, staged, then named in a batch that drops the log', () => {
@@ -242,6 +292,8 @@ describe('a leader’s snapshot', () => {
     process.send();
     process.turns.workAll();
     process.storage.disk.complete(Infinity);
+    process.turns.workAll();
+    process.storage.disk.complete(Infinity);
     expect(process.storage.durable.snapshot?.last).to.deep.equal(SNAPSHOT.last);
     expect(process.named.at(-1)).to.equal(9);
     expect(process.node.status).to.include({ lifecycle: 'running', lastApplied: 9 });
@@ -301,8 +353,8 @@ describe('a leader’s snapshot', () => {
     process.append(1, 2);
     process.storage.disk.hold();
     process.send();
-    process.turns.workAll();
     process.storage.disk.complete();
+    process.turns.workAll();
     expect(process.names).to.deep.equal(['g1', 'g2', 'g3']);
     process.crashAndRestore();
     process.storage.disk.free();
@@ -343,6 +395,7 @@ describe('a leader’s snapshot', () => {
     // From now on it ends all its writes, the oldest first, within the call that brings the next.
     process.storage.disk.free();
     process.append(1, 2);
+    process.turns.workAll();
     expect(process.events).to.deep.equal(['started', 'installed 9 of 3']);
     expect(process.names).to.deep.equal(['g1', 'g2', 'g3']);
   });

@@ -33,7 +33,9 @@ export interface CoreSetup {
 }
 
 /** Everything that resulted from an input, including the completion of its writes. */
-export type Outcome = Omit<Output, 'batch' | 'messagesAfterPersist'> & {
+export type Outcome = Omit<Output, 'batch' | 'messagesAfterPersist' | 'received'> & {
+  /** The snapshot whose last chunk has arrived. */
+  readonly received: Snapshot | null;
   /** Both those that may leave at once and those that wait for the disk. */
   readonly messages: readonly Message[];
   readonly batches: readonly StorageBatch[];
@@ -66,6 +68,7 @@ export function newCore(setup: CoreSetup = {}): RaftCore {
 
 /** One core with hand-made inputs. */
 export class CoreHarness {
+  private chunks: readonly string[] = [];
   readonly core: RaftCore;
   readonly unwritten: StorageBatch[] = [];
   isDiskFast: boolean;
@@ -173,9 +176,11 @@ export class CoreHarness {
   }
 
   private follow(output: Output): Outcome {
-    const { batch, messagesAfterPersist, ...rest } = output;
+    const { batch, messagesAfterPersist, received, ...rest } = output;
+    if (received !== null) this.chunks = [...this.chunks.slice(0, received.number), received.data];
     const outcome: Outcome = {
       ...rest,
+      received: received?.isLast === true ? { ...received.snapshot, chunks: this.chunks } : null,
       messages: [...output.messages, ...messagesAfterPersist],
       batches: batch === null ? [] : [batch],
     };
@@ -193,6 +198,7 @@ function joined(first: Outcome, second: Outcome): Outcome {
     received: second.received ?? first.received,
     installed: second.installed ?? first.installed,
     committed: [...first.committed, ...second.committed],
+    entriesWanted: [...first.entriesWanted, ...second.entriesWanted],
     acknowledged: second.acknowledged ?? first.acknowledged,
     readable: [...first.readable, ...second.readable],
     dropped: [...first.dropped, ...second.dropped],

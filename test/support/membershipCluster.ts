@@ -4,7 +4,7 @@ import { RaftCore } from '../../src/raft/core.js';
 import type { RequestedChange } from '../../src/raft/membership/configuration.js';
 import type { Input, Output } from '../../src/raft/output.js';
 import type { CoreStatus } from '../../src/raft/status.js';
-import { isRequest, type Entry, type Message, type NodeId } from '../../src/raft/types.js';
+import { isRequest, type Entry, type Message, type NodeId, type Snapshot } from '../../src/raft/types.js';
 import { overTheWire } from './overTheWire.js';
 
 /** A process and its data directory, which share a name: the server's number, and a letter for a later directory. */
@@ -70,7 +70,7 @@ export class Process {
     output.messages.forEach(this.send);
     this.held.push(output);
     if (!this.isDiskHeld) this.flush();
-    if (output.received !== null) this.stage(output.received);
+    if (output.received !== null) this.stage({ ...output.received.snapshot, chunks: [output.received.data] });
   }
 
   flush(): void {
@@ -90,7 +90,7 @@ export class Process {
     this.stage({ last, chunks: ['state'], ...(configuration && { configuration }) });
   }
 
-  private stage(snapshot: NonNullable<Output['received']>): void {
+  private stage(snapshot: Snapshot): void {
     this.storage.stage(snapshot, () => this.step({ type: 'snapshotStaged', snapshot }));
   }
 }

@@ -89,6 +89,13 @@ export class NodeLog implements NodeListener {
     this.log.debug({ index, term }, 'snapshot taken');
   }
 
+  stateDropped({ index, term }: EntryId): void {
+    this.log.info(
+      { index, term },
+      "the heap cannot hold two states: this server serves no clients until it has loaded the leader's snapshot",
+    );
+  }
+
   snapshotInstalled({ index, term }: EntryId, chunks: number): void {
     this.log.debug({ index, term, chunks }, 'snapshot of the leader installed');
   }

@@ -11,6 +11,7 @@ import type { RaftNode } from '../../node/raftNode.js';
 import { TraceRing } from '../../node/traceRing.js';
 import type { PeerNetwork } from '../peers/peerNetwork.js';
 import { PeerReports } from '../peers/peerReports.js';
+import { lacksRoomBeside } from '../process/heapRoom.js';
 import { RaftReceiver } from '../peers/raftReceiver.js';
 import { nameHashOf } from '../peers/serverClaim.js';
 import { defaultRaftConfig, type RaftConfig } from '../../raft/config.js';
@@ -112,7 +113,7 @@ export function buildReplica(
       elections,
       slowDisks,
       stored.listener,
-      { roleChanged: changed, lifecycleChanged: changed },
+      { roleChanged: changed, lifecycleChanged: changed, stateDropped: changed },
     ],
     (error) => log.error({ err: error }, 'an observer threw'),
   );
@@ -128,6 +129,7 @@ export function buildReplica(
     cutLinks: peers.cutLinks,
     stateMachine: state,
     stateLimit: stored.stateLimit,
+    lacksRoomForSnapshot: () => lacksRoomBeside(state.bytes + state.historyBytes),
     ticker: new GridTicker(options.tickMs),
     defer: systemDefer,
     endOfTurn: systemDefer,

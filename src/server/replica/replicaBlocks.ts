@@ -133,9 +133,9 @@ function buildBackfill(
       if (!isChecking && state.lastApplied < status.members.configuration.index)
         throw new Error('the change of the members is not committed yet');
     },
-    needed: () => referencedBlocks(state.files.viewWithHistory()),
+    needed: () => referencedBlocks(state.requireContents().files.viewWithHistory()),
     history: {
-      current: () => referencedBlocks(state.files.view()),
+      current: () => referencedBlocks(state.requireContents().files.view()),
       isRetained: () => state.files.history.retention.forMs > 0,
     },
     changed: () => {

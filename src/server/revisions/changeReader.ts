@@ -136,7 +136,7 @@ export class ChangeReader {
 
   /** The page, or what it needs first. */
   private pageNow(query: ChangeQuery): ChangePage | IndexNeed | 'noTimeline' {
-    const { state } = this.parts;
+    const state = this.parts.state.requireContents();
     const need = withServiceErrors(() => needOf(state, query));
     return state.changes[query.of].isPrepared(need) ? (changePage(state, query) ?? 'noTimeline') : need;
   }

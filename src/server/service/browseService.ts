@@ -54,6 +54,11 @@ export class BrowseService {
 
   constructor(private readonly parts: BrowseParts) {}
 
+  /** @throws ServiceError while this server is loading a snapshot */
+  private get state(): ServiceState {
+    return this.parts.state.requireContents();
+  }
+
   /** @param query `after` is the `next` of the previous page */
   async folder(
     of: NameSpace,
@@ -61,7 +66,7 @@ export class BrowseService {
     context: RequestContext,
   ): Promise<FolderPage> {
     const prefixes = readablePrefixes(context, of, query.prefix);
-    const { files, keys } = this.parts.state;
+    const { files, keys } = this.state;
     const addsDeleted = of === 'keys' && query.showsDeleted;
     if (addsDeleted) while (!keys.history.linkSome()) await setImmediate();
     const hidesDeleted = of === 'files' && !query.showsDeleted;
@@ -81,7 +86,7 @@ export class BrowseService {
           ? keys.recordOf(name) === undefined && keys.history.changesOf(name).next().done === true
           : hidesDeleted && files.recordOf(name)?.deletion !== undefined,
     });
-    return { entries: await inSlices(this.entries(of, names)), next };
+    return { entries: await inSlices(this.state.reading(this.entries(of, names))), next };
   }
 
   private sorted(of: NameSpace): Promise<SortedKeys> {
@@ -95,7 +100,7 @@ export class BrowseService {
   }
 
   private *entries(of: NameSpace, names: ReturnType<typeof listFolder>['names']): Sliced<FolderEntry[]> {
-    const { state } = this.parts;
+    const { state } = this;
     const entries: FolderEntry[] = [];
     for (const { name, isFolder } of names) {
       if (isFolder) {
@@ -126,7 +131,7 @@ export class BrowseService {
 
   record(of: NameSpace, name: string, context: RequestContext): StoredRecord {
     requireName(context, 'read', of, name);
-    const { state } = this.parts;
+    const { state } = this;
     return {
       record: recordOf(state, of, name),
       ...(of === 'keys' && this.expiryOf(name)),
@@ -135,7 +140,7 @@ export class BrowseService {
 
   versions(query: Omit<VersionQuery, 'limit'>, context: RequestContext): VersionList {
     requireName(context, 'read', query.of, query.name);
-    const { state } = this.parts;
+    const { state } = this;
     if (!state[query.of].history.isKept) return { isKept: false, versions: [], more: false };
     const page = versionPage(state, { ...query, limit: VERSIONS_PER_PAGE });
     const versions = page.versions.map((record) => ({
@@ -149,17 +154,20 @@ export class BrowseService {
 
   /** Empty if no history is kept. The page asks for files and for keys, so a token that lacks one of them gets no error. */
   async activity(query: ActivityQuery, context: RequestContext): Promise<Partial<Activity>> {
-    const { state } = this.parts;
+    const { state } = this;
     const prefixes = readablePrefixes(context, query.of, '').flatMap((each) =>
       query.prefix.startsWith(each) ? query.prefix : each.startsWith(query.prefix) ? each : [],
     );
     return state[query.of].history.isKept
-      ? buildAnswer(context.caller, (reserve) => activityOf(state, query, prefixes, reserve, context))
+      ? buildAnswer(context.caller, (reserve) =>
+          state.reading(activityOf(state, query, prefixes, reserve, context)),
+        )
       : {};
   }
 
   async leases(filter: string, { principal }: RequestContext): Promise<LeaseOverview> {
-    const { state, leaseTimer } = this.parts;
+    const { state } = this;
+    const { leaseTimer } = this.parts;
     const contenderOf = (key: string): Contender => {
       const record = recordOf(state, 'keys', key);
       // `surfstore lock` writes a list with the name of its holder, and other clients write nothing.
@@ -167,7 +175,9 @@ export class BrowseService {
       return { key, summary, ...('lease' in record && { lease: record.lease }), ...this.expiryOf(key) };
     };
     return inSlices(
-      leaseOverview({ state, contenderOf, leftMsOf: (id) => leaseTimer.leftMsOf(id) }, filter, principal),
+      state.reading(
+        leaseOverview({ state, contenderOf, leftMsOf: (id) => leaseTimer.leftMsOf(id) }, filter, principal),
+      ),
     );
   }
 
@@ -181,7 +191,8 @@ export class BrowseService {
 
   async blocks(name: string, context: RequestContext): Promise<FileBlocks> {
     requireName(context, 'read', 'files', name);
-    const { state, blocks } = this.parts;
+    const { state } = this;
+    const { blocks } = this.parts;
     const hashList = state.files.recordOf(name)?.hashList;
     const hashes = keysIn(Array.isArray(hashList) ? hashList.slice(0, BLOCKS_MAX) : hashList);
     const held = [...(await blocks.heldBy([...new Set(hashes)]))].sort(([a], [b]) => a - b);

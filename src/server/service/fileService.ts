@@ -76,7 +76,7 @@ export class FileService {
   /** The version that this server has applied. Any server answers, even a crashed one. */
   localVersionOf(name: string, context: RequestContext): number {
     requireName(context, 'read', 'files', name);
-    return this.replica.state.files.versionOf(name);
+    return this.replica.state.requireContents().files.versionOf(name);
   }
 
   /** Purges ("forgets") the tombstones of at least this age, and returns their number. */

@@ -49,8 +49,9 @@ export class HistoryService {
   async versions(query: VersionQuery, context: RequestContext): Promise<VersionsAndRenames> {
     requireName(context, 'read', query.of, query.name);
     await this.log.linearizableRead(context);
-    const page = versionPage(this.replica.state, query);
-    const renames = query.of === 'files' ? await inSlices(this.renamesIn(page, context)) : [];
+    const { state } = this.replica;
+    const page = versionPage(state, query);
+    const renames = query.of === 'files' ? await inSlices(state.reading(this.renamesIn(page, context))) : [];
     return renames.length === 0 ? page : { ...page, renames };
   }
 
@@ -73,8 +74,9 @@ export class HistoryService {
     requireAnyPrefix(context, 'read', query.of);
     const prefixes = readablePrefixes(context, query.of, query.prefix);
     await this.log.linearizableRead(context);
+    const { state } = this.replica;
     return buildAnswer(context.caller, (reserve) =>
-      activityOf(this.replica.state, query, prefixes, reserve, context),
+      state.reading(activityOf(state, query, prefixes, reserve, context)),
     );
   }
 
@@ -83,7 +85,7 @@ export class HistoryService {
     requireLevel(context, 'operate');
     await this.log.linearizableRead(context);
     const { state, wallClock } = this.replica;
-    const revision = (await inSlices(lastDueDeletion(state.files, ageMs))) + 1;
+    const revision = (await inSlices(state.reading(lastDueDeletion(state.files, ageMs)))) + 1;
     const { history } = state.files;
     const expired =
       history.retention.forMs === 0 ? revision : history.expiredBefore(wallClock.now().earliestMs);
@@ -148,7 +150,9 @@ export class HistoryService {
     const { bytesMax, hold } = state[of].history.retention;
     // A revert that is resumed has passed this check, and its own writes must not count twice.
     const bytes =
-      hold?.revision === revision ? 0 : await inSlices(bytesForRevert(state, of, revision, isSelected));
+      hold?.revision === revision
+        ? 0
+        : await inSlices(state.reading(bytesForRevert(state, of, revision, isSelected)));
     if (bytes > 2 * bytesMax)
       throw new TooLargeError(
         `this revert needs ${bytes} bytes of history, more than twice the budget; nothing was changed; first run: surfstore history keep --${of} ${Math.ceil(bytes / 1024 / 1024)}MiB`,

@@ -108,7 +108,9 @@ export class KeyRangeService {
     requireRange(context, 'read', query);
     await (serializable ? this.readOwnWrites(context) : this.services.log.linearizableRead(context));
     const { state } = this.replica;
-    return unlessObstacle(await buildAnswer(context.caller, (reserve) => readRange(state, query, reserve)));
+    return unlessObstacle(
+      await buildAnswer(context.caller, (reserve) => state.reading(readRange(state, query, reserve))),
+    );
   }
 
   /** Needs the permissions for both branches. `serializable` applies only if no branch writes. */
@@ -123,7 +125,9 @@ export class KeyRangeService {
     if (!permits(context.principal, 'write', 'keys', '')) await this.authorize(parts, context);
     if (!parts.some((part) => 'put' in part || 'delete' in part)) {
       await (serializable ? this.readOwnWrites(context) : log.linearizableRead(context));
-      return unlessObstacle(await buildAnswer(context.caller, (reserve) => readTxn(state, txn, reserve)));
+      return unlessObstacle(
+        await buildAnswer(context.caller, (reserve) => state.reading(readTxn(state, txn, reserve))),
+      );
     }
     const { compare, success, failure } = txn;
     const result = await log.propose({ type: 'kvTxn', compare, success, failure }, context);
@@ -133,7 +137,7 @@ export class KeyRangeService {
     try {
       if (state.revisions.current < outcome.revision) await log.linearizableRead(context);
       const answer = buildAnswer(context.caller, (reserve) =>
-        new TxnAnswers(state, outcome, reserve).to(txn),
+        state.reading(new TxnAnswers(state, outcome, reserve).to(txn)),
       );
       return answer instanceof Promise ? await answer : answer;
     } catch (error) {

@@ -90,7 +90,7 @@ export class LeaseService {
   /** Sorting the keys takes one step, which must not follow those of other calls without a pause. */
   private *withKeys(id: string, context: RequestContext, reserve: Reserve): Sliced<LeaseInfo> {
     yield;
-    const keys = this.replica.state.keys.leasedTo(id);
+    const keys = this.replica.state.requireContents().keys.leasedTo(id);
     requireLease(context, 'read', keys);
     const info = this.infoOf(id);
     const fits = reserve([...keys].reduce((sum, { length }) => sum + KEY_OBJECT_BYTES + length, 0));

@@ -22,7 +22,7 @@ export async function warnOfDoubtfulTime(
   if (typeof at !== 'string' || warn === undefined) return;
   const { current } = state.revisions;
   const find = (): Sliced<number | undefined> =>
-    doubtfulChange(state[of].history, isSelected, Date.parse(at), current);
+    state.reading(doubtfulChange(state[of].history, isSelected, Date.parse(at), current));
   let revision = await inSlices(find());
   const isUndated = (): boolean => revision !== undefined && state[of].history.timeOf(revision) === undefined;
   if (isUndated()) {

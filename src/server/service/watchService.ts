@@ -70,7 +70,8 @@ export class WatchService {
    */
   async startFor(range: KeyRange, from: number, context: RequestContext): Promise<number> {
     requireRange(context, 'read', range);
-    return alwaysInSlices(equivalentRevision(this.replica.state, from, from === 1 ? range : undefined));
+    const { state } = this.replica;
+    return alwaysInSlices(state.reading(equivalentRevision(state, from, from === 1 ? range : undefined)));
   }
 
   /**
@@ -80,7 +81,7 @@ export class WatchService {
    */
   watch(range: KeyRange, from: number, sink: WatchSink, context: RequestContext): RangeWatcher | number {
     requireRange(context, 'read', range);
-    const { compactionRevision, completeAfter } = this.replica.state.keys.history.etcdStart;
+    const { compactionRevision, completeAfter } = this.replica.state.requireContents().keys.history.etcdStart;
     if (from < compactionRevision && from <= completeAfter) return compactionRevision;
     return this.watchers.add(range, Math.max(from, completeAfter + 1), sink);
   }

@@ -1,3 +1,4 @@
+import { loadingSnapshot } from '../../protocol/errors.js';
 import { HISTORY_LEVEL } from '../../protocol/history.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
@@ -53,6 +54,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   private readonly decoded = new DecodedCommands();
   private applied = 0;
   private filesAt = 0;
+  private isDropped = false;
 
   /** @param sessionsMax sessions that are remembered; the same on all servers */
   constructor(sessionsMax?: number, { levelMax, removedBytesMax, timelinesMax }: StateLimits = {}) {
@@ -216,7 +218,11 @@ export class ServiceState implements StateMachine<CommandResult> {
     return {
       add: (chunk) => completed(addInSlices(chunk)),
       addInSlices,
+      *check(chunk) {
+        yield* recordsOf(chunk);
+      },
       install: (lastApplied) => {
+        this.isDropped = false;
         files.install();
         keys.install();
         leases.install();
@@ -232,6 +238,29 @@ export class ServiceState implements StateMachine<CommandResult> {
         this.onApplied?.();
       },
     };
+  }
+
+  /** The small parts stay, because the messages to the peers depend on the feature level. */
+  drop(): void {
+    this.isDropped = true;
+    for (const part of [this.files, this.keys, this.leases, this.changes.files, this.changes.keys])
+      part.load().install();
+  }
+
+  /** For a reader that has not just passed a linearizable read. @throws ServiceError after {@link drop} */
+  requireContents(): this {
+    if (this.isDropped) throw loadingSnapshot();
+    return this;
+  }
+
+  /** Ends a read between two of its slices if the contents have been dropped. */
+  *reading<Result>(work: Sliced<Result>): Sliced<Result> {
+    for (;;) {
+      this.requireContents();
+      const slice = work.next();
+      if (slice.done === true) return slice.value;
+      yield;
+    }
   }
 
   /** To be called by every command that has changed a file. */

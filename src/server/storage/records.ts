@@ -183,10 +183,15 @@ export function groupAt(bytes: Buffer, at: number, seed: number): Group | null {
 
 /**
  * The records of a group, in order.
+ * @param isWanted if false, the entry's command is not decoded, and is left empty
  * @throws NewerData
  */
-export function* recordsOf(bytes: Buffer, { from, to }: Group): Generator<LogRecord, void, undefined> {
-  const reader = new RecordReader(bytes.subarray(from, to));
+export function* recordsOf(
+  bytes: Buffer,
+  { from, to }: Group,
+  isWanted: (entry: EntryId) => boolean = () => true,
+): Generator<LogRecord, void, undefined> {
+  const reader = new RecordReader(bytes.subarray(from, to), isWanted);
   while (!reader.isDone) yield reader.next();
 }
 
@@ -197,7 +202,10 @@ function metaOf({ before, ...meta }: StoredMeta): LogMeta {
 class RecordReader {
   private at = 0;
 
-  constructor(private readonly bytes: Buffer) {}
+  constructor(
+    private readonly bytes: Buffer,
+    private readonly isWanted: (entry: EntryId) => boolean,
+  ) {}
 
   get isDone(): boolean {
     return this.at >= this.bytes.length;
@@ -228,11 +236,12 @@ class RecordReader {
   }
 
   private entry(): Entry {
-    const { term, index } = this.id();
+    const id = this.id();
+    const { term, index } = id;
     const kind = ENTRY_KINDS[this.byte()];
     if (kind === undefined)
       throw new NewerData(`entry ${index} is of a kind that this version does not know`);
-    return { term, index, kind, command: this.text() };
+    return { term, index, kind, command: this.text(this.isWanted(id)) };
   }
 
   private id(): EntryId {
@@ -252,10 +261,11 @@ class RecordReader {
     return value;
   }
 
-  private text(): string {
+  private text(isWanted = true): string {
     const encoding = this.byte();
     const from = this.at + 4;
     this.at = from + this.bytes.readUInt32LE(this.at);
+    if (!isWanted) return '';
     return this.bytes.toString(encoding === UTF8 ? 'utf8' : 'utf16le', from, this.at);
   }
 }

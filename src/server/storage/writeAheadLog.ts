@@ -3,7 +3,7 @@ import { access, constants } from 'node:fs/promises';
 import { MEMBERSHIP_LEVEL } from '../../protocol/command.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { StorageBatch } from '../../raft/output.js';
-import type { Snapshot } from '../../raft/types.js';
+import type { Entry, Snapshot } from '../../raft/types.js';
 import { peeked } from '../../util/concurrency.js';
 import {
   acknowledgedPathOf,
@@ -18,9 +18,10 @@ import {
 } from './directory.js';
 import { syncDirectory } from './fileSystem.js';
 import { DirectoryLock } from './directoryLock.js';
-import { MetaTracker, type LogChange, type LogMeta, TermRuns } from './logMeta.js';
+import type { LogIndex } from './logIndex.js';
+import { MetaTracker, type LogChange, type LogMeta } from './logMeta.js';
 import { GroupEncoder, seedOf } from './records.js';
-import { readLog, requireKnown, type RecoveredLog } from './recovery.js';
+import { HELD_BYTES_MAX, readLog, type RecoveredLog } from './recovery.js';
 import {
   AcknowledgedFile,
   deleteSegment,
@@ -39,7 +40,14 @@ import {
   type SnapshotRecord,
 } from './snapshotFiles.js';
 import { Corruption, StorageError, storageErrorOf, unusable } from './storage.js';
-import { nothingStored, type Storage, type StoredState, type StreamedSnapshot } from '../../node/storage.js';
+import {
+  nothingStored,
+  SnapshotAbandoned,
+  type EntryReader,
+  type Storage,
+  type StoredState,
+  type StreamedSnapshot,
+} from '../../node/storage.js';
 
 type Done = (error: Error | null) => void;
 type LoadDone = (error: Error | null, stored: StoredState) => void;
@@ -76,6 +84,11 @@ export class WriteAheadLog implements Storage {
   readonly formerServers: readonly string[] | null;
   /** The most recent deletion of a file, which may already be complete. */
   deletion: Promise<void> = Promise.resolve();
+  readonly reader: EntryReader = {
+    heldBytesMax: HELD_BYTES_MAX,
+    read: (from, done) => void this.readEntries(from).then((entries) => done(this.failure, entries)),
+  };
+  private readonly index: LogIndex;
   private readonly logId: string;
   private readonly lock: DirectoryLock;
   private readonly acknowledged: AcknowledgedFile;
@@ -107,14 +120,15 @@ export class WriteAheadLog implements Storage {
     private readonly levelIn: (text: string) => number,
     { lock, logId, acknowledged, reading, writer, snapshot, lastSnapshotId, formerServers }: OpenDirectory,
   ) {
-    const { meta, entries, groups, segments } = reading;
+    const { meta, entries, released, index, groups, segments } = reading;
+    this.index = index;
     this.isFresh = groups === 0;
     this.formerServers = formerServers;
     this.logId = logId;
     this.lock = lock;
     this.acknowledged = acknowledged;
     this.writer = writer;
-    this.tracker = new MetaTracker(meta, TermRuns.after(meta.base).append(entries));
+    this.tracker = new MetaTracker(meta, released.terms.append(entries));
     this.meta = meta;
     this.groups = groups;
     this.segments = segments.map((segment) => ({ ...segment }));
@@ -284,7 +298,7 @@ export class WriteAheadLog implements Storage {
     this.acknowledged.write(number);
     this.groups = number;
     this.meta = changes.at(-1)?.meta ?? this.meta;
-    this.noteEntries(changes);
+    this.noteEntries(changes, bytes.length);
   }
 
   /** Raises the data format before writing an entry or snapshot that an older version must not read. */
@@ -308,8 +322,13 @@ export class WriteAheadLog implements Storage {
     return encoder.finish(number, seedOf(this.logId, this.writer.number));
   }
 
-  private noteEntries(changes: readonly LogChange[]): void {
-    const { number } = this.writer;
+  private noteEntries(changes: readonly LogChange[], groupBytes: number): void {
+    const { segment: number, position: to } = this.writer.end;
+    const firstIndex = changes.reduce(
+      (lowest, { batch }) => Math.min(lowest, batch.appended[0]?.index ?? lowest),
+      Infinity,
+    );
+    if (firstIndex < Infinity) this.index.add({ firstIndex, segment: number, from: to - groupBytes, to });
     if (this.segments.at(-1)?.number !== number) this.segments.push({ number, highestIndex: 0 });
     const segment = this.segments.at(-1);
     if (segment === undefined) return;
@@ -328,6 +347,7 @@ export class WriteAheadLog implements Storage {
         await this.deleteSnapshot(record);
     for (let first = this.segments[0]; first !== undefined; first = this.segments[0]) {
       if (first.number === this.writer.number || first.highestIndex > base.index) break;
+      this.index.forgetSegment(first.number);
       this.deletion = deleteSegment(this.directory, first.number);
       await this.deletion;
       this.segments.shift();
@@ -344,18 +364,34 @@ export class WriteAheadLog implements Storage {
 
   private async writeSnapshot(id: number, snapshot: StreamedSnapshot, done: StageDone): Promise<void> {
     let staged: Snapshot = { ...snapshot, chunks: [] };
-    if (this.failure === null)
-      await this.attempt('write to', async () => {
-        const [first = '', chunks] = await peeked(snapshot.chunks);
-        await this.makeFitFor(this.levelIn(first));
-        if (snapshot.configuration !== undefined) await this.makeFitFor(MEMBERSHIP_LEVEL);
-        const file = await writeSnapshot(this.directory, id, { ...snapshot, chunks });
-        this.snapshots.set(id, file);
-        this.tracker.addStaged(file.record);
-        staged = file.snapshot;
-      });
+    try {
+      if (this.failure === null) staged = await this.writeSnapshotFile(id, snapshot);
+    } catch (error) {
+      if (error instanceof SnapshotAbandoned) return;
+      this.failure ??= storageErrorOf(this.directory, 'write to', error);
+    }
     done(this.failure, staged);
     if (!this.isRunning) this.refuseWaiting();
+  }
+
+  private async writeSnapshotFile(id: number, snapshot: StreamedSnapshot): Promise<Snapshot> {
+    const [first = '', chunks] = await peeked(snapshot.chunks);
+    await this.makeFitFor(this.levelIn(first));
+    if (snapshot.configuration !== undefined) await this.makeFitFor(MEMBERSHIP_LEVEL);
+    const file = await writeSnapshot(this.directory, id, { ...snapshot, chunks });
+    this.snapshots.set(id, file);
+    this.tracker.addStaged(file.record);
+    return file.snapshot;
+  }
+
+  private async readEntries(from: number): Promise<Entry[]> {
+    try {
+      return await this.index.read(from, this.tracker.terms);
+    } catch (error) {
+      // The segment of a compacted entry may be deleted at any time.
+      if (from > this.meta.base.index) this.failure ??= storageErrorOf(this.directory, 'read', error);
+      return [];
+    }
   }
 
   /** Loads the log up to its current end, while later groups continue to be written. */
@@ -363,7 +399,8 @@ export class WriteAheadLog implements Storage {
     const snapshot = this.meta.snapshot === null ? null : (this.snapshots.get(this.meta.snapshot.id) ?? null);
     let stored = nothingStored;
     const load = this.attempt('read', async () => {
-      stored = storedOf(await readLog(this.directory, this.logId, this.groups, this.writer.end), snapshot);
+      const options = { until: this.writer.end, heldBytesMax: HELD_BYTES_MAX };
+      stored = storedOf(await readLog(this.directory, this.logId, this.groups, options), snapshot);
     }).then(() => {
       this.loads.delete(load);
       done(this.failure, this.failure === null ? stored : nothingStored);
@@ -413,9 +450,17 @@ export class WriteAheadLog implements Storage {
   }
 }
 
-function storedOf({ meta, entries }: RecoveredLog, snapshot: SnapshotFile | null): StoredState {
+function storedOf({ meta, released, entries }: RecoveredLog, snapshot: SnapshotFile | null): StoredState {
   const { hardState, identity, base } = meta;
-  return { hardState, identity, snapshot: snapshot?.snapshot ?? null, base, entries };
+  const isPartial = released.terms.lastIndex > base.index;
+  return {
+    hardState,
+    identity,
+    snapshot: snapshot?.snapshot ?? null,
+    base,
+    ...(isPartial && { released }),
+    entries,
+  };
 }
 
 async function openDirectory(
@@ -431,8 +476,10 @@ async function openDirectory(
   const logId = stored?.log ?? (await create(directory, owner, sizes));
   const acknowledged = AcknowledgedFile.open(acknowledgedPathOf(directory), logId);
   try {
-    const reading = await readLog(directory, logId, acknowledged.group);
-    requireKnown(reading, owner);
+    const reading = await readLog(directory, logId, acknowledged.group, {
+      ...owner,
+      heldBytesMax: HELD_BYTES_MAX,
+    });
     const record = reading.meta.snapshot;
     const snapshot = record === null ? null : await openSnapshot(directory, record);
     // From here on the directory is written to.
@@ -453,15 +500,15 @@ async function openDirectory(
 async function verifyDirectory(
   directory: string,
   owner: DirectoryOwner,
-  { logId, groups, end }: Pick<RecoveredLog, 'groups' | 'end'> & { readonly logId: string },
+  { logId, groups, end: until }: Pick<RecoveredLog, 'groups' | 'end'> & { readonly logId: string },
 ): Promise<void> {
   const stored = await readOwner(directory);
   if (stored?.log !== logId) throw new Corruption('the file owner is missing, or belongs to another log');
-  await requireOwner(directory, stored, owner, () => summaryOf(readLog(directory, logId, groups, end)));
+  await requireOwner(directory, stored, owner, () => summaryOf(readLog(directory, logId, groups, { until })));
   AcknowledgedFile.open(acknowledgedPathOf(directory), logId).close();
-  const { snapshot } = (await readLog(directory, logId, groups, end)).meta;
+  const { snapshot } = (await readLog(directory, logId, groups, { until })).meta;
   if (snapshot !== null) (await openSnapshot(directory, snapshot)).close();
-  for (const path of [directory, segmentPathOf(directory, end.segment)]) await access(path, constants.W_OK);
+  for (const path of [directory, segmentPathOf(directory, until.segment)]) await access(path, constants.W_OK);
 }
 
 /** A log that cannot be read may hold anything. */
@@ -470,7 +517,8 @@ async function summaryOf(reading: Promise<RecoveredLog>): Promise<LogSummary> {
   if (log === undefined) return { isUnused: false };
   const { identity, last, snapshot } = log.meta;
   if ((identity?.cluster ?? null) === null) return { isUnused: last.index === 0 };
-  const entry = log.entries.findLast(({ kind }) => kind === 'configuration') ?? snapshot?.configuration;
+  const entries = [...log.released.membershipEntries, ...log.entries];
+  const entry = entries.findLast(({ kind }) => kind === 'configuration') ?? snapshot?.configuration;
   return { isUnused: false, configuration: entry && readConfiguration(entry) };
 }
 
