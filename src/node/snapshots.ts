@@ -31,7 +31,7 @@ interface SnapshotEvents {
 export class Snapshots {
   private readonly taker: SnapshotTaker;
   private readonly receiver: SnapshotReceiver;
-  private cancelRecovery: () => void = () => undefined;
+  private recovery: SnapshotLoading | undefined;
   /** Results of work begun in an earlier epoch are discarded. */
   private epoch = 0;
 
@@ -91,11 +91,10 @@ export class Snapshots {
       ready();
       return;
     }
-    const loading = new SnapshotLoading(snapshot, stateMachine.load(), defer);
-    this.cancelRecovery = () => loading.cancel();
+    const loading = (this.recovery = new SnapshotLoading(snapshot, stateMachine.load(), defer));
     loading.load(done, () => {
       // The loader refers to the state that it has built, which a later snapshot must be able to free.
-      this.cancelRecovery = () => undefined;
+      this.recovery = undefined;
       loading.install();
       ready();
     });
@@ -135,7 +134,8 @@ export class Snapshots {
     this.epoch += 1;
     this.taker.cancel();
     this.receiver.cancel();
-    this.cancelRecovery();
+    this.recovery?.cancel();
+    this.recovery = undefined;
   }
 
   private whenStaged(done?: (staged: Snapshot) => void): (error: Error | null, staged: Snapshot) => void {

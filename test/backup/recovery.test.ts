@@ -77,7 +77,7 @@ describe('recovering a directory', () => {
   });
 
   for (const compacted of [0, 3])
-    it(`drops the timelines of level 2, with ${compacted} entries in a snapshot`, () => {
+    it(`drops the timelines of level 2, with ${compacted} entries in a snapshot`, async () => {
       const stored = directoryWith(
         [{ type: 'raiseLevel', level: 2 }, { type: 'beginTimeline', id: 'lost' }, put],
         compacted,
@@ -130,14 +130,14 @@ describe('recovering a directory', () => {
   });
 
   it('replaces the shared revision of older records too, unless the snapshot has it', async () => {
-    const revisionWith = (compacted: number): number => {
+    const revisionWith = async (compacted: number): Promise<number> => {
       const { revisions, keys } = await recovered(
         directoryWith([put, { type: 'raiseLevel', level: 2 }], compacted),
         100,
       );
       return revisions.of(keys.recordOf('k') ?? expect.fail());
     };
-    expect([revisionWith(2), revisionWith(3)]).to.deep.equal([100, 3]);
+    expect([await revisionWith(2), await revisionWith(3)]).to.deep.equal([100, 3]);
   });
 
   it('keeps leases, binary values and the settings of the history, but no past versions', async () => {

@@ -129,7 +129,7 @@ describe('a follower that has dropped its state to load a snapshot', () => {
   it('answers heartbeats and votes, but does not campaign', () => {
     process.receive(heartbeat(ME, 1) as RequestMessage);
     expect(process.lastReply).to.include({ type: 'heartbeatResponse', commitIndex: 9 });
-    process.ticker.tick(200);
+    for (let tick = 0; tick < 200; tick += 1) process.ticker.tick();
     process.node.campaign();
     expect(process.node.status.core.role).to.equal('follower');
     process.receive(requestVote(ME, 2, { term: 2, lastLogTerm: 1, lastLogIndex: 9 }) as RequestMessage);

@@ -134,8 +134,8 @@ export const identityMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: 'this.mayHaveForgottenVote || state.isVoting ||',
-        replace: 'this.mayHaveForgottenVote ||',
+        find: '!this.mayCampaign || state.isVoting',
+        replace: '!this.mayCampaign',
       },
     ],
   },
@@ -176,8 +176,8 @@ export const identityMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: 'state.isVoting || !membership.isVoter) return',
-        replace: 'state.isVoting) return',
+        find: 'return this.membership.isVoter && !this.mayHaveForgottenVote',
+        replace: 'return !this.mayHaveForgottenVote',
       },
     ],
   },

@@ -208,8 +208,8 @@ export const readsAndClients: readonly Mutation[] = [
     edits: [
       {
         file: files,
-        find: 'return this.replica.state.files.versionOf(name);',
-        replace: 'this.requireRunning();\nreturn this.replica.state.files.versionOf(name);',
+        find: 'return this.replica.state.requireContents().files.versionOf(name);',
+        replace: 'this.requireRunning();\nreturn this.replica.state.requireContents().files.versionOf(name);',
       },
     ],
   },
@@ -225,7 +225,7 @@ export const readsAndClients: readonly Mutation[] = [
       },
       {
         file: node,
-        find: '      this.requireRunning();\n      this.peers.called(request.from);',
+        find: '      this.lifecycle.requireRunning();\n      this.peers.called(request.from);',
         replace: '      this.peers.called(request.from);',
       },
     ],

@@ -133,8 +133,8 @@ export const replication: readonly Mutation[] = [
     edits: [
       {
         file: log,
-        find: 'while (index > this.firstIndex && this.termAt(index - 1) === term) index -= 1;',
-        replace: 'if (index < 0) index = 0;',
+        find: 'Math.min(prevLogIndex, this.lastIndexOfTermAtMost(term - 1, prevLogIndex) + 1)',
+        replace: 'prevLogIndex',
       },
     ],
   },
@@ -142,7 +142,13 @@ export const replication: readonly Mutation[] = [
     id: 't10a',
     title: 'a slice lacks its last entry',
     source: 'async-raft changelog',
-    edits: [{ file: log, find: 'to - this.firstIndex + 1);', replace: 'to - this.firstIndex);' }],
+    edits: [
+      {
+        file: log,
+        find: 'Math.max(0, to - releasedIndex));',
+        replace: 'Math.max(0, to - releasedIndex - 1));',
+      },
+    ],
   },
   {
     id: 't10b',

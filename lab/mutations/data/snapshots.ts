@@ -11,7 +11,7 @@ const figure13 = 'figure 13';
 
 const cow = 'src/server/stateMachine/copyOnWriteMap.ts';
 const taker = 'src/node/snapshots.ts';
-const receiver = 'src/node/snapshots.ts';
+const receiver = 'src/node/snapshotReceiver.ts';
 const snapshots = 'src/node/snapshots.ts';
 
 /** Snapshots and the compaction of the log. */
@@ -35,7 +35,7 @@ export const snapshotMutations: readonly Mutation[] = [
     edits: [
       {
         file: follower,
-        find: 'if (request.chunk === incoming.chunks.length && request.chunk < chunkCount)',
+        find: 'if (request.chunk === incoming.nextChunk && request.chunk < chunkCount)',
         replace: 'if (request.chunk < chunkCount)',
       },
     ],
@@ -326,8 +326,9 @@ export const snapshotMutations: readonly Mutation[] = [
     edits: [
       {
         file: receiver,
-        find: 'if (stored !== null && this.loader !== undefined) this.events.ready(stored);',
-        replace: 'if (this.loader !== undefined) this.events.ready(stored ?? snapshot);',
+        find: 'this.parts.storage.stage({ ...snapshot, chunks: incoming }, this.whenStaged());',
+        replace:
+          'this.parts.storage.stage({ ...snapshot, chunks: incoming }, () => undefined);\nthis.prepare({ ...snapshot, chunks: incoming });',
       },
     ],
   },

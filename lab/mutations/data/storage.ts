@@ -297,7 +297,7 @@ export const storageMutations: readonly Mutation[] = [
     id: 'w16',
     title: 'a server takes part before it notices that a newer version wrote its log',
     source: ours,
-    edits: [{ file: recovery, find: 'find((entry) => !isKnown(entry))', replace: 'find(() => false)' }],
+    edits: [{ file: recovery, find: 'find((index) => index > base.index)', replace: 'find(() => false)' }],
   },
   {
     id: 'w17',

@@ -11,7 +11,7 @@ describe('the simulator with the condition smallHeaps', function () {
       const plan = generatePlan(seed, { conditions: ['smallHeaps', 'liveness'], servers: 3 });
       expect(plan.snapshots.heldBytesMax).to.be.a('number');
       const { violation } = await runPlan(plan, { checkHistory: checkClientHistory });
-      expect(violation, `seed ${seed}`).to.equal(undefined);
+      expect(violation, `seed ${seed}`).to.equal(null);
     }
   });
 });
