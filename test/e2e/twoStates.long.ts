@@ -46,7 +46,7 @@ describe('durable servers whose heap cannot hold their state twice', function ()
       startMs: LONG_TIMEOUT_MS,
     });
     leader = await cluster.leader(LONG_TIMEOUT_MS);
-    follower = cluster.others(leader)[0]!;
+    follower = cluster.others(leader)[0] ?? expect.fail();
     await write(KEYS);
   });
   afterEach(() => expect(cluster.running, cluster.stderr.match(/.*(?:fatal|\bms: ).*/gi)?.join('\n')).to.deep.equal(cluster.ids));

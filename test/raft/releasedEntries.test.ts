@@ -50,9 +50,9 @@ describe('a core that releases entries', () => {
     const elected = harness.elect();
     harness.replicate(elected, [1]);
     expect(harness.status.releasedIndex).to.equal(4);
-    const first = sentOf(elected, 'appendEntries').find(({ to }) => to === 2)!;
+    const first = sentOf(elected, 'appendEntries').find(({ to }) => to === 2) ?? expect.fail();
     const probing = harness.receive(reject(first, 0, 2));
-    const probe = sentOf(probing, 'appendEntries')[0]!;
+    const probe = sentOf(probing, 'appendEntries')[0] ?? expect.fail();
     expect([probe.prevLogIndex, probe.entries, probing.entriesWanted]).to.deep.equal([1, [], []]);
     expect(harness.receive(accept(probe))).to.deep.include({ messages: [], entriesWanted: [2] });
     const meanwhile = harness.tick(defaultRaftConfig.heartbeatTicks).filter(({ to }) => to === 2);

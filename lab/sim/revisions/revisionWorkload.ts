@@ -256,7 +256,7 @@ export class RevisionWorkload implements RevisionWorld {
   /** Every server has the revision and the horizons that the reference had after the same entry. */
   private checkNumbering(): void {
     for (const { id, process } of this.cluster.places) {
-      if (process === undefined) continue;
+      if (process === undefined || process.state.isDropped) continue;
       const { lastApplied, revisions, changes } = process.state;
       const wanted = this.history.atIndex(lastApplied);
       const held = [revisions.current, changes.files.horizon, changes.keys.horizon].join();

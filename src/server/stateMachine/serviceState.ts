@@ -51,10 +51,11 @@ export class ServiceState implements StateMachine<CommandResult> {
    * change the replicated state.
    */
   onApplied: (() => void) | undefined;
+  /** True from {@link drop} until a snapshot is installed. */
+  isDropped = false;
   private readonly decoded = new DecodedCommands();
   private applied = 0;
   private filesAt = 0;
-  private isDropped = false;
 
   /** @param sessionsMax sessions that are remembered; the same on all servers */
   constructor(sessionsMax?: number, { levelMax, removedBytesMax, timelinesMax }: StateLimits = {}) {

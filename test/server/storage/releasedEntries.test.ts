@@ -52,7 +52,7 @@ describe('entries that the write-ahead log reads back', function () {
       const first = await WriteAheadLog.open(directory, identity, SIZES);
       const writer = new BatchWriter(first);
       const log = await writeRandomLog(writer, new Prng(seed));
-      const { term, index } = log[300]!;
+      const { term, index } = log[300] ?? expect.fail();
       await writer.adopt(snapshotUpTo(term, index), { compactTo: { term, index } });
       const kept = log.slice(index);
       expect(await readBack(first, index + 1, log.length)).to.deep.equal(kept);
@@ -60,7 +60,7 @@ describe('entries that the write-ahead log reads back', function () {
 
       const second = await WriteAheadLog.open(directory, identity, SIZES);
       const { released, entries } = await load(second);
-      const { terms } = released!;
+      const { terms } = released ?? expect.fail();
       expect(entries.reduce((sum, { command }) => sum + command.length, 0)).to.be.below(1.1 * HELD_BYTES_MAX);
       expect([...(await readBack(second, index + 1, terms.lastIndex)), ...entries]).to.deep.equal(kept);
       for (const each of kept.slice(0, -entries.length)) expect(terms.termAt(each.index)).to.equal(each.term);
@@ -74,7 +74,7 @@ describe('entries that the write-ahead log reads back', function () {
     await new BatchWriter(storage).persist({ appended: [entry(1, 1, 1_000)] });
     const path = join(
       directory,
-      readdirSync(directory).find((name) => name.startsWith('log-'))!,
+      readdirSync(directory).find((name) => name.startsWith('log-')) ?? expect.fail(),
     );
     writeFileSync(path, readFileSync(path).fill('y', 500, 501));
     expect(await readBack(storage, 1, 1).catch(String)).to.include('is damaged: byte 0 of the file log-');
