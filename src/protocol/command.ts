@@ -5,7 +5,7 @@
  * The feature level of this binary: the newest commands and records that it understands. A cluster uses the features of
  * a level only after a `raiseLevel` entry has enabled it. Binaries that report no level have level 0.
  */
-export const LEVEL = 4;
+export const LEVEL = 5;
 
 /** The feature level of `configuration` entries, and so of membership changes. */
 export const MEMBERSHIP_LEVEL = 2;

@@ -31,6 +31,8 @@ describe('the format of a data directory', () => {
     ['a snapshot of level 2', snapshot('[{"level":2}]'), 5],
     ['the entry that raises the level to 3', entry('{"type":"raiseLevel","level":3,"historyBytes":7}'), 6],
     ['a snapshot of level 3', snapshot('[{"level":3}]'), 6],
+    ['the entry that raises the level to 5', entry('{"type":"raiseLevel","level":5}'), 8],
+    ['a snapshot of level 5', snapshot('[{"level":5}]'), 8],
     [
       'a configuration',
       (writer: BatchWriter) =>
