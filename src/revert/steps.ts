@@ -10,6 +10,9 @@ import type { RevertStore } from './store.js';
 /** Fits into the smallest request limit that a server can have. */
 const BATCH_BYTES = 60_000;
 
+/** Well below the number of arguments at which a call overflows the stack. */
+const ARGUMENTS_MAX = 8_192;
+
 export function reportSteps(steps: Iterable<Step>, report: Report): void {
   for (const step of steps) report.add(step.delete === true ? 'delete' : 'restore', nameOf(step));
 }
@@ -30,12 +33,12 @@ export class StepWriter {
         await this.writeText(nameOf(step), text);
         continue;
       }
-      const size = byteLength(JSON.stringify(step));
+      const [sent, size] = shorten(step);
       if (batch.length === STEPS_MAX || bytes + size > BATCH_BYTES) {
         await this.writeBatch(batch);
         [batch, bytes] = [[], 0];
       }
-      batch.push(step);
+      batch.push(sent);
       bytes += size;
     }
     await this.writeBatch(batch);
@@ -76,6 +79,21 @@ export class StepWriter {
       return undefined;
     }
   }
+}
+
+/**
+ * The step and its size in a request. A long text with many escapes might exceed the limit of a request, so it is sent as
+ * base64, which the server stores as the same text.
+ */
+function shorten(step: Step): [step: Step, bytes: number] {
+  const size = byteLength(JSON.stringify(step));
+  if (size <= BATCH_BYTES || !('key' in step) || typeof step.value !== 'string') return [step, size];
+  const bytes = new TextEncoder().encode(step.value);
+  if (size < (bytes.length * 4) / 3 + BATCH_BYTES || !step.value.isWellFormed()) return [step, size];
+  let latin1 = '';
+  for (let at = 0; at < bytes.length; at += ARGUMENTS_MAX)
+    latin1 += String.fromCharCode(...bytes.subarray(at, at + ARGUMENTS_MAX));
+  return [{ ...step, value: btoa(latin1), encoding: 'base64' }, size];
 }
 
 function nameOf(step: Step): string {

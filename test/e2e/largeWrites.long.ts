@@ -26,7 +26,7 @@ describe('the largest writes', function () {
       expect(await files.updateFile('large', 1, hashes)).to.equal(true);
       await keys.put('page', [page]);
       expect((await put(texts)).status).to.equal(204);
-      const refused = await put([...texts, 'x'.repeat(9_000)]);
+      const refused = await put([...texts, 'x'.repeat(1_406_000)]);
       expect(refused.status).to.equal(413);
       expect(refused.text).to.match(
         /^the command takes 838\d{4} bytes in the log; at most 8384512 are allowed/,

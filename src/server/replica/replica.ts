@@ -35,7 +35,10 @@ import { WallClock } from './wallClock.js';
 /** This server's copy of the replicated state and the Raft node that maintains it. The services are built on this. */
 export interface Replica {
   readonly node: RaftNode<CommandResult>;
-  readonly levels: Pick<Levels, 'canDowngrade' | 'tooLow' | 'fencedPeers' | 'risesOnDemandTo'>;
+  readonly levels: Pick<
+    Levels,
+    'canDowngrade' | 'tooLow' | 'fencedPeers' | 'risesOnDemandTo' | 'allowsPacking'
+  >;
   readonly wallClock: Pick<WallClock, 'now'>;
   /** See {@link LevelledNode.raiseIfDue}. */
   readonly raiseIfDue: () => void;

@@ -2,10 +2,12 @@ import type { ServerOptions } from '../../config/options.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { TooLargeError, InputError } from '../../protocol/inputError.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
+import { writeUnlessEscaped } from '../../wire/slices/packedJson.js';
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
-import { writeJson } from '../../wire/slices/writeJson.js';
+import { jsonPieces, writeJson } from '../../wire/slices/writeJson.js';
 import { definitionOf, type Command } from '../stateMachine/commandTable.js';
 import { commandOf, decodeLongCommand } from '../stateMachine/commandText.js';
+import { packCommand } from '../stateMachine/packedCommands.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { bytesOnTheWire } from '../../wire/xml/text.js';
 import { checkClientId, checkKey, checkValue } from './argumentChecks.js';
@@ -16,6 +18,8 @@ const ENVELOPE_BYTES = 4096;
 
 /** No character takes more than this many bytes on the wire, so short text fits without being measured. */
 const GROWTH_MAX = 8;
+
+const BYTES_PER_BASE64_CHAR = 3 / 4;
 
 const QUOTES_BYTES = bytesOnTheWire('');
 
@@ -31,11 +35,13 @@ export class Proposals {
   /**
    * @param bodyBytesMax the largest request that may carry a command to a peer
    * @param names the characters that a command may store in files
+   * @param mayPack whether a command may be packed, given whether its plain form is known to be too long
    */
   constructor(
     private readonly state: Pick<ServiceState, 'decodeAhead'>,
     private readonly bodyBytesMax: number,
     private readonly names: ServerOptions['names'] = 'all',
+    private readonly mayPack: (isTooLong: boolean) => boolean = () => false,
   ) {}
 
   /** @throws TooLargeError for a command that could never be replicated, because no request to a peer could carry it */
@@ -52,18 +58,24 @@ export class Proposals {
   }
 
   private *encode(command: Command): Sliced<string> {
-    const check = this.names === 'bmp' && command.type === 'updateFile' ? refuseBeyondBmp : undefined;
-    const text = yield* writeJson(command);
     const room = this.bodyBytesMax - ENVELOPE_BYTES;
-    if (text.length <= SLICE_CHARS && text.length * GROWTH_MAX <= room) {
-      check?.(text);
-      return text;
+    const check = this.names === 'bmp' && command.type === 'updateFile' ? refuseBeyondBmp : undefined;
+    const plain = yield* this.mayPack(false) ? writeUnlessEscaped(command) : writeJson(command);
+    if (plain !== undefined && plain.length <= SLICE_CHARS && plain.length * GROWTH_MAX <= room) {
+      check?.(plain);
+      return plain;
     }
-    let bytes = QUOTES_BYTES;
-    for (const part of partsOfText(text)) {
-      check?.(part);
-      bytes += bytesOnTheWire(part) - QUOTES_BYTES;
-      yield;
+    if (check !== undefined)
+      for (const part of plain === undefined ? jsonPieces(command) : partsOfText(plain)) {
+        check(part);
+        yield;
+      }
+    let text = plain;
+    let bytes = plain === undefined ? Infinity : yield* measureOnTheWire(plain);
+    if (text === undefined || (bytes > room && this.mayPack(true))) {
+      text = yield* packCommand(command);
+      // Base64 does not count, so that the limit is the same whatever the bytes are. Peers accept longer requests.
+      bytes = Math.min(bytes, Math.ceil(text.length * BYTES_PER_BASE64_CHAR) - countBase64Excess(command));
     }
     if (bytes > room)
       throw new TooLargeError(`the command takes ${bytes} bytes in the log; at most ${room} are allowed`);
@@ -85,4 +97,23 @@ export class Proposals {
     }
     return yield* this.encode(commandOf(command));
   }
+}
+
+function* measureOnTheWire(text: string): Sliced<number> {
+  let bytes = QUOTES_BYTES;
+  for (const part of partsOfText(text)) {
+    bytes += bytesOnTheWire(part) - QUOTES_BYTES;
+    yield;
+  }
+  return bytes;
+}
+
+/** By how much the binary values of a transaction are longer than the bytes that they stand for. */
+function countBase64Excess(command: Command): number {
+  let chars = 0;
+  if (command.type === 'transact')
+    for (const step of command.steps)
+      if ('encoding' in step && step.encoding === 'base64' && typeof step.value === 'string')
+        chars += step.value.length;
+  return Math.floor(chars * (1 - BYTES_PER_BASE64_CHAR));
 }

@@ -60,7 +60,9 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
   const log = new ReplicatedLog({
     node,
     router,
-    proposals: new Proposals(state, options.bodyBytesMax, options.names),
+    proposals: new Proposals(state, options.bodyBytesMax, options.names, (isTooLong) =>
+      levels.allowsPacking({ isLeader: node.isLeader, isTooLong }),
+    ),
     largeEntries: new LargeEntries(state.keys),
     ownDigits: randomSessionDigits() + randomSessionDigits(),
     lastApplied: () => state.lastApplied,

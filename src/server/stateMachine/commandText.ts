@@ -1,7 +1,7 @@
 // Encodes commands for the log, decodes them, and summarizes them for display.
 import type { Entry } from '../../raft/types.js';
 import { parseJson } from '../../wire/slices/parseJson.js';
-import { SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
+import { completed, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
 import {
   isRequestId,
   LEVEL,
@@ -13,6 +13,7 @@ import {
   type RequestId,
 } from '../../protocol/command.js';
 import { commandTable, definitionOf, type Command } from './commandTable.js';
+import { isPacked, unpackCommand } from './packedCommands.js';
 
 /** The command as it goes into the log: only its own members, in their order, and the request id last. */
 export function commandOf(command: Command, request = command.request): Command {
@@ -74,7 +75,7 @@ export function isNewerCommand(text: string): boolean {
 /** The command, or undefined for a text that is not one. */
 export function decodeCommand(text: string): Command | undefined {
   try {
-    return commandIn(JSON.parse(text));
+    return commandIn(isPacked(text) ? completed(unpackCommand(text)) : JSON.parse(text));
   } catch {
     return undefined;
   }
@@ -83,7 +84,7 @@ export function decodeCommand(text: string): Command | undefined {
 /** {@link decodeCommand} in slices. */
 export function* decodeLongCommand(text: string): Sliced<Command | undefined> {
   try {
-    return commandIn(yield* parseJson(text));
+    return commandIn(yield* isPacked(text) ? unpackCommand(text) : parseJson(text));
   } catch {
     return undefined;
   }

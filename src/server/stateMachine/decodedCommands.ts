@@ -1,7 +1,9 @@
-import { partsOfText, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
+import { completed, partsOfText, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
+import { jsonPieces } from '../../wire/slices/writeJson.js';
 import { OPENING_CHARS_MAX, withoutOpening, type RequestId } from '../../protocol/command.js';
 import { definitionOf, type Command } from './commandTable.js';
 import { decodeCommand, decodeLongCommand } from './commandText.js';
+import { isPacked } from './packedCommands.js';
 import { measure } from './sizes.js';
 
 /** Everything that applying a command needs from its text. */
@@ -51,6 +53,7 @@ export class DecodedCommands {
     if (known !== undefined) return known;
     const command = decodeCommand(text);
     if (command?.request === undefined) return { command, print: 0 };
+    if (isPacked(text)) return { command, print: completed(fingerprintAsPlain(command, command.request)) };
     return { command, print: fingerprint(comparable(text, command.request)) };
   }
 
@@ -77,6 +80,7 @@ function* decodeInSlices(text: string): Sliced<DecodedCommand> {
   const command = yield* decodeLongCommand(text);
   if (command !== undefined) yield* measure(definitionOf(command).longValue?.(command) ?? null);
   if (command?.request === undefined) return { command, print: 0 };
+  if (isPacked(text)) return { command, print: yield* fingerprintAsPlain(command, command.request) };
   const ending = text.slice(-OPENING_CHARS_MAX);
   let print = OFFSET_BASIS;
   for (const part of partsOfText(text.slice(0, -OPENING_CHARS_MAX))) {
@@ -87,6 +91,16 @@ function* decodeInSlices(text: string): Sliced<DecodedCommand> {
     command,
     print: fingerprint(comparable(ending, command.request), print),
   };
+}
+
+/** A packed command has the fingerprint of its plain text, because the level may rise between two attempts. */
+function* fingerprintAsPlain(command: Command, { clientId, sequence }: RequestId): Sliced<number> {
+  let print = OFFSET_BASIS;
+  for (const piece of jsonPieces({ ...command, request: { clientId, sequence } })) {
+    print = fingerprint(piece, print);
+    yield;
+  }
+  return print;
 }
 
 /** The normalized text by which a retry is recognized, whichever version wrote the first attempt to the log. */

@@ -7,7 +7,7 @@ import type { HistoryRecord } from './historyRecords.js';
 import { Leases, type LeaseRecord } from './leases.js';
 import { ChunkReader, recordsOf, chained, NewerVersionError } from './stateMachine.js';
 import type { SnapshotLoader, SnapshotReader, StateMachine } from '../../node/stateMachine.js';
-import { type CommandResult, type JsonValue, LEVEL } from '../../protocol/command.js';
+import { CAPACITY_LEVEL, type CommandResult, type JsonValue, LEVEL } from '../../protocol/command.js';
 import { type NameSpace, REVISIONS_LEVEL } from '../../protocol/records.js';
 import { ChangeIndex, type RemovalRecord } from './changeIndex.js';
 import { CollectionEpoch, type EpochRecord } from './collectionEpoch.js';
@@ -182,10 +182,10 @@ export class ServiceState implements StateMachine<CommandResult> {
         ? []
         : [this.leases.records(), this.files.pastRecords(emptyAt), this.keys.pastRecords(emptyAt)]),
     ]);
-    return new ChunkReader(records, chunkChars);
+    return new ChunkReader(records, chunkChars, level >= CAPACITY_LEVEL);
   }
 
-  load(): SnapshotLoader {
+  load(): SnapshotLoader & { addRecord(record: unknown): void } {
     const files = this.files.load();
     const keys = this.keys.load();
     const leases = this.leases.load();
@@ -198,22 +198,25 @@ export class ServiceState implements StateMachine<CommandResult> {
     const addRemoved = (record: RemovalRecord): void =>
       (record.removed === 'files' ? removed.files : removed.keys).add(record);
     const addPast = (record: HistoryRecord): void => (record.history === 'files' ? files : keys).add(record);
+    function addRecord(record: unknown): void {
+      if (Array.isArray(record)) files.add(record);
+      else if (hasOneOf(record, 'k', 'more')) keys.add(record as KeyRecord);
+      else if (hasOneOf(record, 's', 'n')) sessions.add(record as SessionRecord);
+      else if (hasOneOf(record, 'epoch')) epoch.add(record as EpochRecord);
+      else if (hasOneOf(record, 'level')) level.add(record as LevelRecord);
+      else if (hasOneOf(record, 'results')) results.add(record as ResultsRecord);
+      else if (hasOneOf(record, 'forgotten')) files.add(record as Forgotten);
+      else if (hasOneOf(record, 'revisions')) revisions.add(record as RevisionsRecord);
+      else if (hasOneOf(record, 'removed')) addRemoved(record as RemovalRecord);
+      else if (hasOneOf(record, 'history')) addPast(record as HistoryRecord);
+      else if (hasOneOf(record, 'leaseId')) leases.add(record as LeaseRecord);
+      else throw new NewerVersionError('a record of the snapshot');
+    }
     function* addInSlices(chunk: string): Sliced<void> {
       for (const record of yield* recordsOf(chunk)) {
         if (chunk.length > SLICE_CHARS && typeof record === 'object' && record !== null)
           for (const member of Object.values(record)) yield* measure(member as JsonValue);
-        if (Array.isArray(record)) files.add(record);
-        else if (hasOneOf(record, 'k', 'more')) keys.add(record as KeyRecord);
-        else if (hasOneOf(record, 's', 'n')) sessions.add(record as SessionRecord);
-        else if (hasOneOf(record, 'epoch')) epoch.add(record as EpochRecord);
-        else if (hasOneOf(record, 'level')) level.add(record as LevelRecord);
-        else if (hasOneOf(record, 'results')) results.add(record as ResultsRecord);
-        else if (hasOneOf(record, 'forgotten')) files.add(record as Forgotten);
-        else if (hasOneOf(record, 'revisions')) revisions.add(record as RevisionsRecord);
-        else if (hasOneOf(record, 'removed')) addRemoved(record as RemovalRecord);
-        else if (hasOneOf(record, 'history')) addPast(record as HistoryRecord);
-        else if (hasOneOf(record, 'leaseId')) leases.add(record as LeaseRecord);
-        else throw new NewerVersionError('a record of the snapshot');
+        addRecord(record);
       }
     }
     return {
@@ -222,6 +225,7 @@ export class ServiceState implements StateMachine<CommandResult> {
       *check(chunk) {
         yield* recordsOf(chunk);
       },
+      addRecord,
       install: (lastApplied) => {
         this.isDropped = false;
         files.install();

@@ -1,3 +1,4 @@
+import { packJson, unpackJson, writeUnlessEscaped } from '../../wire/slices/packedJson.js';
 import { parseJson } from '../../wire/slices/parseJson.js';
 import { completed, type Sliced } from '../../wire/slices/sliced.js';
 import { writeJson } from '../../wire/slices/writeJson.js';
@@ -86,6 +87,7 @@ export function chained(parts: readonly Iterator<unknown>[]): Iterator<unknown> 
 interface ReadRecord {
   readonly record: unknown;
   readonly text: string;
+  readonly isPacked: boolean;
 }
 
 /** Combines records into chunks: JSON arrays. There is always at least one chunk, possibly empty. */
@@ -94,11 +96,16 @@ export class ChunkReader implements SnapshotReader {
   /** A record that was read but did not fit in the previous chunk. */
   private waiting: ReadRecord | undefined;
   private lastRecords: readonly unknown[] = [];
+  private lastHasPacked = false;
 
-  /** @param records their `return` is called when the reading ends early */
+  /**
+   * @param records their `return` is called when the reading ends early
+   * @param mayPack whether a record with many escapes is written as `{"packed":"..."}`, which needs feature level 5
+   */
   constructor(
     private readonly records: Iterator<unknown>,
     private readonly chunkChars: number,
+    private readonly mayPack = false,
   ) {}
 
   next(): IteratorResult<string, undefined> {
@@ -110,6 +117,7 @@ export class ChunkReader implements SnapshotReader {
     const texts: string[] = [];
     const records: unknown[] = [];
     let chars = 0;
+    let hasPacked = false;
     for (;;) {
       const read = this.waiting ?? (yield* this.nextRecord());
       this.waiting = undefined;
@@ -120,9 +128,11 @@ export class ChunkReader implements SnapshotReader {
       }
       texts.push(read.text);
       records.push(read.record);
+      hasPacked ||= read.isPacked;
       chars += read.text.length + 1;
     }
     this.lastRecords = records;
+    this.lastHasPacked = hasPacked;
     if (texts.length === 0 && !this.isFirst) return undefined;
     this.isFirst = false;
     // `join` flattens a long record now, rather than later when the storage encodes the chunk.
@@ -131,7 +141,8 @@ export class ChunkReader implements SnapshotReader {
 
   remake(): () => string {
     const { lastRecords } = this;
-    return () => JSON.stringify(lastRecords);
+    if (!this.lastHasPacked) return () => JSON.stringify(lastRecords);
+    return () => new ChunkReader(lastRecords.values(), Infinity, true).next().value ?? '';
   }
 
   return(): IteratorResult<string, undefined> {
@@ -143,24 +154,35 @@ export class ChunkReader implements SnapshotReader {
 
   private *nextRecord(): Sliced<ReadRecord | undefined> {
     const step = this.records.next();
-    return step.done === true ? undefined : { record: step.value, text: yield* writeJson(step.value) };
+    if (step.done === true) return undefined;
+    const record: unknown = step.value;
+    const plain = yield* this.mayPack ? writeUnlessEscaped(record) : writeJson(record);
+    return {
+      record,
+      text: plain ?? `{"packed":"${yield* packJson(record)}"}`,
+      isPacked: plain === undefined,
+    };
   }
 }
 
 /**
- * The records of a chunk.
+ * The records of a chunk, unpacked.
  *
  * @throws SnapshotError when it is not a JSON array
  */
 export function* recordsOf(chunk: string): Sliced<readonly unknown[]> {
-  const records = yield* parse(chunk);
+  const records = yield* parse(parseJson(chunk));
   if (!Array.isArray(records)) throw new SnapshotError('a chunk of the snapshot is not an array');
+  for (let at = 0; at < records.length; at += 1) {
+    const packed = (records[at] as { readonly packed?: unknown } | null)?.packed;
+    if (typeof packed === 'string') records[at] = yield* parse(unpackJson(packed));
+  }
   return records as readonly unknown[];
 }
 
-function* parse(chunk: string): Sliced<unknown> {
+function* parse(parsing: Sliced<unknown>): Sliced<unknown> {
   try {
-    return yield* parseJson(chunk);
+    return yield* parsing;
   } catch {
     throw new SnapshotError('a chunk of the snapshot is not JSON');
   }

@@ -5,6 +5,7 @@ import type { Configuration, RequestedChange } from '../../raft/membership/confi
 import type { ReplyAfter } from '../../raft/output.js';
 import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
 import {
+  CAPACITY_LEVEL,
   LEVEL,
   MEMBERSHIP_LEVEL,
   openerOf,
@@ -15,6 +16,7 @@ import { HISTORY_BYTES, HISTORY_LEVEL } from '../../protocol/history.js';
 import { REVISIONS_LEVEL } from '../../protocol/records.js';
 import { commandTable } from '../stateMachine/commandTable.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
+import { isPacked } from '../stateMachine/packedCommands.js';
 import type { Levels } from './levels.js';
 
 /** The feature level from which a request may open its own session. */
@@ -22,8 +24,9 @@ const OPENING_LEVEL = 1;
 
 const TYPE = /^\{"type":"(\w+)"/;
 
-/** The feature level that the log must have reached before a command of this type may enter it. */
+/** The feature level that the log must have reached before this command may enter it. */
 export function levelNeededBy(command: string): number {
+  if (isPacked(command)) return CAPACITY_LEVEL;
   return commandTable.get(TYPE.exec(command)?.[1])?.needsLevel ?? 0;
 }
 

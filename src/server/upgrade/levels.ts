@@ -4,7 +4,7 @@ import { majorityOf, type RaftConfig } from '../../raft/config.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
 import type { CoreStatus } from '../../raft/status.js';
 import type { Message, NodeId, ResponseMessage } from '../../raft/types.js';
-import { LEVEL, MEMBERSHIP_LEVEL } from '../../protocol/command.js';
+import { CAPACITY_LEVEL, LEVEL, MEMBERSHIP_LEVEL } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { ClusterLevel } from '../stateMachine/level.js';
 import { PeerLevels } from './peerLevels.js';
@@ -69,6 +69,21 @@ export class Levels {
   /** Older releases raise their levels on demand too, so an upgrade must not make the first use of those levels wait. */
   risesOnDemandTo(level: number): boolean {
     return !this.options.raft.hasDirectory && this.lowestSeen >= level;
+  }
+
+  /**
+   * Whether a command may be packed. Below the level for that, a write must not fail for a form that it can do without.
+   * So it is then packed only by a leader that can raise the level at once, or if it is too long in its plain form.
+   */
+  allowsPacking({
+    isLeader,
+    isTooLong,
+  }: {
+    readonly isLeader: boolean;
+    readonly isTooLong: boolean;
+  }): boolean {
+    if (this.current >= CAPACITY_LEVEL) return true;
+    return isTooLong ? this.lowestSeen >= CAPACITY_LEVEL : isLeader && this.risesOnDemandTo(CAPACITY_LEVEL);
   }
 
   /** On a leader: the peers whose responses are ignored because their version is below the cluster's feature level. */

@@ -36,15 +36,19 @@ export function* parseJson(text: string): Sliced<unknown> {
  * Splits a text between items, between members and inside strings, and has `JSON.parse` read and check the parts. It
  * throws for a text that is not JSON, and for one that is nested too deeply.
  */
-class LongJson {
+export class LongJson {
   private at = 0;
 
-  constructor(private readonly text: string) {}
+  constructor(protected readonly text: string) {}
 
   *read(): Sliced<unknown> {
     const value = yield* this.value(0);
     if (this.take() !== undefined) throw new SyntaxError('something follows the value');
     return value;
+  }
+
+  protected parse(part: string): unknown {
+    return JSON.parse(part);
   }
 
   private *value(depth: number): Sliced<unknown> {
@@ -63,7 +67,7 @@ class LongJson {
     for (;;) {
       const from = this.at;
       this.at = this.endOfCharacters(from, Math.min(from + SLICE_CHARS, this.text.length));
-      parts.push(JSON.parse(`"${this.text.slice(from, this.at)}"`) as string);
+      parts.push(this.parse(`"${this.text.slice(from, this.at)}"`) as string);
       if (this.text.charCodeAt(this.at) === QUOTE) break;
       if (this.at >= this.text.length) throw new SyntaxError('a string has no end');
       yield;
@@ -77,7 +81,7 @@ class LongJson {
     for (let isFirst = true; this.hasMore(']', isFirst); isFirst = false) {
       const run = this.run();
       if (run === undefined) items.push(yield* this.value(depth));
-      else for (const item of JSON.parse(`[${run}]`) as unknown[]) items.push(item);
+      else for (const item of this.parse(`[${run}]`) as unknown[]) items.push(item);
       yield;
     }
     return items;
@@ -88,7 +92,7 @@ class LongJson {
     for (let isFirst = true; this.hasMore('}', isFirst); isFirst = false) {
       const run = this.run();
       const members =
-        run === undefined ? [yield* this.member(depth)] : Object.entries(JSON.parse(`{${run}}`) as object);
+        run === undefined ? [yield* this.member(depth)] : Object.entries(this.parse(`{${run}}`) as object);
       for (const [name, value] of members) define(object, name, value);
       yield;
     }
@@ -131,7 +135,7 @@ class LongJson {
   /**
    * Inside a string: the index of its closing quote, or else the first index from `limit` on that is outside an escape.
    */
-  private endOfCharacters(from: number, limit: number): number {
+  protected endOfCharacters(from: number, limit: number): number {
     const { text } = this;
     let at = from;
     while (at < limit) {

@@ -171,10 +171,10 @@ describe('api: the size of an update', () => {
   it('is looked at before the update gets into the log', async () => {
     const service = await Service.leading({ bodyBytesMax });
     const { lastIndex } = service.node.status.core;
-    const fault = await service.fault('updatefile', 'f', 1, ['&'.repeat(4000)]);
+    const fault = await service.fault('updatefile', 'f', 1, ['a'.repeat(16_000)]);
     expect(fault.faultCode).to.equal(-32602);
     expect(fault.faultString).to.match(/^the command takes \d+ bytes in the log; at most 15904 are allowed$/);
     expect(service.node.status.core.lastIndex).to.equal(lastIndex);
-    expect(await service.call('updatefile', 'f', 1, ['a'.repeat(4000)])).to.equal(true);
+    expect(await service.call('updatefile', 'f', 1, ['&'.repeat(4000)])).to.equal(true);
   });
 });

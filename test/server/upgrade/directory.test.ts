@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { levelIn } from '../../../src/protocol/command.js';
+import { LEVEL, levelIn } from '../../../src/protocol/command.js';
 import { configurationEntry, firstConfiguration } from '../../../src/raft/membership/configuration.js';
 import { readOwner } from '../../../src/server/storage/directory.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
@@ -9,7 +9,7 @@ import { identity, temporaryDirectories } from '../storage/dataDirectories.js';
 
 describe('the format of a data directory', () => {
   const newDirectory = temporaryDirectories();
-  const owner = { ...identity, level: 3, levelIn };
+  const owner = { ...identity, level: LEVEL, levelIn };
   const last = { term: 1, index: 1 };
   const configuration = configurationEntry(
     last,

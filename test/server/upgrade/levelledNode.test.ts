@@ -8,11 +8,13 @@ import type { RequestedChange } from '../../../src/raft/membership/configuration
 import type { Sender } from '../../../src/raft/types.js';
 import { generateId } from '../../../src/server/storage/dataDirectory.js';
 import { encodeCommand, encodePut, entryLabel } from '../../../src/server/stateMachine/commandText.js';
+import { packCommand } from '../../../src/server/stateMachine/packedCommands.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import { LevelledNode } from '../../../src/server/upgrade/levelledNode.js';
 import { Levels } from '../../../src/server/upgrade/levels.js';
 import { messageOf } from '../../../src/util/errors.js';
+import { completed } from '../../../src/wire/slices/sliced.js';
 import { ManualTicker } from '../../support/manualParts.js';
 import { eventually, PuppetPeers } from '../api/service.js';
 
@@ -241,6 +243,24 @@ describe('a command that needs level 3', () => {
   it('is rejected in memory beside release 0.4, and writes nothing', async () => {
     const [result, log] = await outcomeOf(grant, { peers: [2, 3] });
     expect(result).to.match(/^levelTooLow: .* level 3, .* waits for server 1/);
+    expect(log).to.deep.equal(['no-op']);
+  });
+});
+
+describe('a packed command', () => {
+  const put = { type: 'kvPut', key: 'k', value: 1 };
+  const packed = completed(packCommand(put));
+
+  it('raises a cluster in memory to level 5', async () => {
+    expect(await outcomeOf(packed, { peers: [5, 5] })).to.deep.equal([
+      'applied',
+      ['no-op', 'level 5', 'k=1'],
+    ]);
+  });
+
+  it('never enters the log beside release 0.6', async () => {
+    const [result, log] = await outcomeOf(packed, { peers: [4, 5] });
+    expect(result).to.match(/^levelTooLow: .* level 5, .* waits for server 1/);
     expect(log).to.deep.equal(['no-op']);
   });
 });

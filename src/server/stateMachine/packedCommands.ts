@@ -1,0 +1,20 @@
+// From feature level 5 on, any command may be in the log as `{"type":"kvPut","packed":"..."}`, with the packed JSON of
+// the whole command. The type stays readable, for the limits that look only at the beginning of a command.
+import { packJson, unpackJson } from '../../wire/slices/packedJson.js';
+import type { Sliced } from '../../wire/slices/sliced.js';
+
+const HEAD = /^\{"type":"\w+","packed":"/;
+const TAIL = '"}';
+
+export function isPacked(text: string): boolean {
+  return HEAD.test(text);
+}
+
+export function* packCommand(command: { readonly type: string }): Sliced<string> {
+  return `{"type":"${command.type}","packed":"${yield* packJson(command)}${TAIL}`;
+}
+
+/** The members of a packed command, which are not validated yet. @throws SyntaxError */
+export function unpackCommand(text: string): Sliced<unknown> {
+  return unpackJson(text.slice(HEAD.exec(text)?.[0].length, -TAIL.length));
+}
