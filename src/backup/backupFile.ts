@@ -1,33 +1,48 @@
 import { createReadStream } from 'node:fs';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
 import { NewerVersionError, SnapshotError } from '../server/stateMachine/stateMachine.js';
-import type { SnapshotLoader } from '../node/stateMachine.js';
 import { utf16OrderOf } from '../util/decodeText.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { BackupError, type BackupHeader, FORMAT, FORMAT_VERSION, Seal } from '../protocol/backupFormat.js';
 
-/** The content of an intact backup file. */
-export interface Backup {
+/** What an intact backup file holds besides its state. */
+export interface BackupFrame {
   readonly header: BackupHeader;
-  readonly state: ServiceState;
   /** Blocks that files refer to, but that the cluster could not return when the backup was saved. */
   readonly absent: ReadonlySet<string>;
 }
+
+/** The content of an intact backup file. */
+export interface Backup extends BackupFrame {
+  readonly state: ServiceState;
+}
+
+/** Takes a line of records. @throws SnapshotError */
+type AddChunk = (chunk: string) => void | Promise<void>;
 
 /** How the last line begins. */
 export const LAST_LINE = '{"lines":';
 
 /**
- * Reads and verifies a whole file, line by line.
+ * Reads and verifies a whole file, and builds its state in memory.
  *
  * @param name the name of the file in messages
  *
  * @throws BackupError
  */
 export async function readBackup(path: string, name = path): Promise<Backup> {
-  const reader = new BackupReader(name);
+  const state = new ServiceState();
+  const loader = state.load();
+  const frame = await readChunks(path, name, (chunk) => loader.add(chunk));
+  loader.install(frame.header.index);
+  return { ...frame, state };
+}
+
+/** Reads and verifies a whole file, line by line, and keeps none of its records. @throws BackupError */
+export async function readChunks(path: string, name: string, addChunk: AddChunk): Promise<BackupFrame> {
+  const reader = new BackupReader(name, addChunk);
   try {
-    for await (const line of linesOf(path)) reader.add(line);
+    for await (const line of linesOf(path)) await reader.add(line);
   } catch (error) {
     const code = codeOf(error);
     if (code === undefined) throw error;
@@ -70,8 +85,6 @@ function withoutBlanks(lines: readonly string[]): string[] {
  */
 class BackupReader {
   private readonly seal = new Seal();
-  private readonly state = new ServiceState();
-  private readonly loader: SnapshotLoader = this.state.load();
   private readonly absent = new Set<string>();
   private header: BackupHeader | undefined;
   private number = 0;
@@ -79,21 +92,24 @@ class BackupReader {
   /** The first line that was not understood. */
   private unknownLine: number | undefined;
 
-  constructor(private readonly name: string) {}
+  constructor(
+    private readonly name: string,
+    private readonly addChunk: AddChunk,
+  ) {}
 
   /** @throws BackupError */
-  add(line: string): void {
+  async add(line: string): Promise<void> {
     this.number += 1;
     if (this.isSealed) throw this.damaged(this.number, 'it continues after its last line');
     if (this.header === undefined) this.header = this.headerIn(line);
     else if (line.startsWith(LAST_LINE)) this.verify(line);
-    else if (this.unknownLine === undefined) this.load(line);
+    else if (this.unknownLine === undefined) await this.load(line);
     this.seal.endLine(line);
   }
 
   /** @throws BackupError */
-  end(): Backup {
-    const { name, header, state, absent } = this;
+  end(): BackupFrame {
+    const { name, header, absent } = this;
     if (header === undefined) throw new BackupError('damaged', `${name} is empty; use another backup`);
     if (!this.isSealed)
       throw this.damaged(this.number, 'the line with the checksum is missing, as in a file that was cut off');
@@ -103,8 +119,7 @@ class BackupReader {
         `a newer version (${header.program}) wrote ${name}, and this one does not understand line ${this.unknownLine}; ` +
           'use that version or a later one, and keep the file',
       );
-    this.loader.install(header.index);
-    return { header, state, absent };
+    return { header, absent };
   }
 
   private headerIn(line: string): BackupHeader {
@@ -120,9 +135,9 @@ class BackupReader {
     return header as unknown as BackupHeader;
   }
 
-  private load(line: string): void {
+  private async load(line: string): Promise<void> {
     try {
-      if (line.startsWith('[')) this.loader.add(line);
+      if (line.startsWith('[')) await this.addChunk(line);
       else this.loadAbsent(line);
     } catch (error) {
       if (error instanceof NewerVersionError) this.unknownLine = this.number;

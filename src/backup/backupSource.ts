@@ -10,7 +10,7 @@ import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
 import { HttpClient, HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import { membersOf, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
-import { type Backup, readBackup } from './backupFile.js';
+import { type BackupSummary, summarizeBackup } from './backupSummary.js';
 import { BackupError } from '../protocol/backupFormat.js';
 
 /** If a server sends nothing for this long, the next server is tried. */
@@ -48,11 +48,11 @@ export class BackupSource {
   ) {}
 
   /**
-   * Writes a linearizable copy of the state to a file, and reads the file back.
+   * Writes a linearizable copy of the state to a file, and verifies the file.
    *
    * @throws BackupError, or an error of the file system
    */
-  async state(path: string): Promise<Backup> {
+  async state(path: string): Promise<BackupSummary> {
     const { client, servers } = this;
     const preferred = servers[this.first];
     if (preferred !== undefined) this.first = servers.indexOf(await readyServer(client, servers, preferred));
@@ -96,7 +96,7 @@ export class BackupSource {
     this.client.close();
   }
 
-  private async download(server: ServerAddress, path: string): Promise<Backup | Failure> {
+  private async download(server: ServerAddress, path: string): Promise<BackupSummary | Failure> {
     const answer = await this.receive(
       questionTo(server, `/admin/backup?timeout_ms=${READ_MS}&level_max=${LEVEL}`),
       path,
@@ -105,7 +105,7 @@ export class BackupSource {
     if (answer.status === 404) return new Failure(TOO_OLD, false);
     if (answer.status !== 200) return failureOf(answer);
     try {
-      return await readBackup(path, `the backup of server ${server.id}`);
+      return await summarizeBackup(path, `the backup of server ${server.id}`);
     } catch (error) {
       if (!(error instanceof BackupError) || error.kind !== 'damaged') throw error;
       return new Failure('its answer is not a complete backup');

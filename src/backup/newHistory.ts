@@ -1,12 +1,13 @@
 // A restored or recovered cluster has lost writes whose revisions clients may still hold, in cursors, conditions and
 // fencing tokens. It therefore begins a new history, above every revision that the lost cluster can have reached.
 import { randomInt } from 'node:crypto';
-import type { Storage } from '../node/storage.js';
+import { promisify } from 'node:util';
+import type { Storage, StreamedSnapshot } from '../node/storage.js';
 import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
 import { HISTORY_LEVEL, RETENTION_LEVEL } from '../protocol/history.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
 import { configurationEntry, type ConfigurationRecord } from '../raft/membership/configuration.js';
-import type { Identity, Snapshot } from '../raft/types.js';
+import type { Identity } from '../raft/types.js';
 import { generateId } from '../server/storage/dataDirectory.js';
 import type { Command } from '../server/stateMachine/commandTable.js';
 import { encodeCommand } from '../server/stateMachine/commandText.js';
@@ -70,17 +71,21 @@ function hasVersionedKeys({ keys }: ServiceState): boolean {
   return false;
 }
 
+/** A snapshot that encodes its chunks each time they are read, so that they are never in memory together. */
+export interface FirstSnapshot extends StreamedSnapshot {
+  readonly chunks: Iterable<string>;
+}
+
 /** The snapshot from which all servers of the new cluster begin. Like a backup, it holds no past versions. */
 export function firstSnapshot(
   state: ServiceState,
   term: number,
   configuration: ConfigurationRecord,
-): Snapshot {
-  const reader = state.frozenView(CHUNK_CHARS);
+): FirstSnapshot {
   const last = { term, index: state.lastApplied };
   return {
     last,
-    chunks: [...{ [Symbol.iterator]: () => reader }],
+    chunks: { [Symbol.iterator]: () => state.frozenView(CHUNK_CHARS) },
     configuration: configurationEntry(last, configuration),
   };
 }
@@ -88,11 +93,12 @@ export function firstSnapshot(
 /** Atomically replaces whatever the storage holds. */
 export async function writeFirstSnapshot(
   storage: Storage,
-  snapshot: Snapshot,
+  snapshot: FirstSnapshot,
   identity: Identity,
 ): Promise<void> {
   const { last } = snapshot;
-  await stage(storage, snapshot);
+  if (storage.stageStream === undefined) await stage(storage, { ...snapshot, chunks: [...snapshot.chunks] });
+  else await promisify(storage.stageStream.bind(storage))(snapshot);
   await persist(storage, {
     number: 1,
     hardState: { term: last.term, votedFor: null },

@@ -1,12 +1,11 @@
 import { existsSync } from 'node:fs';
 import { lstat, readdir, realpath, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { referencedBlocks } from '../server/blocks/referencedBlocks.js';
 import { isSystemName } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
 import { codeOf } from '../util/errors.js';
 import { isUnfinished, refuseDataDirectory, removeAbandoned, timeOf } from './backupDirectory.js';
-import { readBackup } from './backupFile.js';
+import { summarizeBackup } from './backupSummary.js';
 import { BackupError } from '../protocol/backupFormat.js';
 import { hasBackupName, kindOfFile } from './packedBackups.js';
 import { PruneFence } from './pruneFence.js';
@@ -153,8 +152,7 @@ class BlockReferences {
     const version = `${relativePath} ${status.ino} ${status.size} ${status.mtimeMs}`;
     if (this.seen.has(version) && !isUnfinished(name)) return;
     try {
-      const { state } = await readBackup(path);
-      for (const hash of await referencedBlocks(state.files.list())) this.hashes.add(hash);
+      for (const hash of (await summarizeBackup(path)).referenced) this.hashes.add(hash);
       this.seen.add(version);
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;

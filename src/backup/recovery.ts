@@ -2,14 +2,14 @@ import { promisify } from 'node:util';
 import type { EntryReader, StoredState } from '../node/storage.js';
 import { boundIdentity } from '../raft/membership/bootstrap.js';
 import { recoveredConfiguration } from '../raft/membership/configuration.js';
-import type { Identity, NodeId, Snapshot } from '../raft/types.js';
+import type { Identity, NodeId } from '../raft/types.js';
 import { generateId } from '../server/storage/dataDirectory.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
-import { beginHistory, firstSnapshot } from './newHistory.js';
+import { beginHistory, type FirstSnapshot, firstSnapshot } from './newHistory.js';
 
 /** What a recovered data directory holds. */
 interface Recovery {
-  readonly snapshot: Snapshot;
+  readonly snapshot: FirstSnapshot;
   readonly identity: Identity;
   readonly firstRevision: number;
   readonly level: number;

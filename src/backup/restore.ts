@@ -6,7 +6,7 @@ import {
   recoveredConfiguration,
   type ConfigurationRecord,
 } from '../raft/membership/configuration.js';
-import type { Identity, NodeId, Snapshot } from '../raft/types.js';
+import type { Identity, NodeId } from '../raft/types.js';
 import type { BlockStore } from '../server/blocks/blockStore.js';
 import { homesOf } from '../server/blocks/placement.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
@@ -15,7 +15,7 @@ import { close } from '../server/storage/promised.js';
 import type { Backup } from './backupFile.js';
 import { BackupError } from '../protocol/backupFormat.js';
 import { NewDirectory } from './newDirectory.js';
-import { beginHistory, firstSnapshot, writeFirstSnapshot } from './newHistory.js';
+import { beginHistory, type FirstSnapshot, firstSnapshot, writeFirstSnapshot } from './newHistory.js';
 import { type BlockCount, blocksText, type SavedBlocks } from './savedBlocks.js';
 
 /** Where a backup is restored. */
@@ -65,7 +65,7 @@ export async function restoreBackup(
     if (count.lost.size > 0 && target.allowMissingBlocks !== true)
       throw new BackupError(
         'damaged',
-        `${await blocksText(state, count.lost)}: missing or damaged in ${saved.folder}; ` +
+        `${await blocksText([state.files.list()], count.lost)}: missing or damaged in ${saved.folder}; ` +
           'use another backup, or add --allow-missing-blocks to restore everything else',
       );
     const ids = new Map([...directories.keys()].map((server) => [server.id, generateId()]));
@@ -137,7 +137,7 @@ function configurationOf(
 
 async function writeLog(
   { cluster, server, path }: { cluster: ClusterConfig; server: ServerAddress; path: string },
-  snapshot: Snapshot,
+  snapshot: FirstSnapshot,
   identity: Identity,
 ): Promise<void> {
   const { storage } = await openDirectory(cluster, server, path);

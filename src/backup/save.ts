@@ -3,7 +3,6 @@ import { rename, rm, utimes } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { HASHES_MAX } from '../server/blocks/clusterBlocks.js';
-import { referencedBlocks } from '../server/blocks/referencedBlocks.js';
 import { forEachOf, type Progress } from '../util/concurrency.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
 import { makeDirectory } from '../server/storage/directory.js';
@@ -11,8 +10,9 @@ import { PRIVATE_FILE, syncDirectory } from '../server/storage/fileSystem.js';
 import { StorageError } from '../server/storage/storage.js';
 import { codeOf } from '../util/errors.js';
 import { publish, refuseDataDirectory, removeAbandoned, unfinishedPathIn } from './backupDirectory.js';
-import { type Backup, LAST_LINE, linesOf } from './backupFile.js';
+import { LAST_LINE, linesOf } from './backupFile.js';
 import type { BackupSource } from './backupSource.js';
+import type { BackupSummary } from './backupSummary.js';
 import { type AbsentLine, BackupError, Seal } from '../protocol/backupFormat.js';
 import { PruneFence } from './pruneFence.js';
 import { BLOCKS_AT_ONCE, SavedBlocks } from './savedBlocks.js';
@@ -24,7 +24,7 @@ const ATTEMPTS_MAX = 3;
 type SaveSource = Pick<BackupSource, 'state' | 'stored' | 'epoch' | 'block'>;
 
 /** A backup that is durable, with all its blocks. */
-interface SavedBackup extends Backup {
+interface SavedBackup extends BackupSummary {
   readonly file: string;
   readonly blocks: number;
   /** The number of its blocks that were missing or corrupt in the directory, and had to be fetched. */
@@ -73,11 +73,11 @@ async function copyState(
   source: SaveSource,
   copier: BlockCopier,
   path: string,
-): Promise<Backup & { readonly hashes: readonly string[] }> {
+): Promise<BackupSummary & { readonly hashes: readonly string[] }> {
   let known: ReadonlySet<string> = new Set();
   for (let attempt = 1; ; attempt += 1) {
     const backup = await source.state(path);
-    const needed = await referencedBlocks(backup.state.files.list());
+    const needed = backup.referenced;
     const absent = await copier.copy(needed, known);
     const result = { ...backup, absent, hashes: [...needed].filter((hash) => !absent.has(hash)) };
     if ([...absent].every((hash) => known.has(hash))) return result;
@@ -85,7 +85,7 @@ async function copyState(
     if (attempt < ATTEMPTS_MAX) continue;
     // Do not download the state again unless a collection has begun. Clients that store their blocks elsewhere may
     // refer to new missing blocks all the time.
-    if ((await source.epoch()) === backup.state.epoch.current) return result;
+    if ((await source.epoch()) === backup.epoch) return result;
     throw new BackupError(
       'failed',
       'blocks are collected faster than they are saved; save when no blocks gc runs',

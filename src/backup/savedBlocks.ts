@@ -3,10 +3,11 @@ import { dirname, join } from 'node:path';
 import { referencedBlocks } from '../server/blocks/referencedBlocks.js';
 import { forEachOf, tracked, type Progress } from '../util/concurrency.js';
 import { isKey, keyOf } from '../protocol/blocks.js';
-import type { ServiceState } from '../server/stateMachine/serviceState.js';
+import type { FileView } from '../server/stateMachine/fileMetadata.js';
 import { codeOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
 import type { Backup } from './backupFile.js';
+import type { BackupSummary } from './backupSummary.js';
 
 /** The number of blocks that are read or written at a time. */
 export const BLOCKS_AT_ONCE = 16;
@@ -75,11 +76,14 @@ export class SavedBlocks {
 
   /** Reads every block that the files of a backup need. */
   async readAll(
-    { state, absent }: Backup,
+    backup: Backup | BackupSummary,
     use: (block: Buffer, hash: string) => Promise<unknown> = () => Promise.resolve(),
   ): Promise<BlockCount> {
     const count = { blocks: 0, bytes: 0, lost: new Set<string>() };
-    await this.forEach([...(await referencedBlocks(state.files.list()))], async (hash) => {
+    const { absent } = backup;
+    const referenced =
+      'state' in backup ? await referencedBlocks(backup.state.files.list()) : backup.referenced;
+    await this.forEach([...referenced], async (hash) => {
       const block = await this.read(hash);
       if (block === undefined) {
         if (!absent.has(hash)) count.lost.add(hash);
@@ -99,14 +103,21 @@ export function ifMissing(error: unknown): undefined {
   throw error;
 }
 
+/** The files of a backup, in any number of parts. */
+export type BackupFiles = Iterable<FileView> | AsyncIterable<FileView>;
+
 const NAMES_SHOWN_MAX = 3;
 
 /** For a message, such as `2 blocks of "a.txt", "b.txt"`. */
-export async function blocksText(state: ServiceState, hashes: ReadonlySet<string>): Promise<string> {
-  const names: string[] = [];
-  for (const file of state.files.list())
-    if ([...(await referencedBlocks([file]))].some((hash) => hashes.has(hash))) names.push(file[0]);
-  const shown = names.slice(0, NAMES_SHOWN_MAX).map((name) => JSON.stringify(name));
-  const more = names.length > shown.length ? ` and ${counted(names.length - shown.length, 'more file')}` : '';
-  return `${counted(hashes.size, 'block')} of ${shown.join(', ')}${more}`;
+export async function blocksText(files: BackupFiles, hashes: ReadonlySet<string>): Promise<string> {
+  const shown: string[] = [];
+  let others = 0;
+  for await (const part of files)
+    for (const file of part) {
+      if (![...(await referencedBlocks([file]))].some((hash) => hashes.has(hash))) continue;
+      if (shown.length < NAMES_SHOWN_MAX) shown.push(JSON.stringify(file[0]));
+      else others += 1;
+    }
+  const more = others > 0 ? ` and ${counted(others, 'more file')}` : '';
+  return `${counted(hashes.size, 'block')} of ${shown.join(', ') || 'its files'}${more}`;
 }

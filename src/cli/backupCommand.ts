@@ -3,13 +3,14 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { backupFileAt } from '../backup/backupDirectory.js';
 import { type Backup, readBackup } from '../backup/backupFile.js';
 import { BackupSource } from '../backup/backupSource.js';
+import { type BackupSummary, readFiles, summarizeBackup } from '../backup/backupSummary.js';
 import { BackupError } from '../protocol/backupFormat.js';
 import { extractBackup } from '../backup/extract.js';
 import { FIRST_REVISION_MAX, historyText } from '../backup/newHistory.js';
 import { pruneBackups } from '../backup/prune.js';
 import { restoreBackup, type RestoreTarget } from '../backup/restore.js';
 import { saveBackup } from '../backup/save.js';
-import { blocksText, SavedBlocks } from '../backup/savedBlocks.js';
+import { type BackupFiles, blocksText, SavedBlocks } from '../backup/savedBlocks.js';
 import { blockLocationOf } from '../config/bucketLocation.js';
 import { type ClusterConfig, serverOf } from '../config/clusterFile.js';
 import { shellWord } from '../config/ownCommand.js';
@@ -134,7 +135,7 @@ async function save(config: string, folder: string, flags: SaveFlags): Promise<v
   const source = new BackupSource(servers, { timeoutMs, allowMissingBlocks });
   try {
     const saved = await withProgress('saving', 'blocks', (progress) => saveBackup(source, folder, progress));
-    await warnOfAbsent(saved);
+    await warnOfAbsent(readFiles(saved.file), saved.absent);
     print(`${saved.file}: ${contentText(saved, saved.blocks)} (${saved.fetched} new)`);
   } finally {
     source.close();
@@ -156,7 +157,7 @@ function withBlocks<Result>(
 }
 
 async function check(file: string): Promise<void> {
-  const backup = await read(file);
+  const backup = await withProgress('reading the backup', '', () => summarizeBackup(file));
   const { folder } = await SavedBlocks.beside(file);
   const { blocks, bytes, lost } = await withBlocks(file, 'checking', 'blocks', (saved) =>
     saved.readAll(backup),
@@ -164,9 +165,9 @@ async function check(file: string): Promise<void> {
   if (lost.size > 0)
     throw new BackupError(
       'damaged',
-      `${file} lacks ${await blocksText(backup.state, lost)}: missing or damaged in ${folder}; use another backup`,
+      `${file} lacks ${await blocksText(readFiles(file), lost)}: missing or damaged in ${folder}; use another backup`,
     );
-  await warnOfAbsent(backup);
+  await warnOfAbsent(readFiles(file), backup.absent);
   print(`${file} is whole: ${contentText(backup, blocks)} (${counted(bytes, 'byte')})`);
 }
 
@@ -223,13 +224,15 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
     const result = await withBlocks(file, 'restoring', 'blocks', (saved) =>
       restoreBackup(backup, saved, target),
     );
-    await warnOfAbsent(backup);
-    if (result.lost.size > 0) warn(`restored without ${await blocksText(backup.state, result.lost)}`);
+    const { files, keys } = backup.state;
+    await warnOfAbsent([files.list()], backup.absent);
+    if (result.lost.size > 0) warn(`restored without ${await blocksText([files.list()], result.lost)}`);
     if (backup.header.bucket && blocks === undefined)
       warn(
         'the blocks are in the data directory now: do not give these servers the --blocks of the old cluster',
       );
-    print(`restored ${contentText(backup, result.blocks)} as the new cluster ${result.cluster}`);
+    const content = contentText({ header: backup.header, files: files.size, keys: keys.size }, result.blocks);
+    print(`restored ${content} as the new cluster ${result.cluster}`);
     print(historyText(result.firstRevision, result.level));
     print(whatToDo(config, id, flags, directories.size < withoutPlaceholders(cluster.servers).length));
   } finally {
@@ -257,18 +260,17 @@ function whatToDo(config: string, id: string, { dataDir, blocks }: RestoreFlags,
   return `Stop the old cluster, then, with your usual flags (such as --tls and --tokens): ${start.map(shellWord).join(' ')}${others}`;
 }
 
-function contentText({ header, state }: Backup, blocks: number): string {
-  const parts = [
-    counted(state.files.size, 'file'),
-    counted(state.keys.size, 'key'),
-    counted(blocks, 'block'),
-  ];
+function contentText(
+  { header, files, keys }: Pick<BackupSummary, 'header' | 'files' | 'keys'>,
+  blocks: number,
+): string {
+  const parts = [counted(files, 'file'), counted(keys, 'key'), counted(blocks, 'block')];
   return `entry ${header.index}, ${parts.join(', ')}`;
 }
 
-async function warnOfAbsent({ state, absent }: Backup): Promise<void> {
+async function warnOfAbsent(files: BackupFiles, absent: ReadonlySet<string>): Promise<void> {
   if (absent.size > 0)
-    warn(`the cluster could not provide ${await blocksText(state, absent)} when this backup was saved`);
+    warn(`the cluster could not provide ${await blocksText(files, absent)} when this backup was saved`);
 }
 
 /** Ends the command with one line for every error that is not a bug. */

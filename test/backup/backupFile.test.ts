@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { type Backup, readBackup } from '../../src/backup/backupFile.js';
+import { summarizeBackup } from '../../src/backup/backupSummary.js';
 import { BackupError } from '../../src/protocol/backupFormat.js';
 import { LEVEL } from '../../src/protocol/command.js';
 import { encodePut, encodeRaiseEpoch } from '../../src/server/stateMachine/commandText.js';
@@ -29,8 +30,11 @@ function fileOf(content: Buffer | string): string {
 }
 
 async function refusalOf(content: Buffer | string): Promise<BackupError> {
-  const error = await rejection(readBackup(fileOf(content), 'FILE'));
+  const file = fileOf(content);
+  const error = await rejection(readBackup(file, 'FILE'));
   expect(error).to.be.instanceOf(BackupError);
+  const { kind, message } = error as BackupError;
+  expect(await rejection(summarizeBackup(file, 'FILE'))).to.include({ kind, message });
   return error as BackupError;
 }
 
@@ -110,7 +114,8 @@ describe('a backup file', () => {
       // The final line feed may be any white space.
       for (let at = 0; at < bytes.length - 1; at += 5) {
         writeFileSync(file, bytes.with(at, (bytes[at] ?? 0) ^ (1 << (at % 8))));
-        expect(await rejection(readBackup(file)), `byte ${at}`).to.include({ kind: 'damaged' });
+        for (const read of [readBackup, summarizeBackup])
+          expect(await rejection(read(file)), `byte ${at}`).to.include({ kind: 'damaged' });
       }
     });
   });
@@ -130,6 +135,26 @@ describe('a backup file', () => {
           'use that version or a later one, and keep the file',
       });
     });
+
+  for (const line of [
+    '[["elsewhere",2,[]]]',
+    '[{"k":"list","v":1}]',
+    '[{"s":["laptop",2,"applied",1,5]}]',
+    '[{"k":"text","v":"x"},{"more":[1]}]',
+    '[["no version"]]',
+    '[{"packed":"AAAA"}]',
+  ])
+    it(`is corrupt despite its checksum if it ends with ${line}`, async () => {
+      const { message } = await refusalOf(sealed([header, records, '[{"k":"between","v":1}]', line]));
+      expect(message).to.match(/^FILE is damaged at line 4: /);
+    });
+
+  it('is summarized with its counts and blocks, even if a list continues in later lines', async () => {
+    const lines = [header, records, '[{"more":["c"]}]', '[{"more":["d"]},{"k":"elsewhere","v":1}]'];
+    const summary = await summarizeBackup(fileOf(sealed(lines)));
+    expect(summary).to.include({ files: 2, keys: 2, epoch: 1 });
+    expect([...summary.referenced]).to.deep.equal([HELLO, ABSENT]);
+  });
 
   it('may have members in its first line that this version does not know', async () => {
     const lines = [header.replace('}', ',"note":"x"}'), ...VERSION_1.slice(1, -1)];

@@ -85,10 +85,11 @@ describe('saving a backup', () => {
 
   it('takes a later state when a block was collected after its file had changed', async () => {
     const old = await server.write('a', 'old');
-    const { state, absent, file } = await saveWhile(async () => {
+    const { absent, file } = await saveWhile(async () => {
       if (server.state.files.versionOf('a') === 1) await server.write('a', 'new');
       await server.store.remove(old, () => false);
     });
+    const { state } = await readBackup(file);
     expect(state.files.recordOf('a')).to.deep.equal({ version: 2, hashList: [hashOf('new')] });
     expect([absent.size, await lostIn(file)]).to.deep.equal([0, []]);
   });
@@ -159,7 +160,7 @@ describe('saving a backup', () => {
         'server 1: its answer is not a complete backup; server 2: its version has no backups; ' +
         'to back up such a version, stop all servers and copy all their directories',
     });
-    const { state } = await saveBackup(sourceOf([...ports, server.port]), folder);
+    const { state } = await readBackup((await saveBackup(sourceOf([...ports, server.port]), folder)).file);
     expect(state.keys.get('key')).to.have.lengthOf(300_000);
   });
 
