@@ -12,6 +12,8 @@ import { ContentHttp } from './api/http/contentHttp.js';
 import { jsonOperations } from './api/jsonOperations.js';
 import { DenialLog } from './peers/denialLog.js';
 import { PEER_HEADER } from './peers/peerClient.js';
+import { namesRecipient } from './peers/recipient.js';
+import { PACKED_GROWTH_MAX } from './service/proposals.js';
 import { peerMethods } from './api/xmlrpc/peerMethods.js';
 import type { PeerNetwork } from './peers/peerNetwork.js';
 import { clusterIdOf } from './peers/recipient.js';
@@ -106,8 +108,11 @@ export async function assembleApis(
   const apis: Apis = {
     xmlrpc: {
       dispatch: xmlrpc.dispatch,
-      // A peer's log may hold entries that were accepted under a higher limit.
-      bodyBytesMax: (headers) => (headers[PEER_HEADER] === undefined ? bodyBytesMax : BODY_BYTES_LIMIT),
+      bodyBytesMax: (headers) => {
+        // A peer's log may hold entries that were accepted under a higher limit.
+        if (headers[PEER_HEADER] !== undefined) return BODY_BYTES_LIMIT;
+        return namesRecipient(headers) ? bodyBytesMax * PACKED_GROWTH_MAX : bodyBytesMax;
+      },
       tooMuchUnreadFault: xmlrpc.tooMuchUnreadFault,
     },
     pages: probePages(

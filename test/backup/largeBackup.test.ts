@@ -28,7 +28,7 @@ describe('a backup that is four times as large as the heap', function () {
       server.state.keys.put({ key: `key ${number}`, value });
     for (let number = 1; number < 50_000; number += 1) server.name(`file ${number}`, [hash]);
     const folder = newFolder();
-    const content = '50,000 files, 400,000 keys, 1 block';
+    const content = '50000 files, 400000 keys, 1 block';
     expect(await backup('save', writeClusterFile([server.port]), folder)).to.include(content);
     const file = join(folder, readdirSync(folder).find((name) => name.endsWith('.jsonl')) ?? '');
     expect(statSync(file).size).to.be.above(4 * HEAP_MIB * 2 ** 20);

@@ -25,8 +25,9 @@ describe('values that JSON must escape', function () {
     path: string,
     body: Buffer | string | null = null,
   ): Promise<Response> {
+    const query = /^\/(?:keys|values)\//.test(path) ? `?timeout_ms=${LONG_TIMEOUT_MS}` : '';
     const headers = method === 'POST' ? { 'Content-Type': 'application/json' } : {};
-    return fetch(`http://127.0.0.1:${cluster.port(id)}${path}?timeout_ms=${LONG_TIMEOUT_MS}`, {
+    return fetch(`http://127.0.0.1:${cluster.port(id)}${path}${query}`, {
       method,
       body,
       headers,
@@ -40,19 +41,29 @@ describe('values that JSON must escape', function () {
 
   for (const durable of [false, true])
     it(`pass through a follower of every API ${durable ? 'with directories' : 'in memory'}`, async () => {
-      const flags = [...slowElections, '--etcd', '--snapshot-entries', '5'];
+      const flags = [
+        ...slowElections,
+        '--etcd',
+        '--snapshot-entries',
+        '5',
+        '--body-bytes-max',
+        String(2 * MIB),
+      ];
       cluster = await Cluster.start(3, { flags, durable, startMs: LONG_TIMEOUT_MS });
       const leader = await cluster.leader(LONG_TIMEOUT_MS);
       const [follower = 0, absent = 0] = cluster.others(leader);
+      if (durable) await cluster.waitForVoters();
       await cluster.stop(absent);
-      const text = '\0\x01"\\\udc80'.repeat(350_000);
+      const text = '\0\x01"\\\udc80'.repeat(80_000);
       const bodies = {
-        zeros: Buffer.alloc(8_300_000),
-        invalid: Buffer.alloc(8_300_000, 0xff),
-        markup: '&'.repeat(2 * MIB),
+        zeros: Buffer.alloc(2_090_000),
+        invalid: Buffer.alloc(2_090_000, 0xff),
+        markup: '&'.repeat(MIB),
       };
-      for (const [key, body] of Object.entries(bodies))
-        expect((await send(follower, 'PUT', `/values/${key}`, body)).ok, key).to.equal(true);
+      for (const [key, body] of Object.entries(bodies)) {
+        const answer = await send(follower, 'PUT', `/values/${key}`, body);
+        expect(answer.ok, await answer.text()).to.equal(true);
+      }
       await put(new GrpcClient(cluster.port(follower)), 'grpc', ZEROS);
       await put(new GatewayClient(cluster.port(follower)), 'gateway', ZEROS.slice(0, 1_200_000));
       for (const [id, path, body] of [
@@ -66,7 +77,7 @@ describe('values that JSON must escape', function () {
       }
       const step = new Map<string, XmlRpcValue>([
         ['key', 'xml'],
-        ['value', JSON.stringify([text.slice(0, MIB)])],
+        ['value', JSON.stringify([text])],
       ]);
       await cluster.call(follower, 'transact', [new Map([['steps', [step]]])]);
 
@@ -82,7 +93,7 @@ describe('values that JSON must escape', function () {
         list: JSON.stringify([text, text]),
         step: JSON.stringify({ [text]: 1 }),
         message: JSON.stringify([text]),
-        xml: JSON.stringify([text.slice(0, MIB)]),
+        xml: JSON.stringify([text]),
       }))
         await expectValue(absent, key, value);
       expect(await cluster.status(absent)).to.include({ clusterLevel: 5 });

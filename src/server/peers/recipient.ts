@@ -32,6 +32,10 @@ export function headersFor(
   };
 }
 
+export function namesRecipient(headers: ServerRequest['headers']): boolean {
+  return headers[RECIPIENT_HEADER] !== undefined;
+}
+
 /** Refuses a request that names another recipient than this server. */
 export function wrongRecipient({ headers }: ServerRequest, self: Recipient): Refusal | undefined {
   const named = headers[RECIPIENT_HEADER];

@@ -1,10 +1,11 @@
+import { BODY_BYTES_LIMIT } from '../../config/flags.js';
 import type { ServerOptions } from '../../config/options.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { TooLargeError, InputError } from '../../protocol/inputError.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
 import { writeUnlessEscaped } from '../../wire/slices/packedJson.js';
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
-import { jsonPieces, writeJson } from '../../wire/slices/writeJson.js';
+import { jsonPieces } from '../../wire/slices/writeJson.js';
 import { definitionOf, type Command } from '../stateMachine/commandTable.js';
 import { commandOf, decodeLongCommand } from '../stateMachine/commandText.js';
 import { packCommand } from '../stateMachine/packedCommands.js';
@@ -20,6 +21,9 @@ const ENVELOPE_BYTES = 4096;
 const GROWTH_MAX = 8;
 
 const BYTES_PER_BASE64_CHAR = 3 / 4;
+
+/** A packed command is at most this many times as long as the limit of a request, so peers must accept that much. */
+export const PACKED_GROWTH_MAX = 2;
 
 const QUOTES_BYTES = bytesOnTheWire('');
 
@@ -60,7 +64,7 @@ export class Proposals {
   private *encode(command: Command): Sliced<string> {
     const room = this.bodyBytesMax - ENVELOPE_BYTES;
     const check = this.names === 'bmp' && command.type === 'updateFile' ? refuseBeyondBmp : undefined;
-    const plain = yield* this.mayPack(false) ? writeUnlessEscaped(command) : writeJson(command);
+    const plain = (yield* writeUnlessEscaped(command)) ?? (yield* this.writeUnlessPackable(command, room));
     if (plain !== undefined && plain.length <= SLICE_CHARS && plain.length * GROWTH_MAX <= room) {
       check?.(plain);
       return plain;
@@ -74,12 +78,26 @@ export class Proposals {
     let bytes = plain === undefined ? Infinity : yield* measureOnTheWire(plain);
     if (text === undefined || (bytes > room && this.mayPack(true))) {
       text = yield* packCommand(command);
-      // Base64 does not count, so that the limit is the same whatever the bytes are. Peers accept longer requests.
+      // Base64 does not count, so that the limit is the same whatever the bytes are.
       bytes = Math.min(bytes, Math.ceil(text.length * BYTES_PER_BASE64_CHAR) - countBase64Excess(command));
+      // No peer accepts more, whatever its flags are.
+      if (text.length > BODY_BYTES_LIMIT - ENVELOPE_BYTES) bytes = text.length;
     }
     if (bytes > room)
       throw new TooLargeError(`the command takes ${bytes} bytes in the log; at most ${room} are allowed`);
     yield* this.state.decodeAhead(text);
+    return text;
+  }
+
+  /** The plain text of a command with many escapes, unless it can be packed. A text that is too long is not built. */
+  private *writeUnlessPackable(command: Command, room: number): Sliced<string | undefined> {
+    if (this.mayPack(false)) return undefined;
+    let text = '';
+    for (const piece of jsonPieces(command)) {
+      text += piece;
+      if (text.length > room && this.mayPack(true)) return undefined;
+      if (text.length > SLICE_CHARS) yield;
+    }
     return text;
   }
 
