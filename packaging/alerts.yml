@@ -106,6 +106,13 @@ groups:
         annotations:
           summary: Files and keys nearly fill the memory of {{ $labels.instance }}. See --state-bytes-max.
 
+      - alert: SurfStoreHeapFull
+        expr: surfstore_memory_full > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The heap of {{ $labels.instance }} is full, and writes are refused. Run surfstore health.
+
       - alert: SurfStoreRetentionAtRisk
         expr: surfstore_history_retention_at_risk > 0
         labels: { severity: warning }

@@ -77,8 +77,8 @@ spec:
               valueFrom: { secretKeyRef: { name: surfstore-tokens, key: peer } }
             - name: SERVER_ID
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } }
-            # Half of the memory limit. Files and keys may take about a quarter of this heap.
-            - { name: NODE_OPTIONS, value: --max-old-space-size=512 }
+            # Three quarters of the memory limit. Files and keys may take 348 MiB of this heap.
+            - { name: NODE_OPTIONS, value: --max-old-space-size=750 }
           ports: [{ name: surfstore, containerPort: 9001 }]
           startupProbe:
             httpGet: { path: /livez, port: surfstore, scheme: HTTPS }

@@ -1,10 +1,18 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { HistoryStatus, MetadataClient, Moment, NameSpace } from '../client/index.js';
+import {
+  type HistoryStatus,
+  type MetadataClient,
+  type Moment,
+  type NameSpace,
+  SurfStoreClient,
+} from '../client/index.js';
 import { HISTORY_BYTES, HISTORY_BYTES_MAX } from '../protocol/history.js';
 import { parseAge } from './age.js';
+import { findMembers, FIND_MS } from './clusterArgument.js';
 import { addOutputFlags, clientCommand, CommandError, EXIT, print, warn } from './command.js';
 import { MOMENT_HELP, parseMoment } from './moment.js';
 import { withMetadataClient } from './revisionCommands.js';
+import { listHeapWarnings, viewCluster } from './statusCommand.js';
 import { table } from './table.js';
 
 interface Flags {
@@ -57,9 +65,11 @@ export function historyCommand(program: Command): void {
       'the retention time of keys alone, which compactions by clients of etcd obey',
       parseRetention,
     )
-    .action((config: string, flags: KeepFlags) =>
-      printStatus(config, flags, (client) => keep(client, flags)),
-    );
+    .action(async (config: string, flags: KeepFlags) => {
+      await printStatus(config, flags, (client) => keep(client, flags));
+      // The budgets are set, so a failure to check them must not fail the command.
+      await warnOfSmallHeaps(config).catch(() => undefined);
+    });
   addOutputFlags(clientCommand(history, 'compact', 'discard old versions permanently'))
     .option('--before <when>', `discard the history before ${MOMENT_HELP}`, parseMoment)
     .addOption(new Option('--all', 'discard all but the current versions').conflicts('before'))
@@ -104,6 +114,13 @@ async function keep(client: MetadataClient, flags: KeepFlags): Promise<HistorySt
     if (forMs > 0 && status[of].bytes_max === 0)
       warn(`the retention time has no effect until the history of ${of} is turned on: add --${of} 16MiB`);
   return status;
+}
+
+async function warnOfSmallHeaps(config: string): Promise<void> {
+  const cluster = await findMembers(config, FIND_MS);
+  const client = new SurfStoreClient({ servers: cluster.servers });
+  const views = await viewCluster(cluster, client).finally(() => client.close());
+  for (const warning of listHeapWarnings(views.flatMap(({ status }) => status ?? []))) warn(warning);
 }
 
 function parseRetention(text: string): number {

@@ -10,7 +10,9 @@ import {
 import { serverOf, type ServerAddress } from '../config/clusterFile.js';
 import { addressOf } from '../wire/net/connections.js';
 import { cutOffText } from '../protocol/errors.js';
+import { largerHeapText } from '../protocol/memory.js';
 import { messageOf } from '../util/errors.js';
+import { serverNames } from '../server/health/clusterSummary.js';
 import { treatOutputAs } from '../server/process/stdio.js';
 import { CLUSTER_HELP, currentMembers, findMembers, FIND_MS, type FoundMembers } from './clusterArgument.js';
 import {
@@ -255,17 +257,26 @@ export function clusterTable(views: readonly ServerAnswer[]): string {
     ),
   );
   const statuses = views.flatMap(({ status }) => status ?? []);
-  return [rows, ...notes, ...levelNotes(statuses, leader)].join('\n');
+  return [rows, ...notes, ...levelNotes(statuses, leader), ...listHeapWarnings(statuses)].join('\n');
+}
+
+/** One warning for all servers whose limit and budgets do not fit into their heap, or none. */
+export function listHeapWarnings(statuses: readonly ServerStatus[]): string[] {
+  const small = statuses.filter(({ heapMiB = 0, heapNeededMiB = 0 }) => heapNeededMiB > heapMiB);
+  if (small.length === 0) return [];
+  const neededMiB = Math.max(...small.map(({ heapNeededMiB = 0 }) => heapNeededMiB));
+  return [largerHeapText(serverNames(small.map(({ id }) => id)), neededMiB)];
 }
 
 function notesOn({ server, status, reason }: ServerAnswer, views: readonly ServerAnswer[]): string[] {
   if (status !== undefined) {
-    const { unreachableFrom, estranged, isJoining } = status;
+    const { unreachableFrom, estranged, isJoining, memoryMiB = 0, heapMiB = 0 } = status;
     const isMisdirected = status.id !== server.id || status.leader > (views.at(-1)?.server.id ?? 0);
     return [
       ...(isMisdirected ? [MISDIRECTED] : []),
       ...(isJoining === true ? ['it waits for its cluster (--join): surfstore health says what to do'] : []),
       ...(unreachableFrom.length === 0 ? [] : [cutOffText(unreachableFrom)]),
+      ...(2 * memoryMiB > heapMiB ? [`its data takes ${memoryMiB} MiB of a heap of ${heapMiB} MiB`] : []),
       ...estranged.map((each) => each.reason),
     ];
   }

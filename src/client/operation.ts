@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { clearTimeout, performance, setTimeout } from '../util/realTime.js';
-import type { FailureOutcome } from '../protocol/errors.js';
+import { classifyRefusal, type FailureOutcome } from '../protocol/errors.js';
 import { abortError, ClientError, type Failure } from './errors.js';
 import { FAILS_WHEN_FULL, FOR_RENEWAL } from './internals.js';
 import type { ServerInfo } from './leaderFinder.js';
@@ -11,9 +11,6 @@ import { ServerFailures } from './serverFailures.js';
  * unknown one.
  */
 export const ATTEMPT_MS_MIN = 20;
-
-/** The refusals of `StateLimit` and `DiskLimit` that last until somebody makes room. */
-const FULL = /the state takes|make room on the disks/;
 
 export const DEFAULT_DEADLINE_MS = 30_000;
 export const DEFAULT_BACKOFF: BackoffOptions = { minMs: 50, maxMs: 1_000, random: () => Math.random() };
@@ -113,7 +110,11 @@ export class ClientOperation {
     if (!isCutShort) (this.failures ??= new ServerFailures(this.defaults.servers)).note(server, failure);
     if (this.effect === 'write' && failure.outcome === 'unknown') this.mayBeDone = true;
     if (failure.remedy !== 'retry') throw this.refused(failure);
-    if (this.failsWhenFull && failure.kind === 'overloaded' && FULL.test(failure.error.message))
+    if (
+      this.failsWhenFull &&
+      failure.kind === 'overloaded' &&
+      classifyRefusal(failure.error.message) === 'full'
+    )
       throw this.refused({ ...failure, error: new Error(`the store is full: ${failure.error.message}`) });
     this.check();
   }

@@ -110,6 +110,12 @@ export interface ServerStatus {
   readonly levelRisesInSeconds?: number;
   /** State checksums over all results up to an index. A different `crc` at the same `index` means diverged states. */
   readonly resultSums?: readonly { readonly index: number; readonly crc: string }[];
+  /** The server's account of its memory: state, histories, buffers, and old values that snapshots and backups need. */
+  readonly memoryMiB?: number;
+  /** The limit of its heap. */
+  readonly heapMiB?: number;
+  /** The heap that its limit of the state and the budgets of the histories need. */
+  readonly heapNeededMiB?: number;
 }
 
 /** A summary of the tombstones that a cluster has purged. */
@@ -289,6 +295,11 @@ export function asStatus(value: ParsedValue): ServerStatus {
     ...(status.get('isJoining') === true ? { isJoining: true } : {}),
     ...(Array.isArray(learners) && learners.length > 0 ? { learners: learners.map(asInt) } : {}),
     ...(status.has('programLevel') ? levelsIn(status) : {}),
+    ...(status.has('memoryMiB') && {
+      memoryMiB: int(status, 'memoryMiB'),
+      heapMiB: int(status, 'heapMiB'),
+      heapNeededMiB: int(status, 'heapNeededMiB'),
+    }),
   };
 }
 

@@ -1,5 +1,4 @@
 import { isIP } from 'node:net';
-import { getHeapStatistics } from 'node:v8';
 
 interface FlagBase {
   /** Its line in `--help`. */
@@ -48,11 +47,6 @@ const DURATION_MS_MAX = 60 * 60 * 1000;
 
 /** A body is read into one string, and V8's strings are limited to 512 MiB. */
 export const BODY_BYTES_LIMIT = 256 * MIB;
-
-/** The memory that the program and its buffers need. */
-const OWN_BYTES = 64 * MIB;
-/** The log and a snapshot can each take as much memory as the state, and the garbage collector needs headroom. */
-const STATE_SHARE = 4;
 
 /**
  * The flags of a server, in the order of `--help`. The command line, `ServerOptions`, the defaults and the checks come
@@ -172,8 +166,7 @@ export const serverFlags = {
   },
   stateBytesMax: {
     kind: 'number',
-    default: Math.max(4 * MIB, Math.floor((getHeapStatistics().heap_size_limit - OWN_BYTES) / STATE_SHARE)),
-    text: 'memory that files and keys may take; writes that need more are refused',
+    text: 'memory that files and keys may take; writes that need more are refused (default: a quarter of the heap, nearly half with --data-dir)',
   },
   bodyBytesMax: {
     kind: 'number',

@@ -16,11 +16,12 @@ interface SizedState {
  */
 export class StateLimit {
   /**
+   * @param limit the limit in bytes, or a function if it can change
    * @param bytesPerCharMax an upper bound on the growth of the state per character of a command
    */
   constructor(
     private readonly state: SizedState,
-    private readonly bytesMax: number,
+    private readonly limit: number | (() => number),
     private readonly bytesPerCharMax: number,
   ) {}
 
@@ -32,7 +33,8 @@ export class StateLimit {
    * @throws ServiceError `overloaded` if the command would exceed the limit
    */
   reserve(command: string, inFlightBytes: number): number {
-    const { state, bytesMax } = this;
+    const { state, limit } = this;
+    const bytesMax = typeof limit === 'number' ? limit : limit();
     const atMost = state.bytes + this.bytesPerCharMax * (inFlightBytes + command.length);
     if (atMost <= bytesMax) return command.length;
     const growth = Math.max(0, state.growthBy(command));

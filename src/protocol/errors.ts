@@ -130,3 +130,14 @@ export function cutOffText(peers: readonly NodeId[]): string {
 export function loadingSnapshot(): ServiceError {
   return new ServiceError('stopped', 'this server is loading a snapshot; use another server, or try again');
 }
+
+/**
+ * Tells the `overloaded` refusals of a full store from the others. Followers and clients get only their text. `full`
+ * lasts until somebody makes room, whereas `brieflyFull` ends by itself.
+ */
+export function classifyRefusal(message: string): 'full' | 'brieflyFull' | 'other' {
+  if (!/the state takes|the disk of server/.test(message)) return 'other';
+  return /until the history has been compacted|until a snapshot or backup/.test(message)
+    ? 'brieflyFull'
+    : 'full';
+}

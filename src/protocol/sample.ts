@@ -116,7 +116,7 @@ export interface AlertConditions {
   readonly fencedPeers?: readonly number[];
   /** Whether the budget of the history has discarded versions of files before their retention time. */
   readonly isRetentionUnmet?: boolean;
-  /** The histories whose budget or disk space does not cover their retention time, or will not at the recent rate of changes. */
+  /** The histories whose budget, memory or disk space does not cover their retention time, or will not at the recent rate of changes. */
   readonly retentionAtRisk?: readonly ('files' | 'keys')[];
 }
 
@@ -133,6 +133,29 @@ export interface UnusedAddress {
   readonly id: number;
   readonly recorded: string;
   readonly inUse: string;
+}
+
+/** A server's own account of its heap, in bytes. */
+export interface MemorySample {
+  /** The sum of the next four, and of the program itself. */
+  readonly bytes: number;
+  /** Files, keys and leases, and also sessions and removed names. */
+  readonly stateBytes: number;
+  /** Both histories, including changes that are compacted but still retained. */
+  readonly historyBytes: number;
+  /** Log entries, and requests and replies under way. */
+  readonly bufferBytes: number;
+  /** Old values that running snapshots and backups keep alive. */
+  readonly pinnedBytes: number;
+  /** The measured heap after the last full collection; 0 before the first. */
+  readonly heapBytes: number;
+  readonly heapBytesMax: number;
+  /** The heap that the limit of the state and the budgets of the histories need. */
+  readonly heapBytesNeeded: number;
+  /** By how much the budgets could be raised and still fit beside a full store; negative if they do not fit now. */
+  readonly spareBytes: number;
+  /** Whether the heap is so full that writes which add data are refused. */
+  readonly isFull: boolean;
 }
 
 /** The status of one server at one moment, as reported by that server. */
@@ -180,6 +203,8 @@ export interface ServerSample {
   readonly keys: number;
   readonly stateBytes: number;
   readonly stateBytesMax: number;
+  /** Absent in servers of earlier versions. */
+  readonly memory?: MemorySample | undefined;
   /** Null when the server has no data directory. */
   readonly disk: DiskSample | null;
   /** Whether the fault injection methods (crash, restore, partition) are enabled. */
@@ -278,6 +303,8 @@ export interface HealthStatus {
   readonly notes: readonly string[];
   /** Findings that need attention but do not make the cluster unhealthy. */
   readonly warnings: readonly string[];
+  /** The memory account of each running server; absent if none reports one. */
+  readonly memory?: readonly (MemorySample & { readonly id: number })[];
 }
 
 /** A scenario of the chaos monkey. */

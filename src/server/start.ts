@@ -76,6 +76,7 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     connections: listener.connectionCounts,
     disk: stored.disk?.space,
     stateBytesMax: stored.diskLimit?.stateBytesMax,
+    memory: stored.memory.sample,
   }));
   const stopChecks = startPeriodicChecks(setup, stored, replica, served.log, peers, listener);
   const stopUpkeep = startLeaderTasks(replica, served.log.proposeOwn);

@@ -135,12 +135,14 @@ tests:
       - { series: 'surfstore_storage_state_bytes_max{job="surfstore", instance="a"}', values: 100x61 }
       - { series: 'surfstore_storage_free_bytes{job="surfstore", instance="b"}', values: 500000000x61 }
       - { series: 'surfstore_blocks_missing{job="surfstore", instance="a"}', values: 3x61 }
+      - { series: 'surfstore_memory_full{job="surfstore", instance="a"}', values: 1x61 }
     promql_expr_test:
       - expr: *firing
         eval_time: 61m
         exp_samples:
           - { labels: '{alertname="SurfStoreDiskNearlyFull"}', value: 2 }
           - { labels: '{alertname="SurfStoreMemoryNearlyFull"}', value: 1 }
+          - { labels: '{alertname="SurfStoreHeapFull"}', value: 1 }
           - { labels: '{alertname="SurfStoreBlocksMissing"}', value: 1 }
 
   # In the remaining cases each server is scraped once a minute: a at second 0, b at second 20, c at second 40.

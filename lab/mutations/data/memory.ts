@@ -39,8 +39,8 @@ export const memoryMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/stateMachine/sizes.ts',
-        find: 'this.total += this.bytesOf(key, value) - this.bytesAt(key);',
-        replace: 'this.total += this.bytesOf(key, value);',
+        find: 'this.total += bytes - bytesBefore;',
+        replace: 'this.total += bytes;',
       },
     ],
   },
@@ -51,7 +51,7 @@ export const memoryMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/stateMachine/sizes.ts',
-        find: '    this.total -= this.bytesAt(key);\n',
+        find: '    this.total -= bytes;\n',
         replace: '',
       },
     ],

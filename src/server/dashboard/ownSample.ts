@@ -80,6 +80,7 @@ export class OwnSample {
       keys,
       stateBytes,
       stateBytesMax,
+      memory: source.memory?.sample,
       disk: disk?.() ?? null,
       chaosHooks,
       eventLoopMs: this.eventLoop.look(),

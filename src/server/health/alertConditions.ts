@@ -14,7 +14,7 @@ import type { ServerSetup } from '../setup.js';
  */
 export function alertConditionsOf(
   setup: ServerSetup,
-  replica: Pick<Replica, 'state' | 'levels' | 'elections' | 'checksums' | 'diskLimit'>,
+  replica: Pick<Replica, 'state' | 'levels' | 'elections' | 'checksums' | 'diskLimit' | 'status'>,
   blocks: Pick<ReplicaBlocks, 'concerns'>,
   restart: RestartCheck,
 ): AlertConditions {
@@ -34,7 +34,7 @@ export function alertConditionsOf(
     clusterLevel: state.level.current,
     fencedPeers: levels.fencedPeers,
     isRetentionUnmet: isRetentionUnmet(state.files.history),
-    retentionAtRisk: historiesAtRisk(state, diskLimit),
+    retentionAtRisk: historiesAtRisk(state, diskLimit, replica.status.memory),
   };
 }
 

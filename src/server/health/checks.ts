@@ -6,15 +6,16 @@ import type { ReplicatedLog } from '../service/replicatedLog.js';
 import type { ServerSetup } from '../setup.js';
 import type { StateAndStorage } from '../replica/storedState.js';
 import { CHECK_MS, HealthLog } from './healthLog.js';
+import { startMemoryChecks } from './memoryChecks.js';
 import { comparePeerDisks } from './peerDisks.js';
 
 /**
- * Starts the periodic checks, which measure disk space, compare it with the peers', compact the history if space is low,
- * and log problems. Returns a function that stops them.
+ * Starts the periodic checks, which measure memory and disk space, compare them with the peers', compact the history if
+ * either is short, and log problems. Returns a function that stops them.
  */
 export function startPeriodicChecks(
   { options, log }: ServerSetup,
-  { disk, diskLimit }: StateAndStorage,
+  { disk, diskLimit, memory }: StateAndStorage,
   { node, state, status }: Pick<Replica, 'node' | 'state' | 'status'>,
   { proposeOwn }: Pick<ReplicatedLog, 'proposeOwn'>,
   peers: PeerNetwork,
@@ -37,7 +38,10 @@ export function startPeriodicChecks(
     listener,
     disk,
     diskLimit,
+    memory,
   });
+  memory.compact = historyCompactor(state, proposeOwn, log, 'memory is short');
+  const stopMemoryChecks = startMemoryChecks(memory, node, status.members);
   const timer = setInterval(() => {
     void disk?.measure();
     if (diskLimit !== undefined)
@@ -49,5 +53,8 @@ export function startPeriodicChecks(
       }).then(() => diskLimit.limitHistory());
     health.check();
   }, CHECK_MS).unref();
-  return () => clearInterval(timer);
+  return () => {
+    clearInterval(timer);
+    stopMemoryChecks();
+  };
 }

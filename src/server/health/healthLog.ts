@@ -8,6 +8,8 @@ import { LOW_DISK_BYTES } from './clusterSummary.js';
 import { lookupOptions } from '../../wire/net/lookup.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 import { whyNotReady } from '../../node/readiness.js';
+import type { MemoryLimit } from '../replica/memoryLimit.js';
+import { largerHeapText, toMiB } from '../../protocol/memory.js';
 import type { DiskWatch } from '../storage/diskSpace.js';
 
 /** The interval between checks. Durations are counted in checks, so that a process pause is not taken for an outage. */
@@ -35,6 +37,7 @@ interface HealthParts {
   /** Undefined when the server has no data directory. */
   readonly disk: Pick<DiskWatch, 'directory' | 'space' | 'isGone'> | undefined;
   readonly diskLimit: Pick<DiskLimit, 'refusals'> | undefined;
+  readonly memory?: Pick<MemoryLimit, 'refusals' | 'sample'>;
 }
 
 /** Logs ongoing conditions that no single event reveals: a warning when each begins, and a line when it ends. */
@@ -53,6 +56,7 @@ export class HealthLog {
     this.seconds += 1;
     this.checkLeader();
     this.checkDisk();
+    this.checkMemory();
     const { listener, diskLimit } = this.parts;
     const { max, refused } = listener.connectionCounts;
     const full = `clients are refused: the limit of ${max} connections is reached; raise the limit of open files (ulimit -n)`;
@@ -116,6 +120,15 @@ export class HealthLog {
       );
     // Hysteresis: snapshots and segments come and go, which would log a line each time near the threshold.
     else if (freeBytes >= 2 * LOW_DISK_BYTES) this.end('disk', `there is room again: ${left}`);
+  }
+
+  private checkMemory(): void {
+    if (this.parts.memory === undefined) return;
+    const { refusals, sample } = this.parts.memory;
+    this.checkRefusals('memory', refusals.count, `writes are refused: ${refusals.reason}`);
+    if (sample.heapBytesNeeded > sample.heapBytesMax)
+      this.begin('heap', largerHeapText('this server', toMiB(sample.heapBytesNeeded)));
+    else this.end('heap', 'the limit of the state and the budgets of the history fit into the heap again');
   }
 
   private checkRefusals(lacking: string, count: number, warning: string): void {

@@ -36,7 +36,9 @@ export function healthOfCluster({ servers, elections, leaderlessMs }: Evidence):
   const mayNotStart =
     summary.next !== null && cluster.gone.some((view) => hasEnded(view) && !isFull(view.sample));
   const next = mayNotStart ? `${summary.next}; if a server does not start, its log says why` : summary.next;
-  return { ...summary, next, notes, warnings: warningsOf(cluster, elections) };
+  const memory = cluster.up.flatMap(({ id, memory: own }) => (own === undefined ? [] : { id, ...own }));
+  const warnings = warningsOf(cluster, elections);
+  return { ...summary, next, notes, warnings, ...(memory.length > 0 && { memory }) };
 }
 
 /** The health status of one server. While the cluster has a leader, problems of other servers are ignored. */
@@ -206,6 +208,8 @@ function repairs(cluster: ClusterSummary): string[] {
   if (cut.length > 0) steps.push(`heal ${serverNames(cut)}`);
   for (const { id, disk } of up.filter(isLow))
     steps.push(`make room in ${disk?.directory ?? ''} for server ${id}`);
+  for (const { id } of up.filter(({ memory }) => memory?.isFull === true))
+    steps.push(`delete keys or files, or give server ${id} a larger heap`);
   const namesOf = (applies: (sample: Sample) => boolean): string[] => {
     const ids = up.filter(applies).map(({ id }) => id);
     return ids.length === 0 ? [] : [serverNames(ids)];

@@ -12,6 +12,7 @@ import {
   type Sample,
 } from './clusterSummary.js';
 import { RECENT_MINUTES } from '../replica/electionLog.js';
+import { largerHeapText, toMiB } from '../../protocol/memory.js';
 import type { ClusterElection, ServerView } from '../../protocol/sample.js';
 
 /** A follower is reported as lagging from either of these thresholds on. */
@@ -127,7 +128,7 @@ function notesOfFollower({ id, lag, sample, failure }: ServerView, leader: Sampl
 }
 
 function notesOfResources(sample: Sample): string[] {
-  const { id, eventLoopMs, stateBytes, stateBytesMax } = sample;
+  const { id, eventLoopMs, stateBytes, stateBytesMax, memory } = sample;
   const notes: string[] = [];
   if (isFull(sample))
     notes.push(`server ${id} has a full disk, and will exit when a write fails: ${freeSpaceText(sample)}`);
@@ -136,6 +137,10 @@ function notesOfResources(sample: Sample): string[] {
     notes.push(`server ${id} stalls: its event-loop lag was ${Math.round(eventLoopMs)} ms`);
   if (stateBytes >= stateBytesMax * NEARLY_FULL)
     notes.push(`server ${id} is nearly full: files and keys take ${percent(stateBytes, stateBytesMax)}`);
+  if (memory?.isFull === true)
+    notes.push(
+      `server ${id} has a full heap, so writes that add data are refused: ${toMiB(memory.heapBytes)} of ${toMiB(memory.heapBytesMax)} MiB are in use`,
+    );
   // Open connections outlive a certificate, so the cluster works until a server is restarted.
   if (certificateDays(sample) <= 0)
     notes.push(`the certificate of server ${id} has expired: renew it before any server is restarted`);
@@ -224,8 +229,13 @@ export function warningsOf(
     ({ concerns }) => concerns?.isFetchingBlocks === false && concerns.blocksMissing > 0,
     (names) => `blocks that files need are missing on ${names}: run surfstore blocks verify`,
   );
+  warn(
+    ({ memory }) => memory !== undefined && memory.heapBytesNeeded > memory.heapBytesMax,
+    (names, all) =>
+      largerHeapText(names, toMiB(Math.max(...all.map(({ memory }) => memory?.heapBytesNeeded ?? 0)))),
+  );
   for (const of of ['files', 'keys'] as const) {
-    const advice = `raise its budget with surfstore history keep --${of} SIZE`;
+    const advice = adviseOnBudget(of, up);
     if (of === 'files' && up.some(({ concerns }) => concerns?.isRetentionUnmet === true))
       warnings.push(
         `the history of files is full, and discards versions before their retention time: ${advice}`,
@@ -247,6 +257,14 @@ export function warningsOf(
   const versions = [...new Set(up.map(({ version }) => version))];
   if (versions.length > 1) warnings.push(`the servers run different versions: ${versions.join(', ')}`);
   return warnings;
+}
+
+/** Advises only a budget that fits into the heap of every server, beside a full store. */
+function adviseOnBudget(of: 'files' | 'keys', up: readonly Sample[]): string {
+  const spareMiB = Math.floor(Math.min(...up.map(({ memory }) => memory?.spareBytes ?? Infinity)) / 2 ** 20);
+  if (spareMiB < 1) return 'give the servers a larger heap, which has no room for more history';
+  const advice = `raise its budget with surfstore history keep --${of} SIZE`;
+  return spareMiB === Infinity ? advice : `${advice} (the heap has room for ${spareMiB} MiB more)`;
 }
 
 /** Undefined for an odd number. */

@@ -3,19 +3,19 @@ import { shareOfHistory } from '../replica/historyCompaction.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { DiskLimit } from '../storage/diskLimit.js';
 
+type Limit = Pick<DiskLimit, 'historyBytesMax' | 'hasCompacted'>;
 type History = ServiceState[NameSpace]['history'];
 
-/** The histories whose budget, or room on this server's disk, does not cover their retention time or soon will not. */
-export function historiesAtRisk(
-  state: ServiceState,
-  diskLimit: Pick<DiskLimit, 'historyBytesMax' | 'hasCompacted'> | undefined,
-): NameSpace[] {
+/** The histories whose budget, or room on the disk or in memory, does not cover their retention time or soon will not. */
+export function historiesAtRisk(state: ServiceState, ...limits: readonly (Limit | undefined)[]): NameSpace[] {
+  const historyBytesMax = Math.min(...limits.map((limit) => limit?.historyBytesMax ?? Infinity));
+  const hasCompacted = limits.some((limit) => limit?.hasCompacted === true);
   return (['files', 'keys'] as const).filter((of) => {
     const { history } = state[of];
     const { bytesMax } = history.retention;
-    const roomBytes = shareOfHistory(state, of, diskLimit?.historyBytesMax ?? Infinity);
+    const roomBytes = shareOfHistory(state, of, historyBytesMax);
     // A few large versions can leave most of the room unused after a compaction.
-    const isCutShort = diskLimit?.hasCompacted === true && roomBytes < bytesMax && isTooYoung(history);
+    const isCutShort = hasCompacted && roomBytes < bytesMax && isTooYoung(history);
     return isRetentionUnmet(history) || isCutShort || fillsTooFast(history, Math.min(bytesMax, roomBytes));
   });
 }

@@ -43,7 +43,7 @@ const gauges: readonly (readonly [
   ],
   [
     'history_retention_at_risk',
-    'Histories whose budget or disk space does not cover their retention time at the recent rate of changes',
+    'Histories whose budget, memory or disk space does not cover their retention time at the recent rate of changes',
     ({ retentionAtRisk = [] }) => retentionAtRisk.length,
   ],
   [

@@ -187,18 +187,31 @@ export interface PeerReport {
   readonly slowWriteMs?: number | undefined;
   /** The sender's time of day, if the cluster keeps a history: see `WallClock`. */
   readonly timeMs?: number | undefined;
+  readonly memory?: MemoryReport | undefined;
+}
+
+/** What the leader must know about a server's heap: see `MemoryLimit`. */
+export interface MemoryReport {
+  /** The size up to which state and history together fit. */
+  readonly dataBytesMax: number;
+  /** Present while the heap is full: `pinned` if a snapshot or backup contributes to that. */
+  readonly full?: 'data' | 'pinned';
 }
 
 /** Invalid parts are dropped: monitoring must never stop replication. */
 function report(fields: Fields): Pick<Address, 'report'> {
   if (fields['report'] === undefined) return {};
   const membersOf = (value: unknown): Fields => Object(value) as Fields;
-  const { checksum, elections, slowWriteMs, timeMs } = membersOf(fields['report']);
+  const { checksum, elections, slowWriteMs, timeMs, memory } = membersOf(fields['report']);
+  const { dataBytesMax, full } = membersOf(memory);
   const { index, crc } = membersOf(checksum);
   return {
     report: {
       ...(isCount(slowWriteMs) && { slowWriteMs }),
       ...(isCount(timeMs) && { timeMs }),
+      ...(isCount(dataBytesMax) && {
+        memory: { dataBytesMax, ...((full === 'data' || full === 'pinned') && { full }) },
+      }),
       checksum: isCount(index) && isId(crc) ? { index, crc } : undefined,
       elections: (Array.isArray(elections) ? elections : []).flatMap((election) => {
         const { term, agoMs, isHandedOver } = membersOf(election);

@@ -9,6 +9,8 @@ const REPORT_MS = 1_000;
 interface Reporter {
   /** Undefined when there is nothing to report. */
   own(): PeerReport | undefined;
+  /** A value whose change must reach the peers with the next message. */
+  urgent?(): unknown;
   heard(peer: NodeId, report: PeerReport): void;
 }
 
@@ -18,6 +20,7 @@ interface Reporter {
  */
 export class PeerReports {
   private readonly dueAt = new Map<NodeId, number>();
+  private lastUrgent: unknown;
   private readonly heardAt = new Map<NodeId, number>();
 
   constructor(private readonly reporter: Reporter) {}
@@ -61,6 +64,9 @@ export class PeerReports {
   private attach<M extends Message>(message: M): M {
     const { type, to } = message;
     const now = performance.now();
+    const urgent = this.reporter.urgent?.();
+    if (urgent !== this.lastUrgent) this.dueAt.clear();
+    this.lastUrgent = urgent;
     if (type !== 'heartbeat' && type !== 'heartbeatResponse' && now < (this.dueAt.get(to) ?? 0))
       return message;
     this.dueAt.set(to, now + REPORT_MS);

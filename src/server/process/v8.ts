@@ -1,5 +1,5 @@
-import { PerformanceObserver, constants } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { observeCollections } from './heap.js';
 
 const MIB = 1024 * 1024;
 /**
@@ -45,10 +45,10 @@ export function tuneV8(): void {
 function limitGarbage(): void {
   limitNewSpace();
   limitGrowth();
-  new PerformanceObserver((collections) => {
+  observeCollections((isFull) => {
     limitNewSpace();
-    if (collections.getEntries().some(isMajor)) limitGrowth();
-  }).observe({ entryTypes: ['gc'] });
+    if (isFull) limitGrowth();
+  });
 }
 
 /**
@@ -66,10 +66,4 @@ function limitNewSpace(): void {
 function limitGrowth(): void {
   const percent = Math.round((100 * GARBAGE_BYTES) / getHeapStatistics().used_heap_size);
   setFlagsFromString(`--heap-growing-percent=${Math.max(GARBAGE_PERCENT, percent)}`);
-}
-
-/** Whether a performance entry of type `gc` describes a major (full) collection. */
-function isMajor(entry: object): boolean {
-  const { detail } = entry as { detail?: { kind?: number } };
-  return detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
 }

@@ -6,13 +6,14 @@ import type { ServiceState } from '../stateMachine/serviceState.js';
 const WARN_EVERY_MS = 60_000;
 
 /**
- * Returns the function with which the disk limit frees bytes of history. That function never rejects, and does nothing
- * while an earlier compaction is pending.
+ * Returns the function with which the limit of the disk or of the memory frees bytes of history. That function never
+ * rejects, and does nothing while an earlier compaction is pending.
  */
 export function historyCompactor(
   state: ServiceState,
   propose: (command: Command) => Promise<unknown>,
   log: Pick<Logger, 'warn'>,
+  reason = 'the disk is nearly full',
 ): (excessBytes: number) => Promise<void> {
   let isCompacting = false;
   let warnedAt = Number.NEGATIVE_INFINITY;
@@ -20,7 +21,7 @@ export function historyCompactor(
     if (isCompacting) return;
     isCompacting = true;
     try {
-      // The disk limit calls this during another proposal, which has to finish first.
+      // A limit calls this during another proposal, which has to finish first.
       await Promise.resolve();
       const keptBytes = Math.max(0, state.historyBytes - excessBytes);
       const spaces = ['files', 'keys'] as const;
@@ -28,12 +29,9 @@ export function historyCompactor(
       await Promise.all(commands.map((command) => propose(command)));
       if (performance.now() - warnedAt < WARN_EVERY_MS) return;
       warnedAt = performance.now();
-      log.warn(
-        { keptBytes },
-        'old versions of files and keys were discarded, because the disk is nearly full',
-      );
+      log.warn({ keptBytes }, `old versions of files and keys were discarded, because ${reason}`);
     } catch {
-      // The next check of the disk limit tries again.
+      // The next check of the limit tries again.
     } finally {
       isCompacting = false;
     }

@@ -17,6 +17,7 @@ import { nameHashOf } from '../peers/serverClaim.js';
 import { defaultRaftConfig, type RaftConfig } from '../../raft/config.js';
 import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
 import { ElectionLog } from './electionLog.js';
+import type { MemoryLimit } from './memoryLimit.js';
 import { MembershipLog } from './membershipLog.js';
 import { SlowDisks } from './slowDisks.js';
 import { generateId } from '../storage/dataDirectory.js';
@@ -100,7 +101,7 @@ export function buildReplica(
   metrics: NodeListener,
 ): Replica {
   const { options, log } = setup;
-  const { state, disk, diskLimit } = stored;
+  const { state, disk, diskLimit, memory } = stored;
   const trace = new TraceRing(TRACED_EVENTS_MAX, options.tickMs, Date.now);
   const elections = new ElectionLog();
   const slowDisks = new SlowDisks(options.electionMaxMs);
@@ -116,7 +117,7 @@ export function buildReplica(
       elections,
       slowDisks,
       stored.listener,
-      { roleChanged: changed, lifecycleChanged: changed, stateDropped: changed },
+      { roleChanged: changed, lifecycleChanged: changed, stateDropped: changed, applied: () => memory.check() },
     ],
     (error) => log.error({ err: error }, 'an observer threw'),
   );
@@ -124,7 +125,7 @@ export function buildReplica(
   const levels = levelsOf(setup, raft, state);
   const checksums = new ChecksumComparison(state.results, log);
   const wallClock = new WallClock();
-  const reports = peerReportsOf(state, checksums, elections, slowDisks, wallClock);
+  const reports = peerReportsOf(state, checksums, elections, slowDisks, wallClock, memory);
   const nodeOptions: RaftNodeOptions<CommandResult> = {
     raft,
     storage: stored.storage,
@@ -174,6 +175,7 @@ export function buildReplica(
     status: {
       ...statusSource(setup, stored, { node, levels }, receiver, peers),
       slowDisks,
+      memory,
       silentMs: reports.silentMs,
     },
     onChange: (follow) => void followers.push(follow),
@@ -188,20 +190,21 @@ function peerReportsOf(
   elections: ElectionLog,
   slowDisks: SlowDisks,
   wallClock: WallClock,
+  memory: MemoryLimit,
 ): PeerReports {
   return new PeerReports({
     own: () => {
       const { slowWriteMs } = slowDisks;
       const timeMs = files.history.isKept || keys.history.isKept ? Date.now() : undefined;
-      const report = { checksum: results.sums.at(-1), elections: elections.recent(), slowWriteMs, timeMs };
-      return (report.checksum ?? report.elections[0] ?? slowWriteMs ?? timeMs) === undefined
-        ? undefined
-        : report;
+      const checksum = results.sums.at(-1);
+      return { checksum, elections: elections.recent(), slowWriteMs, timeMs, memory: memory.report };
     },
+    urgent: () => memory.report.full,
     heard: (peer, report) => {
       if (report.checksum !== undefined) checksums.compare(peer, report.checksum);
       elections.merge(report.elections);
       slowDisks.heard(peer, report.slowWriteMs);
+      memory.heard(peer, report.memory);
       if (report.timeMs !== undefined) wallClock.heard(peer, report.timeMs);
     },
   });
@@ -220,7 +223,7 @@ function levelsOf({ options, log }: ServerSetup, raft: RaftConfig, { level }: Se
 
 function statusSource(
   { server, options }: ServerSetup,
-  { state, openedAt }: StateAndStorage,
+  { state, openedAt, memory }: StateAndStorage,
   { node, levels }: { readonly node: RaftNode<CommandResult>; readonly levels: Levels },
   { misconfiguredPeers }: RaftReceiver,
   { probes, members, guard }: PeerNetwork,
@@ -240,7 +243,7 @@ function statusSource(
       keys: state.keys.size,
       sessions: state.sessions.size,
       stateBytes: state.bytes,
-      stateBytesMax: options.stateBytesMax,
+      stateBytesMax: memory.account.stateBytesMax,
     }),
     levels: () => {
       const isReported = node.isLeader && levels.isAwaited;

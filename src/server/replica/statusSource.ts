@@ -3,6 +3,7 @@ import type { LeaderAddress } from '../../protocol/errors.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Members } from '../peers/members.js';
 import type { StateChecksum } from '../stateMachine/stateChecksums.js';
+import type { MemoryLimit } from './memoryLimit.js';
 import type { SlowDisks } from './slowDisks.js';
 
 /** How much the state machine holds. */
@@ -41,6 +42,10 @@ export interface StatusSource {
   /** See `BootstrapGuard.reason`. */
   readonly whyNoBootstrap?: () => string | undefined;
   readonly slowDisks?: SlowDisks;
+  readonly memory?: Pick<
+    MemoryLimit,
+    'sample' | 'isFull' | 'historyBytesMax' | 'hasCompacted' | 'watchBackup'
+  >;
   /** See `PeerReports.silentMs`. A new leader has no other record of its predecessor. */
   readonly silentMs?: (peer: number) => number | undefined;
   readonly tickMs: number;

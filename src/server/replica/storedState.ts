@@ -1,7 +1,7 @@
 import { DiskLimit } from '../storage/diskLimit.js';
 import { migrate } from '../upgrade/leveldb/migrate.js';
 import type { NodeListener } from '../../node/listener.js';
-import { StateLimit } from '../../node/stateLimit.js';
+import type { StateLimit } from '../../node/stateLimit.js';
 import { ServiceState } from '../stateMachine/serviceState.js';
 import { BYTES_PER_CHAR_MAX } from '../stateMachine/stateMachine.js';
 import type { SnapshotReader } from '../../node/stateMachine.js';
@@ -10,6 +10,8 @@ import { MemoryStorage } from '../storage/storage.js';
 import type { Storage } from '../../node/storage.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { openDirectory, ownerOf } from '../storage/dataDirectory.js';
+import { processHeap } from '../process/heap.js';
+import { MemoryLimit } from './memoryLimit.js';
 import type { ServerSetup } from '../setup.js';
 
 /** A `ServiceState` that reports when a snapshot begins. */
@@ -31,6 +33,7 @@ export interface StateAndStorage {
   /** True if the data directory is new or there is none, so any earlier state is lost. */
   readonly isEmpty: boolean;
   readonly stateLimit: Pick<StateLimit, 'reserve'>;
+  readonly memory: MemoryLimit;
   /** This field and the next are undefined if the state is kept in memory. */
   readonly disk: DiskWatch | undefined;
   readonly diskLimit: DiskLimit | undefined;
@@ -45,7 +48,14 @@ export async function openStorage({ cluster, server, options, log }: ServerSetup
   const { dataDir, clusterName, snapshotBytes } = options;
   const openedAt = performance.now();
   const state = new WatchedState();
-  const memory = new StateLimit(state, options.stateBytesMax, BYTES_PER_CHAR_MAX);
+  const memory = new MemoryLimit({
+    server: server.id,
+    state,
+    heap: processHeap,
+    isDurable: dataDir !== undefined,
+    stateBytesMax: options.stateBytesMax,
+    nowMs: () => performance.now(),
+  });
   if (dataDir === undefined)
     return {
       openedAt,
@@ -53,6 +63,7 @@ export async function openStorage({ cluster, server, options, log }: ServerSetup
       storage: new MemoryStorage(),
       isEmpty: true,
       stateLimit: memory,
+      memory,
       disk: undefined,
       diskLimit: undefined,
       snapshotBytes: () => snapshotBytes,
@@ -89,6 +100,7 @@ export async function openStorage({ cluster, server, options, log }: ServerSetup
     storage,
     isEmpty,
     stateLimit: diskLimit,
+    memory,
     disk,
     diskLimit,
     snapshotBytes: () => Math.min(snapshotBytes, diskLimit.logBytesMax),

@@ -12,7 +12,8 @@ const LINGER_MS = 60_000;
  * Decides how much of the compacted changes of keys stays in memory, for the answers and deliveries that are under way.
  *
  * A deletion can be larger than the history's budget, and the next write then compacts it. While such a revision is
- * being read, the history may also use the room that the state has left. Together they stay within their two limits.
+ * being read, the history may also use the room that the state has left. Together they stay within their two limits,
+ * and within the memory that there is.
  */
 export class RetainedChanges {
   private stateBytes = 0;
@@ -22,6 +23,7 @@ export class RetainedChanges {
     private readonly state: ServiceState,
     private readonly clock: Pick<Clock, 'now'>,
     private readonly stateBytesMax: () => number,
+    private readonly historyBytesMax: () => number = () => Infinity,
   ) {}
 
   /** Call whenever the events of a revision of this size are needed. */
@@ -39,7 +41,10 @@ export class RetainedChanges {
     keys.history.retainedBytesMin =
       this.lingersUntilMs === undefined
         ? RETAINED_BYTES
-        : Math.max(RETAINED_BYTES, keys.history.retention.bytesMax) +
-          Math.max(0, this.stateBytesMax() - bytes);
+        : Math.min(
+            Math.max(RETAINED_BYTES, keys.history.retention.bytesMax) +
+              Math.max(0, this.stateBytesMax() - bytes),
+            Math.max(RETAINED_BYTES, this.historyBytesMax()),
+          );
   }
 }

@@ -4,6 +4,7 @@ import { ServiceError } from '../../protocol/errors.js';
 import { HISTORY_LEVEL } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { partsOfText } from '../../wire/slices/sliced.js';
+import type { StatusSource } from '../replica/statusSource.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { RequestContext } from './context.js';
 import { requireLevel } from './permissions.js';
@@ -19,6 +20,7 @@ interface BackedUpReplica {
     readonly status: { readonly core: Pick<BackupHeader, 'cluster' | 'term'> };
   };
   readonly state: ServiceState;
+  readonly status?: Pick<StatusSource, 'memory'>;
 }
 
 /** Undefined marks a slice of work that has produced no output yet. */
@@ -36,14 +38,15 @@ export class BackupService {
 
   /**
    * Makes a linearizable read, and passes the backup to `send`. The view of the state is released after the last piece,
-   * or when the client hangs up.
+   * when the client hangs up, or when the old values that it keeps alive fill the heap.
    * @param levelMax the highest feature level that the client can read
-   * @param send calls `begin` synchronously, or not at all if the client wants no content
+   * @param send calls `begin` synchronously, or not at all if the client wants no content; `begin` takes the function
+   *   that cuts the client off
    */
   async take(
     levelMax: number,
     context: RequestContext,
-    send: (begin: () => BackupPieces) => void,
+    send: (begin: (cutOff: () => void) => BackupPieces) => void,
   ): Promise<void> {
     requireLevel(context, 'operate');
     const { node, state } = this.replica;
@@ -61,23 +64,33 @@ export class BackupService {
         'overloaded',
         `${IN_FLIGHT_MAX} backups are already in progress on this server; try again later`,
       );
-    send(() => {
+    send((cutOff) => {
       // Both are taken synchronously, so that the header describes exactly this state.
       const [header, reader] = [this.header(), state.frozenView(CHUNK_CHARS, levelMax)];
       this.inFlight += 1;
+      let isReleased = false;
       const release = (): void => {
+        if (isReleased) return;
+        isReleased = true;
         this.inFlight -= 1;
         reader.return?.();
+        unwatch?.();
       };
+      const unwatch = this.replica.status?.memory?.watchBackup(() => {
+        release();
+        cutOff();
+      });
       context.caller.onHangUp(release);
-      return this.whileRunning(piecesOf(header, reader), release);
+      return this.whileRunning(piecesOf(header, reader), release, () => isReleased);
     });
   }
 
   /** @param finished called after the last piece */
-  private *whileRunning(pieces: BackupPieces, finished: () => void): BackupPieces {
+  private *whileRunning(pieces: BackupPieces, finished: () => void, isReleased: () => boolean): BackupPieces {
     for (const piece of pieces) {
       this.replica.node.requireRunning();
+      // A released view ends early, and what was read of it must not get a seal.
+      if (isReleased()) throw new ServiceError('overloaded', 'the backup was ended, because memory is short');
       yield piece;
     }
     finished();

@@ -30,7 +30,12 @@ export class WatchService {
     private readonly log: Pick<ReplicatedLog, 'linearizableRead'>,
   ) {
     const { state, status } = replica;
-    this.retained = new RetainedChanges(state, systemClock, () => status.counts().stateBytesMax);
+    this.retained = new RetainedChanges(
+      state,
+      systemClock,
+      () => status.counts().stateBytesMax,
+      () => status.memory?.historyBytesMax ?? Infinity,
+    );
     this.watchers = new WatchHub(state, systemClock, systemDefer, (bytes) => this.retained.noteRead(bytes));
   }
 

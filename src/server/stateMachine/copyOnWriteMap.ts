@@ -19,8 +19,18 @@ export class CopyOnWriteMap<Value> {
   private readonly views = new Set<View<Value>>();
   private nextOrdinal = 0;
 
+  /** @param weigh the size of a record; must always return the same size for the same record */
+  constructor(private readonly weigh: (key: string, value: Value) => number = () => 0) {}
+
   get size(): number {
     return this.slots.size;
+  }
+
+  /** The size of the old values that the open views have saved, by {@link weigh}. */
+  get pinnedBytes(): number {
+    let bytes = 0;
+    for (const view of this.views) bytes += view.asideBytes;
+    return bytes;
   }
 
   get(key: string): Value | undefined {
@@ -60,7 +70,7 @@ export class CopyOnWriteMap<Value> {
 
   /** The contents as they are now. Records that are deleted before they are read come last. */
   freeze(): FrozenView<Value> {
-    const view = new View(this.slots, this.nextOrdinal, () => this.views.delete(view));
+    const view = new View(this.slots, this.nextOrdinal, this.weigh, () => this.views.delete(view));
     this.views.add(view);
     return view;
   }
@@ -71,6 +81,7 @@ export class CopyOnWriteMap<Value> {
 }
 
 class View<Value> implements FrozenView<Value> {
+  asideBytes = 0;
   private readonly aside = new Map<string, Value>();
   private readonly live: Iterator<[string, Slot<Value>]>;
   private rest: Iterator<[string, Value]> | undefined;
@@ -80,6 +91,7 @@ class View<Value> implements FrozenView<Value> {
   constructor(
     slots: ReadonlyMap<string, Slot<Value>>,
     private readonly endOrdinal: number,
+    private readonly weigh: (key: string, value: Value) => number,
     private readonly onRelease: () => void,
   ) {
     this.live = slots.entries();
@@ -91,7 +103,9 @@ class View<Value> implements FrozenView<Value> {
 
   setAside(key: string, { ordinal, value }: Slot<Value>): void {
     const isAhead = ordinal > this.passedOrdinal && ordinal < this.endOrdinal;
-    if (isAhead && !this.aside.has(key)) this.aside.set(key, value);
+    if (!isAhead || this.aside.has(key)) return;
+    this.aside.set(key, value);
+    this.asideBytes += this.weigh(key, value);
   }
 
   next(): IteratorResult<readonly [string, Value]> {
@@ -128,6 +142,7 @@ class View<Value> implements FrozenView<Value> {
     const before = this.aside.get(key);
     if (before === undefined) return [key, value];
     this.aside.delete(key);
+    this.asideBytes -= this.weigh(key, before);
     return [key, before];
   }
 

@@ -1,6 +1,7 @@
 import type { ChangeResult, HashList } from '../../protocol/command.js';
 import type { ChangeTracker, Revised } from './changeIndex.js';
 import type { FileRecord as NamedFile } from '../../protocol/records.js';
+import type { Footprint } from './footprint.js';
 import { History, type Versioned } from './history.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
 import { isRevision } from './revisions.js';
@@ -108,6 +109,10 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
   /** The size of all files together, as {@link bytesOfRecord} counts it. */
   get bytes(): number {
     return this.files.bytes;
+  }
+
+  get footprint(): Footprint {
+    return this.files;
   }
 
   /** The share of a file in {@link bytes}; 0 when there is none. */
@@ -265,12 +270,13 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
 
   /** @param emptyAt see {@link historyRecords} */
   pastRecords(emptyAt?: number): Iterator<unknown> {
-    return historyRecords(
+    const records = historyRecords(
       'files',
       this.history,
       ({ version, hashList: v, revision: r }) => [r === undefined ? { version, v } : { version, v, r }],
       emptyAt,
     );
+    return emptyAt === undefined ? this.history.countAsPinned(records) : records;
   }
 
   records(): Iterator<unknown> {

@@ -1,6 +1,7 @@
 import type { ByteString } from '../../protocol/binaryNames.js';
 import type { NamedChange } from '../../protocol/records.js';
 import type { Revised } from './changeIndex.js';
+import { estimatePadding, type Footprint } from './footprint.js';
 import { type DateMark, revisionSurelyBefore } from './historyDates.js';
 import type { Revisions } from './revisions.js';
 import { bytesOfRecord } from './sizes.js';
@@ -84,6 +85,9 @@ export class History<Stored extends Revised> {
   /** This server has all changes after this revision. */
   inMemoryAfter: number;
   private retainedBytes = 0;
+  private paddingBytes = 0;
+  /** For each reader of a frozen copy: its last revision, and the size of its changes that were released since. */
+  private readonly pins = new Set<{ readonly revision: number; bytes: number }>();
   private readonly removed = new SortedKeys();
   private readonly state: { -readonly [Name in keyof Retention]: Retention[Name] };
   /** The changes before `head` are compacted, and those before `freed` are also unlinked. */
@@ -127,6 +131,13 @@ export class History<Stored extends Revised> {
 
   get bytes(): number {
     return this.total;
+  }
+
+  /** Includes the changes that are compacted but still retained. */
+  get footprint(): Footprint {
+    let pinnedBytes = 0;
+    for (const { bytes } of this.pins) pinnedBytes += bytes;
+    return { bytes: this.retainedBytes, pinnedBytes, paddingBytes: this.paddingBytes };
   }
 
   get size(): number {
@@ -173,6 +184,7 @@ export class History<Stored extends Revised> {
     });
     this.total += bytes;
     this.retainedBytes += bytes;
+    this.paddingBytes += estimatePadding(bytes);
   }
 
   /** Adds the newest changes to the chains of their names. Whatever follows the chains completes this work first. */
@@ -383,6 +395,23 @@ export class History<Stored extends Revised> {
     return this.queue.slice(this.positionOf(revision)) as Change<Stored>[];
   }
 
+  /** Wraps a reader of a copy that was just {@link frozen}. Until it ends, the changes that it keeps alive count as pinned. */
+  countAsPinned<Item>(reader: Iterator<Item>): Iterator<Item> {
+    const pin = { revision: this.lastRevision, bytes: 0 };
+    this.pins.add(pin);
+    return {
+      next: () => {
+        const step = reader.next();
+        if (step.done === true) this.pins.delete(pin);
+        return step;
+      },
+      return: () => {
+        this.pins.delete(pin);
+        return reader.return?.() ?? { done: true, value: undefined };
+      },
+    };
+  }
+
   /** A slice of background work: frees compacted changes, and links new changes. */
   free(): void {
     this.release();
@@ -397,6 +426,8 @@ export class History<Stored extends Revised> {
       if (change === undefined || (this.isKept && this.retainedBytes <= this.retainedBytesMin)) break;
       if (change.isLinked) this.unlink(change);
       this.retainedBytes -= change.bytes;
+      this.paddingBytes -= estimatePadding(change.bytes);
+      for (const pin of this.pins) if (change.revision <= pin.revision) pin.bytes += change.bytes;
       this.inMemoryAfter = Math.max(this.inMemoryAfter, change.revision);
       queue[this.freed] = undefined;
     }

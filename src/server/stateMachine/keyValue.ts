@@ -1,6 +1,7 @@
 import type { ChangeResult, JsonValue, KeyPage } from '../../protocol/command.js';
 import type { ChangeTracker } from './changeIndex.js';
 import { type Versioned, History } from './history.js';
+import type { Footprint } from './footprint.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
 import type { Revisions } from './revisions.js';
 import { charsOf, SizedMap } from './sizes.js';
@@ -138,6 +139,10 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
     return this.keys.bytes;
   }
 
+  get footprint(): Footprint {
+    return this.keys;
+  }
+
   /** The value under a key, undefined when there is none. */
   get(key: string): JsonValue | undefined {
     const stored = this.keys.get(key);
@@ -267,7 +272,8 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
 
   /** @param emptyAt see {@link historyRecords} */
   pastRecords(emptyAt?: number): Iterator<unknown> {
-    return historyRecords('keys', this.history, pastKeyFields, emptyAt);
+    const records = historyRecords('keys', this.history, pastKeyFields, emptyAt);
+    return emptyAt === undefined ? this.history.countAsPinned(records) : records;
   }
 
   load(): PartLoader<KeyRecord | HistoryRecord> {

@@ -3,6 +3,7 @@ import { isShort, membersOf, runsOf } from '../../wire/slices/values.js';
 import { jsonPieces } from '../../wire/slices/writeJson.js';
 import type { JsonValue } from '../../protocol/command.js';
 import { CopyOnWriteMap } from './copyOnWriteMap.js';
+import { estimatePadding, type Footprint } from './footprint.js';
 
 /** The overhead of a record: its map slot and the objects that hold its value. */
 const RECORD_BYTES = 128;
@@ -106,12 +107,13 @@ function isList(value: object): value is readonly JsonValue[] {
 }
 
 /** A map that incrementally maintains the total size of its records. */
-export class SizedMap<Value> extends CopyOnWriteMap<Value> {
+export class SizedMap<Value> extends CopyOnWriteMap<Value> implements Footprint {
+  paddingBytes = 0;
   private total = 0;
 
   /** @param bytesOf the size of a record; must always return the same size for the same record */
   constructor(private readonly bytesOf: (key: string, value: Value) => number) {
-    super();
+    super(bytesOf);
   }
 
   get bytes(): number {
@@ -125,12 +127,17 @@ export class SizedMap<Value> extends CopyOnWriteMap<Value> {
   }
 
   override set(key: string, value: Value): void {
-    this.total += this.bytesOf(key, value) - this.bytesAt(key);
+    const bytes = this.bytesOf(key, value);
+    const bytesBefore = this.bytesAt(key);
+    this.total += bytes - bytesBefore;
+    this.paddingBytes += estimatePadding(bytes) - estimatePadding(bytesBefore);
     super.set(key, value);
   }
 
   override delete(key: string): boolean {
-    this.total -= this.bytesAt(key);
+    const bytes = this.bytesAt(key);
+    this.total -= bytes;
+    this.paddingBytes -= estimatePadding(bytes);
     return super.delete(key);
   }
 }

@@ -129,9 +129,10 @@ export class DiskLimit {
     if (!this.mayCompact || this.parts.disk.space === null) return;
     const { historyBytes } = this.parts.state;
     const bytesMax = Math.min(this.historyBytesMax, historyBytes - neededBytes);
-    if (historyBytes <= bytesMax) return;
+    const excessBytes = excessOfHistory(historyBytes, bytesMax);
+    if (excessBytes === 0) return;
     this.hasCompacted = true;
-    void this.compact?.(historyBytes - Math.floor(KEPT_SHARE * bytesMax));
+    void this.compact?.(excessBytes);
   }
 
   /**
@@ -206,13 +207,18 @@ export class DiskLimit {
   }
 }
 
+/** The bytes that a compaction should free; 0 if the history is within `bytesMax`. */
+export function excessOfHistory(historyBytes: number, bytesMax: number): number {
+  return historyBytes <= bytesMax ? 0 : historyBytes - Math.floor(KEPT_SHARE * bytesMax);
+}
+
 /** The capacity available to the log and snapshots. It stays constant as their files are created and deleted. */
 function capacityOf({ freeBytes, usedBytes }: DiskReading): number {
   return freeBytes + usedBytes;
 }
 
 /** Whether a command frees space, or is needed for that: opening a session, or raising the garbage collection epoch. */
-function freesSpace(command: string, growth: number): boolean {
+export function freesSpace(command: string, growth: number): boolean {
   if (growth > 0 || (command.length > DELETE_CHARS_MAX && !BATCH.test(command))) return false;
   const decoded = decodeCommand(command);
   return decoded === undefined || (definitionOf(decoded).freesSpace?.(growth, decoded) ?? false);

@@ -1,4 +1,4 @@
-import { type ErrorKind, ServiceError } from '../../../protocol/errors.js';
+import { classifyRefusal, type ErrorKind, ServiceError } from '../../../protocol/errors.js';
 import { REMOVED_KEYS_MAX } from '../../../protocol/history.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { GRPC, GrpcError } from '../../../wire/grpc/status.js';
@@ -53,9 +53,6 @@ const BY_KIND: Partial<Record<ErrorKind, keyof typeof ERRORS>> = {
   stopped: 'stopped',
 };
 
-/** The refusals of `StateLimit` and `DiskLimit`. A follower gets only their text from the leader. */
-const FULL = /the state takes|the disk of server/;
-
 export function etcdError(name: keyof typeof ERRORS): GrpcError {
   const [code, text] = ERRORS[name];
   return new GrpcError(code, `etcdserver: ${text}`);
@@ -68,6 +65,7 @@ export function etcdErrorOf(error: unknown): GrpcError | undefined {
   if (error instanceof InputError) return new GrpcError(GRPC.invalidArgument, error.message);
   if (!(error instanceof ServiceError)) return undefined;
   if (error.outcome === 'unknown') return etcdError('timedOut');
-  const name = error.kind === 'overloaded' && FULL.test(error.message) ? 'noSpace' : BY_KIND[error.kind];
+  const isFull = error.kind === 'overloaded' && classifyRefusal(error.message) !== 'other';
+  const name = isFull ? 'noSpace' : BY_KIND[error.kind];
   return name === undefined ? new GrpcError(GRPC.unavailable, error.message) : etcdError(name);
 }

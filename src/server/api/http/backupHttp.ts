@@ -39,7 +39,11 @@ export class BackupHttp implements Route {
       if (call.isGone || call.answersPrecondition({})) return;
       call.beginReply(200, HEADERS);
       if (call.request.method === 'HEAD') end(call);
-      else this.send(call, begin());
+      else
+        this.send(
+          call,
+          begin(() => call.connection.destroy()),
+        );
     });
   }
 

@@ -1,5 +1,6 @@
 import { mismatchesOf } from '../../../node/peerProblems.js';
 import type { TracedEvent } from '../../../node/traceRing.js';
+import { toMiB } from '../../../protocol/memory.js';
 import type { XmlRpcValue } from '../../../wire/xmlrpc/index.js';
 import { type StatusSource, addressOrNothing } from '../../replica/statusSource.js';
 
@@ -46,6 +47,7 @@ export function statusStruct(source: StatusSource): XmlRpcValue {
     members: members.list.map((member) => struct({ ...member })),
     estranged: mismatchesOf(core, source.misconfiguredPeers).map(struct),
     ...source.counts(),
+    ...memoryMembers(source),
     bodyBytesMax: source.bodyBytesMax,
     ...levels,
     resultSums: resultSums.map(({ index, crc }) => struct({ index, crc })),
@@ -53,6 +55,13 @@ export function statusStruct(source: StatusSource): XmlRpcValue {
     version,
     peers,
   });
+}
+
+/** In MiB, because a heap in bytes exceeds the 32 bits that every XML-RPC client can read. */
+function memoryMembers({ memory }: StatusSource): Readonly<Record<string, number>> {
+  if (memory === undefined) return {};
+  const { bytes, heapBytesMax, heapBytesNeeded } = memory.sample;
+  return { memoryMiB: toMiB(bytes), heapMiB: toMiB(heapBytesMax), heapNeededMiB: toMiB(heapBytesNeeded) };
 }
 
 /** An event of the trace as an XML-RPC struct. */

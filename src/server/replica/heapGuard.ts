@@ -1,0 +1,94 @@
+import type { Heap } from '../process/heap.js';
+import type { MemoryAccount } from './memoryAccount.js';
+
+/** Shares of the heap: from `SHORT` on old versions must go, and from `FULL` until `ROOM` no data may be added. */
+const SHORT = 0.85;
+const ROOM = 0.88;
+const FULL = 0.9;
+/** The share from which the next full collection may be the last. */
+const CRITICAL = 0.94;
+/** A smaller error of the account, as a share of the heap, is not worth a collection. */
+const TOLERANCE = 0.02;
+
+/** Forced collections are apart by at least this multiple of their duration. */
+const PAUSE_FACTOR = 10;
+/** A full heap is measured again after both of these, even if nothing suggests that there is room. */
+const RETRY_FACTOR = 100;
+const RETRY_MS = 2_000;
+
+/**
+ * Corrects the account by measuring the heap.
+ *
+ * V8 marks while the program runs, so the heap holds garbage even after a full collection of V8's own. Such a reading
+ * can only raise a suspicion, or refute one. The guard acts on a collection that it has forced, which stops the process
+ * and is therefore reserved for a heap near its limit.
+ */
+export class HeapGuard {
+  isFull = false;
+  /** The heap after the last full collection; 0 before the first. */
+  measuredBytes = 0;
+  /** What the heap certainly holds beyond the account. */
+  private unaccountedBytes = 0;
+  /** The last reading minus the account at that time. */
+  private suspectedBytes = 0;
+  private forcedAtMs = Number.NEGATIVE_INFINITY;
+  private forcedForMs = 0;
+
+  constructor(
+    private readonly heap: Heap,
+    private readonly account: Pick<MemoryAccount, 'bytes' | 'pinnedBytes' | 'paddingShare'>,
+    private readonly nowMs: () => number,
+  ) {}
+
+  /** By how much the data may grow until memory is short. Pinned values do not count, because they go by themselves. */
+  get headroomBytes(): number {
+    const { heap, account } = this;
+    if (this.unaccountedBytes === 0) return Infinity;
+    return SHORT * heap.bytesMax - (account.bytes - account.pinnedBytes + this.unaccountedBytes);
+  }
+
+  get isCritical(): boolean {
+    return this.isFull && this.account.bytes + this.suspectedBytes >= CRITICAL * this.heap.bytesMax;
+  }
+
+  /** Call after each full collection. */
+  noteCollection(): void {
+    this.measuredBytes = this.read();
+    this.suspectedBytes = this.measuredBytes - this.account.bytes;
+    this.unaccountedBytes = Math.max(0, Math.min(this.unaccountedBytes, this.suspectedBytes));
+    if (this.measuredBytes < ROOM * this.heap.bytesMax) this.isFull = false;
+  }
+
+  /** Forces a collection if its result could change a decision. Call periodically, and when the data has changed. */
+  check(): void {
+    const { heap, account } = this;
+    const expectedBytes = account.bytes + this.suspectedBytes;
+    if (!this.isFull && expectedBytes < SHORT * heap.bytesMax) return;
+    const startedAtMs = this.nowMs();
+    if (!this.isCollectionDue(expectedBytes, startedAtMs - this.forcedAtMs)) return;
+    heap.collect();
+    this.forcedAtMs = this.nowMs();
+    this.forcedForMs = this.forcedAtMs - startedAtMs;
+    this.noteCollection();
+    this.unaccountedBytes = Math.max(0, this.suspectedBytes);
+    if (this.measuredBytes >= FULL * heap.bytesMax) this.isFull = true;
+  }
+
+  private isCollectionDue(expectedBytes: number, sinceMs: number): boolean {
+    const { bytesMax } = this.heap;
+    if (sinceMs < PAUSE_FACTOR * this.forcedForMs) return false;
+    if (this.isFull)
+      return (
+        expectedBytes < ROOM * bytesMax || sinceMs >= Math.max(RETRY_MS, RETRY_FACTOR * this.forcedForMs)
+      );
+    const isUnconfirmed = this.suspectedBytes - this.unaccountedBytes > TOLERANCE * bytesMax;
+    const threshold = (isUnconfirmed ? SHORT : FULL) * bytesMax;
+    return expectedBytes >= threshold && this.read() >= threshold;
+  }
+
+  /** The gaps in V8's pages count as used as far as the values are too large to fill them. */
+  private read(): number {
+    const { usedBytes, slackBytes } = this.heap.read();
+    return usedBytes + Math.min(slackBytes, Math.floor(this.account.paddingShare * usedBytes));
+  }
+}

@@ -1,0 +1,148 @@
+import { CAPACITY_LEVEL } from '../../protocol/command.js';
+import type { MemorySample } from '../../protocol/sample.js';
+import type { Heap } from '../process/heap.js';
+import type { Footprint } from '../stateMachine/footprint.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
+
+const MIB = 1024 * 1024;
+/** The heap of a server with an empty store. */
+const PROGRAM_BYTES = 24 * MIB;
+const SESSION_BYTES = 200;
+/** The applied entries that a durable server keeps on its heap. */
+const LOG_TAIL_BYTES = 16 * MIB;
+
+/**
+ * How state and history may fill a heap: `copies` of them, and the program, within `share` of it. The rest is for
+ * garbage, buffers and pinned values. A server without a data directory also holds its last snapshot, and a log that
+ * grows as large.
+ */
+const DURABLE = { share: 0.75, copies: 1, ownBytes: PROGRAM_BYTES + LOG_TAIL_BYTES };
+const IN_MEMORY = { share: 0.9, copies: 3, ownBytes: PROGRAM_BYTES };
+
+/** By default, a durable server leaves a third of its capacity to the history. */
+const STATE_SHARE = 2 / 3;
+/** Estimates alone never push the history below this share of the heap, because watches need some. */
+const HISTORY_SHARE_MIN = 1 / 32;
+/** The largest budget that a history gets without an operator: that of the etcd API. */
+const DEFAULT_BUDGET_BYTES_MAX = 64 * MIB;
+
+interface AccountParts {
+  readonly state: ServiceState;
+  readonly heap: Pick<Heap, 'bytesMax' | 'totalBytesMax'>;
+  readonly isDurable: boolean;
+  /** The value of `--state-bytes-max`, if it was given. */
+  readonly stateBytesMax: number | undefined;
+}
+
+/** Estimates what the heap of this server holds, and how much data it can hold. All figures are local. */
+export class MemoryAccount {
+  /** The log entries on the heap, and the requests and replies under way. Set once the node exists. */
+  bufferBytes: () => number = () => 0;
+  private readonly layout: typeof DURABLE;
+
+  constructor(private readonly parts: AccountParts) {
+    this.layout = parts.isDurable ? DURABLE : IN_MEMORY;
+  }
+
+  /** The sum of the program, the state, the histories, the buffers and the pinned values. */
+  get bytes(): number {
+    return PROGRAM_BYTES + this.stateBytes + this.historyBytes + this.bufferBytes() + this.pinnedBytes;
+  }
+
+  /** The old values that running snapshots and backups keep alive. */
+  get pinnedBytes(): number {
+    return this.sum('pinnedBytes');
+  }
+
+  /** The space that V8 may leave unused for each byte of data. */
+  get paddingShare(): number {
+    return this.sum('paddingBytes') / Math.max(1, this.sum('bytes'));
+  }
+
+  /** The size up to which files and keys may grow while this server leads. */
+  get stateBytesMax(): number {
+    return this.computeLimit(this.parts.heap.bytesMax);
+  }
+
+  /** The size up to which state and history together may grow, by their replicated sizes. */
+  get dataBytesMax(): number {
+    const { state, heap } = this.parts;
+    const uncountedBytes = this.stateBytes - state.bytes;
+    return Math.max(this.capacityBytes - uncountedBytes, state.bytes + HISTORY_SHARE_MIN * heap.bytesMax);
+  }
+
+  /** What the heap could hold beyond a full store and full histories; negative if those do not fit. */
+  get spareBytes(): number {
+    return this.capacityBytes - this.stateBytesMax - this.budgetBytes;
+  }
+
+  /**
+   * The smallest heap into which a full store and full histories fit. The default limit and budgets are not held against
+   * a server until its state has grown.
+   */
+  get heapBytesNeeded(): number {
+    const { state, stateBytesMax } = this.parts;
+    const { share, copies, ownBytes } = this.layout;
+    const budgets = [state.files, state.keys].map(({ history }) => history.retention.bytesMax);
+    const isRaised = stateBytesMax !== undefined || Math.max(...budgets) > DEFAULT_BUDGET_BYTES_MAX;
+    // The default limit grows with the heap, but more slowly than the capacity.
+    for (let heapBytes = 0; ; ) {
+      const dataBytes = (isRaised ? this.computeLimit(heapBytes) : state.bytes) + this.budgetBytes;
+      const neededBytes = Math.ceil((ownBytes + copies * dataBytes) / share / MIB) * MIB;
+      if (neededBytes <= heapBytes) return heapBytes;
+      heapBytes = neededBytes;
+    }
+  }
+
+  get sample(): Omit<MemorySample, 'heapBytes' | 'isFull'> {
+    const { bytes, stateBytes, historyBytes, pinnedBytes, spareBytes, heapBytesNeeded } = this;
+    return {
+      ...{ bytes, stateBytes, historyBytes, pinnedBytes, spareBytes, heapBytesNeeded },
+      bufferBytes: this.bufferBytes(),
+      heapBytesMax: this.parts.heap.bytesMax,
+    };
+  }
+
+  private get capacityBytes(): number {
+    return this.computeCapacity(this.parts.heap.bytesMax);
+  }
+
+  /** The state and history that a heap of this size can hold. */
+  private computeCapacity(heapBytes: number): number {
+    const { share, copies, ownBytes } = this.layout;
+    return Math.floor((share * heapBytes - ownBytes) / copies);
+  }
+
+  /** The limit of the state with a heap of this size. */
+  private computeLimit(heapBytes: number): number {
+    const { stateBytesMax, heap, isDurable, state } = this.parts;
+    if (stateBytesMax !== undefined) return stateBytesMax;
+    const youngBytes = heap.totalBytesMax - heap.bytesMax;
+    const basic = Math.max(4 * MIB, Math.floor((heapBytes + youngBytes - 64 * MIB) / 4));
+    // Below this level, the state may reach a server that keeps its whole log on the heap.
+    if (!isDurable || state.level.current < CAPACITY_LEVEL) return basic;
+    return Math.max(basic, Math.floor(STATE_SHARE * this.computeCapacity(heapBytes)));
+  }
+
+  private get budgetBytes(): number {
+    const { files, keys } = this.parts.state;
+    return files.history.retention.bytesMax + keys.history.retention.bytesMax;
+  }
+
+  private get stateBytes(): number {
+    const { state } = this.parts;
+    return state.bytes + state.removedBytes + SESSION_BYTES * state.sessions.size;
+  }
+
+  /** Includes the changes that are compacted but retained. */
+  private get historyBytes(): number {
+    const { files, keys } = this.parts.state;
+    return files.history.footprint.bytes + keys.history.footprint.bytes;
+  }
+
+  private sum(figure: keyof Footprint): number {
+    const { files, keys } = this.parts.state;
+    const current = files.footprint[figure] + keys.footprint[figure];
+    return current + files.history.footprint[figure] + keys.history.footprint[figure];
+  }
+}

@@ -1,0 +1,173 @@
+import { StateLimit } from '../../node/stateLimit.js';
+import { ServiceError } from '../../protocol/errors.js';
+import type { MemorySample } from '../../protocol/sample.js';
+import type { MemoryReport } from '../peers/messageCodec.js';
+import type { Heap } from '../process/heap.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
+import { BYTES_PER_CHAR_MAX } from '../stateMachine/stateMachine.js';
+import { excessOfHistory, freesSpace } from '../storage/diskLimit.js';
+import { HeapGuard } from './heapGuard.js';
+import { MemoryAccount } from './memoryAccount.js';
+
+/** A peer that answers sends a report at least once a second. */
+const REPORT_COUNTS_MS = 3_000;
+/** Pinned values matter from this share of the heap on. */
+const PINNED_SHARE = 0.02;
+/** How long backups may keep a heap full, and thus hold up writes. */
+const BACKUP_GRACE_MS = 5_000;
+
+interface MemoryLimitParts {
+  readonly server: number;
+  readonly state: ServiceState;
+  readonly heap: Heap;
+  readonly isDurable: boolean;
+  /** The value of `--state-bytes-max`, if it was given. */
+  readonly stateBytesMax: number | undefined;
+  readonly nowMs: () => number;
+}
+
+interface ServerReport extends MemoryReport {
+  readonly server: number;
+  readonly atMs: number;
+}
+
+/**
+ * Keeps the heaps of all voters from filling up. Every server reports on its own heap, and the leader obeys the
+ * tightest report. The remedies come in this order:
+ *
+ * 1. The history may use only the memory that the state leaves over, and is compacted beyond that.
+ * 2. While a heap is full, writes that add data are refused. Overwrites add data while a view pins the old values.
+ * 3. A server ends its own backups if they keep its heap full.
+ */
+export class MemoryLimit {
+  readonly account: MemoryAccount;
+  readonly guard: HeapGuard;
+  /** The number of writes that a full heap has refused, and the reason for the latest. */
+  refusals = { count: 0, reason: '' };
+  /** Whether this process has ever discarded history for lack of memory. */
+  hasCompacted = false;
+  /** Frees at least this many bytes of history, through the log. */
+  compact: ((excessBytes: number) => Promise<void>) | undefined;
+  isVoter: (server: number) => boolean = () => true;
+  private readonly stateLimit: StateLimit;
+  private readonly reports = new Map<number, ServerReport>();
+  /** The function that ends each backup, oldest first, and the history of the state that the backup reads. */
+  private readonly backups = new Map<() => void, object>();
+  /** The last time at which no backup kept the heap full. */
+  private unburdenedAtMs = 0;
+  private own: MemoryReport = { dataBytesMax: Number.MAX_SAFE_INTEGER };
+
+  constructor(private readonly parts: MemoryLimitParts) {
+    this.account = new MemoryAccount(parts);
+    this.guard = new HeapGuard(parts.heap, this.account, parts.nowMs);
+    this.stateLimit = new StateLimit(parts.state, () => this.account.stateBytesMax, BYTES_PER_CHAR_MAX);
+  }
+
+  /** This server's report as of the last {@link check}. */
+  get report(): MemoryReport {
+    return this.own;
+  }
+
+  get sample(): MemorySample {
+    return { ...this.account.sample, heapBytes: this.guard.measuredBytes, isFull: this.guard.isFull };
+  }
+
+  /** The size above which the history is compacted. */
+  get historyBytesMax(): number {
+    let { dataBytesMax } = this.own;
+    for (const report of this.reports.values()) dataBytesMax = Math.min(dataBytesMax, report.dataBytesMax);
+    return Math.max(0, dataBytesMax - this.parts.state.bytes);
+  }
+
+  /** Whether the heap of this server, or of a voter that reports to it, is full. */
+  get isFull(): boolean {
+    return this.findFull() !== undefined;
+  }
+
+  /** @param report undefined if the peer runs a release that sends none */
+  heard(server: number, report: MemoryReport | undefined): void {
+    if (report === undefined || !this.isVoter(server)) this.reports.delete(server);
+    else this.reports.set(server, { ...report, server, atMs: this.parts.nowMs() });
+  }
+
+  /** Forgets the reports of the peers that no longer answer. Call periodically. */
+  expireReports(): void {
+    for (const { server, atMs } of this.reports.values())
+      if (this.parts.nowMs() - atMs > REPORT_COUNTS_MS) this.reports.delete(server);
+  }
+
+  /** Registers a backup that begins now, with the function that ends it early. Returns a function to call at its end. */
+  watchBackup(end: () => void): () => void {
+    if (this.backups.size === 0) this.unburdenedAtMs = this.parts.nowMs();
+    this.backups.set(end, this.parts.state.keys.history);
+    return () => void this.backups.delete(end);
+  }
+
+  /** Updates this server's report. Call periodically, after entries were applied, and after full collections. */
+  check(): void {
+    const { account, guard } = this;
+    const { state, heap } = this.parts;
+    guard.check();
+    const measuredMax = state.bytes + state.historyBytes + guard.headroomBytes;
+    const dataBytesMax = Math.max(0, Math.floor(Math.min(account.dataBytesMax, measuredMax)));
+    const isPinning = guard.isFull && account.pinnedBytes >= PINNED_SHARE * heap.bytesMax;
+    this.own = guard.isFull ? { dataBytesMax, full: isPinning ? 'pinned' : 'data' } : { dataBytesMax };
+    if (this.backups.size > 0) this.limitBackups(isPinning);
+  }
+
+  /** Compacts the history if it has outgrown the memory of a voter. Call periodically, on the leader. */
+  limitHistory(): void {
+    const excessBytes = excessOfHistory(this.parts.state.historyBytes, this.historyBytesMax);
+    if (excessBytes === 0) return;
+    this.hasCompacted = true;
+    void this.compact?.(excessBytes);
+  }
+
+  /**
+   * As {@link StateLimit.reserve}.
+   * @throws ServiceError `overloaded` when the state is at its limit, or a voter's heap has no room for the command
+   */
+  reserve(command: string, inFlightBytes: number): number {
+    const held = this.stateLimit.reserve(command, inFlightBytes);
+    this.limitHistory();
+    const reason = this.findRefusal(command);
+    if (reason === undefined) return held;
+    this.refusals = { count: this.refusals.count + 1, reason };
+    throw new ServiceError('overloaded', reason);
+  }
+
+  /** Followers and clients recognize these texts: see `classifyRefusal`. */
+  private findRefusal(command: string): string | undefined {
+    const { state } = this.parts;
+    const found = this.findFull();
+    if (found === undefined) return undefined;
+    const growth = state.growthBy(command);
+    const what = `the heap of server ${found.server} is nearly full, and the state takes ${state.bytes} bytes`;
+    if (found.full === 'pinned')
+      return freesSpace(command, growth)
+        ? undefined
+        : `${what}; there is no room until a snapshot or backup has ended; try again`;
+    return growth > 0 ? `${what}; delete keys or files, or give that server a larger heap` : undefined;
+  }
+
+  /** Prefers a report of pinned values, which refuses more writes. */
+  private findFull(): Pick<ServerReport, 'server' | 'full'> | undefined {
+    let found: Pick<ServerReport, 'server' | 'full'> | undefined = this.own.full && {
+      server: this.parts.server,
+      full: this.own.full,
+    };
+    for (const report of this.reports.values())
+      if (report.full !== undefined && found?.full !== 'pinned') found = report;
+    return found;
+  }
+
+  /** A backup that began before a snapshot was installed pins a whole state, which the account no longer sees. */
+  private limitBackups(isPinning: boolean): void {
+    const { state, nowMs } = this.parts;
+    const [[end, history] = []] = this.backups;
+    const isBurden = isPinning || (this.guard.isFull && history !== state.keys.history);
+    if (isBurden && !this.guard.isCritical && nowMs() - this.unburdenedAtMs < BACKUP_GRACE_MS) return;
+    this.unburdenedAtMs = nowMs();
+    if (isBurden) end?.();
+  }
+}
