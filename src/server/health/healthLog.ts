@@ -37,7 +37,7 @@ interface HealthParts {
   /** Undefined when the server has no data directory. */
   readonly disk: Pick<DiskWatch, 'directory' | 'space' | 'isGone'> | undefined;
   readonly diskLimit: Pick<DiskLimit, 'refusals'> | undefined;
-  readonly memory?: Pick<MemoryLimit, 'refusals' | 'sample'>;
+  readonly memory?: Pick<MemoryLimit, 'refusals' | 'endedBackups' | 'sample'>;
 }
 
 /** Logs ongoing conditions that no single event reveals: a warning when each begins, and a line when it ends. */
@@ -124,8 +124,10 @@ export class HealthLog {
 
   private checkMemory(): void {
     if (this.parts.memory === undefined) return;
-    const { refusals, sample } = this.parts.memory;
+    const { refusals, endedBackups, sample } = this.parts.memory;
     this.checkRefusals('memory', refusals.count, `writes are refused: ${refusals.reason}`);
+    const ended = 'a backup was ended, because the old values that it needed filled the heap';
+    this.checkRefusals('memory for backups', endedBackups, ended);
     if (sample.heapBytesNeeded > sample.heapBytesMax)
       this.begin('heap', largerHeapText('this server', toMiB(sample.heapBytesNeeded)));
     else this.end('heap', 'the limit of the state and the budgets of the history fit into the heap again');

@@ -17,7 +17,7 @@ const LOG_TAIL_BYTES = 16 * MIB;
  * grows as large.
  */
 const DURABLE = { share: 0.75, copies: 1, ownBytes: PROGRAM_BYTES + LOG_TAIL_BYTES };
-const IN_MEMORY = { share: 0.9, copies: 3, ownBytes: PROGRAM_BYTES };
+const IN_MEMORY = { share: 0.8, copies: 3, ownBytes: PROGRAM_BYTES };
 
 /** By default, a durable server leaves a third of its capacity to the history. */
 const STATE_SHARE = 2 / 3;
@@ -86,7 +86,7 @@ export class MemoryAccount {
     const budgets = [state.files, state.keys].map(({ history }) => history.retention.bytesMax);
     const isRaised = stateBytesMax !== undefined || Math.max(...budgets) > DEFAULT_BUDGET_BYTES_MAX;
     // The default limit grows with the heap, but more slowly than the capacity.
-    for (let heapBytes = 0; ; ) {
+    for (let heapBytes = 0; ;) {
       const dataBytes = (isRaised ? this.computeLimit(heapBytes) : state.bytes) + this.budgetBytes;
       const neededBytes = Math.ceil((ownBytes + copies * dataBytes) / share / MIB) * MIB;
       if (neededBytes <= heapBytes) return heapBytes;

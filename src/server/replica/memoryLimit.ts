@@ -44,6 +44,7 @@ export class MemoryLimit {
   readonly guard: HeapGuard;
   /** The number of writes that a full heap has refused, and the reason for the latest. */
   refusals = { count: 0, reason: '' };
+  endedBackups = 0;
   /** Whether this process has ever discarded history for lack of memory. */
   hasCompacted = false;
   /** Frees at least this many bytes of history, through the log. */
@@ -168,6 +169,8 @@ export class MemoryLimit {
     const isBurden = isPinning || (this.guard.isFull && history !== state.keys.history);
     if (isBurden && !this.guard.isCritical && nowMs() - this.unburdenedAtMs < BACKUP_GRACE_MS) return;
     this.unburdenedAtMs = nowMs();
-    if (isBurden) end?.();
+    if (!isBurden) return;
+    this.endedBackups += 1;
+    end?.();
   }
 }

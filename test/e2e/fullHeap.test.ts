@@ -1,0 +1,122 @@
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
+import { text as readText } from 'node:stream/consumers';
+import { expect } from 'chai';
+import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { health } from '../support/health.js';
+
+const MIB = 1024 * 1024;
+const NO_LIMIT = ['--state-bytes-max', String(1024 * MIB)];
+
+const heapOf = (mib: number) => ({ NODE_OPTIONS: `--max-old-space-size=${mib}` });
+
+describe('a server with a small heap', function () {
+  this.timeout(5 * LONG_TIMEOUT_MS);
+  let cluster: Cluster;
+
+  afterEach(stopEverything);
+
+  const url = (id: number, path: string) => `http://127.0.0.1:${cluster.port(id)}${path}`;
+
+  /** Returns the text of the refusal, or undefined. */
+  async function send(id: number, method: string, key: string, body?: string): Promise<string | undefined> {
+    const response = await fetch(url(id, `/values/${key}`), { method, body: body ?? null });
+    const text = await response.text();
+    return response.ok ? undefined : text;
+  }
+
+  function untilAccepted(id: number, key: string, value: string): Promise<boolean> {
+    const isAccepted = async () => (await send(id, 'PUT', key, value)) === undefined;
+    return until(`${key} is written`, isAccepted, LONG_TIMEOUT_MS);
+  }
+
+  /** Adds keys at the pace of the server `reader`, and returns the first refusal. */
+  async function fill(id: number, reader: number, value: string): Promise<string> {
+    for (let count = await metric(id, 'server_keys'); ; count += 1) {
+      const refusal = await send(id, 'PUT', `k${count}`, value);
+      if (refusal !== undefined) return refusal;
+      expect(await send(reader, 'GET', `k${count}`)).to.equal(undefined);
+    }
+  }
+
+  async function metric(id: number, name: string): Promise<number> {
+    const page = await (await fetch(url(id, '/metrics'))).text();
+    return Number(new RegExp(`^surfstore_${name} (.*)$`, 'm').exec(page)?.[1]);
+  }
+
+  async function keep(...flags: readonly string[]): Promise<string> {
+    const program = surfstore(['history', 'keep', cluster.configFile, ...flags]);
+    expect(await program.closed, program.stderr).to.equal(0);
+    return program.stderr;
+  }
+
+  for (const durable of [true, false])
+    it(`drops old versions when their budget does not fit, ${durable ? 'with' : 'without'} a data directory`, async () => {
+      ({ cluster } = await Cluster.startWithLeader(1, { durable, env: heapOf(192) }));
+      const warning = await keep('--keys', '256MiB', '--for', '7d');
+      expect(warning).to.match(/the heap of server 0 is too small .*=--max-old-space-size=\d{3,},/);
+      // Each text takes two bytes per character, so the writes add up to one and a half times the heap.
+      const text = `€${'x'.repeat(100_000)}`;
+      for (let count = 0; count < 1_500; count += 1) await untilAccepted(0, `k${count % 100}`, text);
+      expect(await metric(0, 'history_retention_at_risk')).to.be.at.least(1);
+      expect(await metric(0, 'memory_history_bytes')).to.be.within(MIB, 90 * MIB);
+      const { text: report } = await health(cluster.configFile);
+      expect(report).to.include('give the servers a larger heap').and.not.include('raise its budget');
+    });
+
+  it('outlives backups that nobody reads while all values are overwritten', async () => {
+    ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags: NO_LIMIT, env: heapOf(192) }));
+    await keep('--keys', '0');
+    const value = 'x'.repeat(100_000);
+    const backups: IncomingMessage[] = [];
+    for (let round = 0; round < 3; round += 1) {
+      if (round > 0) {
+        const asked = get(url(0, '/admin/backup?level_max=1000'), { agent: false });
+        backups.push(...((await once(asked, 'response')) as [IncomingMessage]));
+      }
+      for (let key = 0; key < 500; key += 1) await untilAccepted(0, `k${key}`, value);
+    }
+    const [oldest] = await Promise.all(backups.map((backup) => readText(backup).catch(() => '')));
+    expect(oldest?.slice(-100)).to.not.include('"sha256"');
+    await until('the log says why', () => cluster.process(0).stderr.includes('a backup was ended'));
+    expect(await metric(0, 'server_keys')).to.equal(500);
+  });
+
+  it('finds room after deletes without further writes', async () => {
+    ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags: NO_LIMIT, env: heapOf(128) }));
+    await keep('--keys', '0');
+    const value = 'x'.repeat(100_000);
+    await until(
+      'the heap stays full',
+      async () => (await fill(0, 0, value)).includes('delete keys'),
+      LONG_TIMEOUT_MS,
+    );
+    const backup = await fetch(url(0, '/admin/backup?level_max=1000'));
+    expect((await backup.text()).slice(-100)).to.include('"sha256"');
+    for (let key = 0; key < 200; key += 1) expect(await send(0, 'DELETE', `k${key}`)).to.equal(undefined);
+    await until('there is room', async () => (await metric(0, 'memory_full')) === 0, LONG_TIMEOUT_MS);
+  });
+
+  it('has the leader refuse new data while it answers', async () => {
+    const flags = [...NO_LIMIT, ...slowElections, '--etcd'];
+    cluster = await Cluster.prepare(3, flags);
+    await cluster.restart(0, 1);
+    const leader = await cluster.leader(LONG_TIMEOUT_MS);
+    await cluster.launch(2, flags, heapOf(128)).firstLine(LONG_TIMEOUT_MS);
+    expect(await fill(leader, 2, 'x'.repeat(100_000)))
+      .to.include('overloaded')
+      .and.include('the heap of server 2 is nearly full');
+    const put = await fetch(url(1 - leader, '/v3/kv/put'), {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json' },
+      body: JSON.stringify({ key: btoa('new'), value: btoa('x') }),
+    });
+    expect(await put.text()).to.include('database space exceeded');
+    expect((await health(cluster.configFile)).text).to.include('server 2 has a full heap');
+    expect(await send(leader, 'DELETE', 'k0')).to.equal(undefined);
+    await cluster.kill(2);
+    await untilAccepted(leader, 'new', 'x');
+  });
+});

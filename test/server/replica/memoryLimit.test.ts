@@ -1,0 +1,245 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect } from 'chai';
+import { CAPACITY_LEVEL } from '../../../src/protocol/command.js';
+import { classifyRefusal } from '../../../src/protocol/errors.js';
+import { historiesAtRisk } from '../../../src/server/health/retentionRisk.js';
+import type { Heap } from '../../../src/server/process/heap.js';
+import { historyCompactor } from '../../../src/server/replica/historyCompaction.js';
+import { MemoryLimit } from '../../../src/server/replica/memoryLimit.js';
+import type { Command } from '../../../src/server/stateMachine/commandTable.js';
+import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
+import { messageOf } from '../../../src/util/errors.js';
+
+const MIB = 1024 * 1024;
+/** With a key of two characters, its record takes exactly 1 MiB. */
+const VALUE = 'x'.repeat(MIB - 162);
+
+const put = (key: string, value = VALUE): Command => ({ type: 'kvPut', key, value });
+
+describe('the memory limit', () => {
+  let state: ServiceState;
+  let limit: MemoryLimit;
+  let nowMs: number;
+  let heap: { liveBytes: number; garbageBytes: number; slackBytes: number; collections: number };
+
+  function start(heapMiB: number, isDurable = true, stateBytesMax?: number): void {
+    state = new ServiceState();
+    nowMs = 0;
+    heap = { liveBytes: 0, garbageBytes: 0, slackBytes: 0, collections: 0 };
+    const fake: Heap = {
+      bytesMax: heapMiB * MIB,
+      totalBytesMax: (heapMiB + 48) * MIB,
+      read: () => ({ usedBytes: heap.liveBytes + heap.garbageBytes, slackBytes: heap.slackBytes }),
+      collect: () => {
+        heap.garbageBytes = 0;
+        heap.collections += 1;
+        nowMs += 10;
+      },
+    };
+    limit = new MemoryLimit({ server: 0, state, heap: fake, isDurable, stateBytesMax, nowMs: () => nowMs });
+    limit.compact = historyCompactor(state, (command) => Promise.resolve(apply(command)), {
+      warn: () => undefined,
+    });
+    apply({ type: 'raiseLevel', level: 3, historyBytes: 0 });
+  }
+
+  function apply(change: Command): void {
+    const command = encodeCommand(change);
+    limit.reserve(command, 0);
+    state.apply({ term: 1, index: state.lastApplied + 1, kind: 'command', command });
+    limit.check();
+  }
+
+  function refusalOf(command: Command): string | undefined {
+    try {
+      limit.reserve(encodeCommand(command), 0);
+      return undefined;
+    } catch (error) {
+      return messageOf(error);
+    }
+  }
+
+  /** A full collection of V8's own, after which this much is left. */
+  function collected(liveMiB: number, garbageMiB = 0): void {
+    nowMs += 100;
+    Object.assign(heap, { liveBytes: liveMiB * MIB, garbageBytes: garbageMiB * MIB });
+    limit.guard.noteCollection();
+    limit.check();
+  }
+
+  function reachCapacityLevel(): void {
+    Object.defineProperty(state.level, 'current', { value: CAPACITY_LEVEL });
+  }
+
+  describe('of the state', () => {
+    for (const [title, isDurable, given, before, after] of [
+      ['rises with the feature level on a durable server', true, undefined, 183, 348],
+      ['stays on a server in memory', false, undefined, 183, 183],
+      ['stays if it was given, even as the lower default', true, 183.5 * MIB, 183, 183],
+    ] as const)
+      it(title, () => {
+        start(750, isDurable, given);
+        expect(Math.floor(limit.account.stateBytesMax / MIB)).to.equal(before);
+        reachCapacityLevel();
+        expect(Math.floor(limit.account.stateBytesMax / MIB)).to.equal(after);
+      });
+
+    it('leaves room for the default budgets, and names the smallest heap that fits a larger one', () => {
+      const sampleWith = (heapMiB: number, budgetMiB: number) => {
+        start(heapMiB);
+        apply({ type: 'keepHistory', keys_bytes: budgetMiB * MIB });
+        reachCapacityLevel();
+        return limit.sample;
+      };
+      expect(Math.floor(sampleWith(750, 64).spareBytes / MIB)).to.equal(110);
+      expect(sampleWith(750, 256).heapBytesNeeded).to.equal(1078 * MIB);
+      expect(sampleWith(1078, 256).spareBytes).to.be.at.least(0);
+      expect(sampleWith(1070, 256).spareBytes).to.be.below(0);
+    });
+  });
+
+  describe('counts', () => {
+    beforeEach(() => start(512));
+
+    it('the values that a backup has not read yet, once they are replaced', () => {
+      for (const key of ['k0', 'k1', 'k2']) apply(put(key));
+      const backup = state.frozenView(1_000);
+      for (const key of ['k0', 'k0', 'k2', 'k3']) apply(put(key));
+      expect(limit.sample).to.include({ stateBytes: 4 * MIB, pinnedBytes: 2 * MIB, bytes: 30 * MIB });
+      while (backup.next().done !== true);
+      expect(limit.sample.pinnedBytes).to.equal(0);
+    });
+
+    it('compacted changes while they are retained, and then while a snapshot needs them', () => {
+      apply({ type: 'keepHistory', keys_bytes: 64 * MIB });
+      for (let count = 0; count < 4; count += 1) apply(put('k0'));
+      const { historyBytes } = state;
+      const snapshot = state.snapshot(1_000);
+      state.keys.history.retainedBytesMin = Infinity;
+      apply({ type: 'compact', of: 'keys', revision: Number.MAX_SAFE_INTEGER });
+      expect(limit.sample).to.include({ historyBytes, pinnedBytes: 0 });
+      state.keys.history.retainedBytesMin = 0;
+      state.keys.history.free();
+      expect(limit.sample).to.include({ historyBytes: 0, pinnedBytes: historyBytes });
+      snapshot.return?.();
+      expect(limit.sample.pinnedBytes).to.equal(0);
+    });
+  });
+
+  describe('compacts the history', () => {
+    async function overwrite(times: number): Promise<number> {
+      for (let count = 0; count < times; count += 1) {
+        apply(put('k0'));
+        await nextTurn();
+      }
+      limit.limitHistory();
+      await nextTurn();
+      return Math.round(state.historyBytes / MIB);
+    }
+
+    beforeEach(() => {
+      start(100);
+      apply({ type: 'keepHistory', keys_bytes: 256 * MIB });
+    });
+
+    it('only when it outgrows the memory that the state leaves, which puts its retention time at risk', async () => {
+      state.keys.history.keep(state.revisions.current, undefined, 60_000);
+      expect([await overwrite(34), limit.hasCompacted]).to.deep.equal([33, false]);
+      expect(await overwrite(1)).to.equal(25);
+      expect(historiesAtRisk(state, undefined, limit)).to.deep.equal(['keys']);
+    });
+
+    it('for the voter with the least memory, but not for a learner', async () => {
+      limit.isVoter = (server) => server === 1;
+      limit.heard(2, { dataBytesMax: 0 });
+      expect(await overwrite(21)).to.equal(20);
+      limit.heard(1, { dataBytesMax: 10 * MIB });
+      expect(await overwrite(0)).to.equal(6);
+    });
+
+    it('when the measured heap is short although the account is not', async () => {
+      await overwrite(21);
+      collected(89);
+      expect([await overwrite(0), limit.isFull]).to.deep.equal([12, false]);
+    });
+  });
+
+  describe('with a measured heap', () => {
+    beforeEach(() => {
+      start(100);
+      for (const key of ['k0', 'k1', 'k2']) apply(put(key));
+    });
+
+    it('forces no collection far from the limit, and refuses nothing for garbage', () => {
+      collected(60, 20);
+      expect(heap.collections).to.equal(0);
+      collected(60, 35);
+      expect([heap.collections, refusalOf(put('new'))]).to.deep.equal([1, undefined]);
+    });
+
+    it('refuses only what adds data, as a full store', () => {
+      collected(91);
+      const refusal = refusalOf(put('new')) ?? '';
+      expect(refusal).to.include('overloaded: the heap of server 0 is nearly full');
+      expect(classifyRefusal(refusal)).to.equal('full');
+      const harmless: Command[] = [
+        put('k0'),
+        { type: 'kvDelete', key: 'k0' },
+        { type: 'compact', of: 'keys', revision: 1 },
+      ];
+      expect(harmless.map(refusalOf)).to.deep.equal([undefined, undefined, undefined]);
+    });
+
+    it('finds room by itself, without any write or collection of V8', () => {
+      collected(91);
+      Object.assign(heap, { liveBytes: 50 * MIB, garbageBytes: 41 * MIB });
+      nowMs += 1_999;
+      limit.check();
+      expect(limit.isFull).to.equal(true);
+      nowMs += 1;
+      limit.check();
+      expect(limit.isFull).to.equal(false);
+    });
+
+    it('counts the gaps in pages only beside values that cannot fill them', () => {
+      heap.slackBytes = 20 * MIB;
+      collected(75);
+      expect(limit.isFull).to.equal(false);
+      for (let key = 0; key < 150; key += 1) state.keys.put({ key: `m${key}`, value: 'x'.repeat(100_000) });
+      collected(75);
+      expect(limit.isFull).to.equal(true);
+    });
+
+    it("obeys a voter's report while that voter answers", () => {
+      limit.heard(2, { dataBytesMax: 0, full: 'data' });
+      nowMs += 3_000;
+      limit.expireReports();
+      expect(refusalOf(put('new'))).to.include('the heap of server 2');
+      nowMs += 1;
+      limit.expireReports();
+      expect(refusalOf(put('new'))).to.equal(undefined);
+    });
+
+    it('refuses overwrites while a backup pins old values, and ends a backup that takes too long', () => {
+      const backup = state.frozenView(1_000);
+      let isEnded = false;
+      limit.watchBackup(() => (isEnded = backup.return?.().done === true));
+      for (const key of ['k0', 'k1']) apply(put(key));
+      collected(50);
+      collected(91);
+      expect(classifyRefusal(refusalOf(put('k2')) ?? '')).to.equal('brieflyFull');
+      expect([refusalOf({ type: 'kvDelete', key: 'k2' }), isEnded]).to.deep.equal([undefined, false]);
+      nowMs += 5_000;
+      limit.check();
+      expect(isEnded).to.equal(true);
+    });
+
+    it('never ends a backup that pins nothing', () => {
+      limit.watchBackup(() => expect.fail('ended'));
+      collected(96);
+      nowMs += 60_000;
+      limit.check();
+    });
+  });
+});
