@@ -84,7 +84,7 @@ describe('a server with a small heap', function () {
     expect(await metric(0, 'server_keys')).to.equal(500);
   });
 
-  it('finds room after deletes without further writes', async () => {
+  it('keeps refusing without harm, and finds room after deletes without further writes', async () => {
     ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags: NO_LIMIT, env: heapOf(128) }));
     await keep('--keys', '0');
     const value = 'x'.repeat(100_000);
@@ -93,6 +93,8 @@ describe('a server with a small heap', function () {
       async () => (await fill(0, 0, value)).includes('delete keys'),
       LONG_TIMEOUT_MS,
     );
+    // Refused commands must not pile up: these would take the whole heap.
+    for (let count = 0; count < 700; count += 1) await send(0, 'PUT', `more${count}`, value);
     const backup = await fetch(url(0, '/admin/backup?level_max=1000'));
     expect((await backup.text()).slice(-100)).to.include('"sha256"');
     for (let key = 0; key < 200; key += 1) expect(await send(0, 'DELETE', `k${key}`)).to.equal(undefined);

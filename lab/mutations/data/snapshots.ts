@@ -317,7 +317,7 @@ export const snapshotMutations: readonly Mutation[] = [
     id: 's67',
     title: 'of several changes while a snapshot is read the last value before shows in it',
     source: ours,
-    edits: [{ file: cow, find: 'isAhead && !this.aside.has(key)', replace: 'isAhead' }],
+    edits: [{ file: cow, find: '!isAhead || this.aside.has(key)', replace: '!isAhead' }],
   },
   {
     id: 's68',

@@ -15,6 +15,11 @@ const REPORT_COUNTS_MS = 3_000;
 const PINNED_SHARE = 0.02;
 /** How long backups may keep a heap full, and thus hold up writes. */
 const BACKUP_GRACE_MS = 5_000;
+/** Decoded commands may fill the heap up to the first share, and may always take the second. */
+const DECODED_UP_TO_SHARE = 0.8;
+const DECODED_SHARE_MIN = 0.02;
+/** The text and the decoded value, with two bytes per character and with padding. */
+const DECODED_BYTES_PER_CHAR = 6;
 
 interface MemoryLimitParts {
   readonly server: number;
@@ -108,6 +113,7 @@ export class MemoryLimit {
   check(): void {
     const { account, guard } = this;
     const { state, heap } = this.parts;
+    state.limitDecoded(this.decodedCharsMax);
     guard.check();
     const measuredMax = state.bytes + state.historyBytes + guard.headroomBytes;
     const dataBytesMax = Math.max(0, Math.floor(Math.min(account.dataBytesMax, measuredMax)));
@@ -135,6 +141,15 @@ export class MemoryLimit {
     if (reason === undefined) return held;
     this.refusals = { count: this.refusals.count + 1, reason };
     throw new ServiceError('overloaded', reason);
+  }
+
+  /** The cache of decoded commands also keeps the refused ones, so it gets only memory that nothing else needs. */
+  private get decodedCharsMax(): number {
+    const { account, guard } = this;
+    const { bytesMax } = this.parts.heap;
+    const paddedBytes = account.bytes * (1 + account.paddingShare);
+    const freeBytes = Math.min(DECODED_UP_TO_SHARE * bytesMax - paddedBytes, guard.headroomBytes);
+    return Math.max(DECODED_SHARE_MIN * bytesMax, guard.isFull ? 0 : freeBytes) / DECODED_BYTES_PER_CHAR;
   }
 
   /** Followers and clients recognize these texts: see `classifyRefusal`. */

@@ -53,7 +53,10 @@ export class ServiceState implements StateMachine<CommandResult> {
   onApplied: (() => void) | undefined;
   /** True from {@link drop} until a snapshot is installed. */
   isDropped = false;
-  private readonly decoded = new DecodedCommands();
+  /** The length of the long commands that were decoded ahead and have not been applied. Refused ones never are. */
+  private decodedChars = 0;
+  private decodedCharsMax = Infinity;
+  private decoded = new DecodedCommands();
   private applied = 0;
   private filesAt = 0;
 
@@ -107,7 +110,19 @@ export class ServiceState implements StateMachine<CommandResult> {
 
   /** Decodes a long command in slices, so that {@link growthBy} and {@link apply} are fast later. Changes no state. */
   decodeAhead(text: string): Sliced<void> {
+    if (text.length > SLICE_CHARS) {
+      this.limitDecoded(this.decodedCharsMax);
+      this.decodedChars += text.length;
+    }
     return this.decoded.decodeAhead(text, this.applied);
+  }
+
+  /** Forgets what {@link decodeAhead} has cached whenever it exceeds this length. Changes no state. */
+  limitDecoded(charsMax: number): void {
+    this.decodedCharsMax = charsMax;
+    if (this.decodedChars <= charsMax) return;
+    this.decoded = new DecodedCommands();
+    this.decodedChars = 0;
   }
 
   /** By how much the command would change {@link bytes} if it were applied now; 0 for text that is not a command. */
@@ -135,6 +150,8 @@ export class ServiceState implements StateMachine<CommandResult> {
     if (entry.kind === 'configuration' && readConfiguration(entry).change?.kind === 'remove')
       this.epoch.raise(this.epoch.current + 1);
     if (entry.kind !== 'command') return 'none';
+    if (entry.command.length > SLICE_CHARS)
+      this.decodedChars = Math.max(0, this.decodedChars - entry.command.length);
     const { command, print } = this.decoded.take(entry.command, entry.index);
     if (command === undefined) {
       if (isNewerCommand(entry.command)) throw new NewerVersionError(`entry ${entry.index}`);

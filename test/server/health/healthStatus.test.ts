@@ -294,6 +294,27 @@ describe('the health status', () => {
       ]);
     });
 
+    it('advises only a budget that fits into every heap, and names the heap that a larger one needs', () => {
+      const MIB = 2 ** 20;
+      const warningsWith = (spareMiB: number, neededMiB: number): readonly string[] => {
+        const memory = {
+          ...{ bytes: 0, stateBytes: 0, historyBytes: 0, bufferBytes: 0, pinnedBytes: 0, heapBytes: 0 },
+          ...{
+            heapBytesMax: 750 * MIB,
+            heapBytesNeeded: neededMiB * MIB,
+            spareBytes: spareMiB * MIB,
+            isFull: false,
+          },
+        };
+        const servers = { 0: concerned(0, { isRetentionUnmet: true }), 1: viewOf(1, { memory }) };
+        return verdict(fiveServers(servers)).warnings;
+      };
+      expect(warningsWith(110, 500).join()).to.match(/--files SIZE \(the heap has room for 110 MiB more\)$/);
+      const [heap, retention] = warningsWith(-80, 1078);
+      expect(heap).to.include('the heap of server 1 is too small').and.include('--max-old-space-size=1078,');
+      expect(retention).to.include('give the servers a larger heap').and.not.include('history keep');
+    });
+
     it('allows for slow timers', () => {
       expect(verdict(fiveServers({ 2: leaderThatHeard(4_000, 10_000) })).level).to.equal('healthy');
     });

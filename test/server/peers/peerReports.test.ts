@@ -1,5 +1,11 @@
 import { expect } from 'chai';
-import { decodeRequest, decodeResponse, encodeMessage } from '../../../src/server/peers/messageCodec.js';
+import {
+  decodeRequest,
+  decodeResponse,
+  encodeMessage,
+  type MemoryReport,
+  type PeerReport,
+} from '../../../src/server/peers/messageCodec.js';
 import { PeerReports } from '../../../src/server/peers/peerReports.js';
 import type { Transport } from '../../../src/node/transport.js';
 import type { Heartbeat, ResponseMessage } from '../../../src/raft/types.js';
@@ -66,6 +72,31 @@ describe('reports in Raft messages', () => {
     follower.crcs = ['a', 'b', 'c'];
     exchange(leader, follower);
     expect(leader.checksums.differing).to.deep.equal([]);
+  });
+
+  it('tell of a full heap with the next message, without waiting for a heartbeat', () => {
+    let memory: MemoryReport = { dataBytesMax: 2 ** 33 };
+    const reports = new PeerReports({
+      own: () => ({ elections: [], memory }),
+      urgent: () => memory.full,
+      heard: () => undefined,
+    });
+    const sent: unknown[] = [];
+    const send: Transport['send'] = (request) => {
+      sent.push((decodeRequest(encodeMessage(request)) as { report?: PeerReport }).report?.memory);
+      return () => undefined;
+    };
+    const vote = { type: 'preVote', from: 0, to: 1, term: 1, lastLogIndex: 1, lastLogTerm: 1 } as const;
+    const sendVote = () =>
+      reports.sending({ send } as Transport).send(
+        vote,
+        () => undefined,
+        () => undefined,
+      );
+    sendVote();
+    memory = { dataBytesMax: 0, full: 'pinned' };
+    sendVote();
+    expect(sent).to.deep.equal([{ dataBytesMax: 2 ** 33 }, { dataBytesMax: 0, full: 'pinned' }]);
   });
 
   it('count at both ends, unless the request is refused', () => {

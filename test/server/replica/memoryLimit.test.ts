@@ -38,7 +38,7 @@ describe('the memory limit', () => {
       },
     };
     limit = new MemoryLimit({ server: 0, state, heap: fake, isDurable, stateBytesMax, nowMs: () => nowMs });
-    limit.compact = historyCompactor(state, (command) => Promise.resolve(apply(command)), {
+    limit.compact = historyCompactor(state, (command) => Promise.resolve(command).then(apply), {
       warn: () => undefined,
     });
     apply({ type: 'raiseLevel', level: 3, historyBytes: 0 });
