@@ -27,7 +27,10 @@ export class Program extends ProcessGroup {
   stdout = '';
   stderr = '';
 
-  constructor(command: readonly string[], { cwd = root, env }: ProgramOptions = {}) {
+  constructor(
+    readonly command: readonly string[],
+    { cwd = root, env }: ProgramOptions = {},
+  ) {
     super(command, { cwd, env: { ...cleanEnvironment(), ...env }, stdout: 'pipe', stderr: 'pipe' });
     this.child.stdout?.setEncoding('utf8').on('data', (text: string) => (this.stdout += text));
     this.child.stderr?.setEncoding('utf8').on('data', (text: string) => (this.stderr += text));

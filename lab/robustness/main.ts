@@ -6,9 +6,11 @@ import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { runBatch } from './batch.js';
 import { matrix, randomPlan, transientFaults } from './combinations.js';
 import { faults } from './faults/index.js';
-import { defaultPlan, expectations, flagsOf, type Plan } from './plan.js';
+import { dataKinds } from './full/dataKinds.js';
+import { defaultPlan, expectations, flagsOf, optionalParts, type Plan } from './plan.js';
 import { runAndExit } from './report.js';
 import { scenarios, type Scenario } from './scenarios.js';
+import { HEAP_MIB } from './testbed.js';
 import { workloads } from './workloads/index.js';
 
 // The workloads check the warnings in their answers.
@@ -50,6 +52,18 @@ const command = new Command('robustness')
   .option('--secure', 'with TLS and tokens')
   .option('--in-memory', 'without data directories')
   .option('--proxies', 'each server has its own cluster file, and reaches the others through proxies')
+  .addOption(
+    new Option(
+      '--full <data>',
+      'fill the state and the history of a small heap, overwrite them, and keep running health and backup save',
+    ).choices(Object.keys(dataKinds)),
+  )
+  .addOption(listOf('--without', 'with --full, leave these out', optionalParts))
+  .option(
+    '--heap <MiB>',
+    `of each server (default: ${HEAP_MIB.usual}, or ${HEAP_MIB.full} with --full)`,
+    positive,
+  )
   .option(
     '--from <file>',
     'the program with which an upgrade begins (default: the last release)',
@@ -77,7 +91,7 @@ const chosen = rows.filter((row) => command.args.includes(row[0]) || (all && !re
 const runs = [...chosen.map(([, { run }]) => run), ...(isMatrix ? matrix() : [])];
 const [first = {}] = runs;
 
-if (runs.length + random === 0 && changes.workloads === undefined && changes.faults === undefined)
+if (runs.length + random === 0 && (changes.workloads ?? changes.faults ?? changes.full) === undefined)
   command.help({ error: true });
 console.log(`seed ${changes.seed}`);
 if (runs.length > 1 || random > 0 || typeof first === 'string')
@@ -85,6 +99,7 @@ if (runs.length > 1 || random > 0 || typeof first === 'string')
 else {
   const plan = { ...first, ...changes };
   if (plan.during !== undefined && plan.faults === undefined) command.error('error: --during needs --faults');
+  if (plan.without !== undefined && plan.full === undefined) command.error('error: --without needs --full');
   await runAndExit(plan);
 }
 

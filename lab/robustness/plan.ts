@@ -1,7 +1,11 @@
 import { shellWord } from '../../src/config/ownCommand.js';
+import type { dataKinds } from './full/dataKinds.js';
 
 /** Guarantees that hold only under some faults, so that a scenario must ask for them. */
 export const expectations = ['quiet-sync', 'unbroken-lock', 'unbroken-watches'] as const;
+
+/** The parts of the condition `full` that a plan can leave out, to learn which of them causes a violation. */
+export const optionalParts = ['history', 'health', 'backup'] as const;
 
 /** Everything that determines one run, apart from its timing. Each member is a flag of the command, which explains it. */
 export interface Plan {
@@ -18,6 +22,9 @@ export interface Plan {
   readonly secure: boolean;
   readonly inMemory: boolean;
   readonly proxies: boolean;
+  readonly full?: keyof typeof dataKinds | undefined;
+  readonly without: readonly (typeof optionalParts)[number][];
+  readonly heap?: number | undefined;
   readonly from?: string | undefined;
   readonly main?: string | undefined;
   readonly seed: number;
@@ -37,6 +44,7 @@ export const defaultPlan: Plan = {
   secure: false,
   inMemory: false,
   proxies: false,
+  without: [],
   seed: 1,
 };
 

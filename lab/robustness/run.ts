@@ -9,6 +9,7 @@ import { Prng } from '../sim/prng.js';
 import { checkServers } from './checks/servers.js';
 import type { Fault, FaultContext } from './faults/fault.js';
 import { faults } from './faults/index.js';
+import { fillStore, whyNotFull } from './full/condition.js';
 import { Operator } from './operator.js';
 import { commandOf, defaultPlan, flagsOf, type Plan } from './plan.js';
 import { Testbed } from './testbed.js';
@@ -118,17 +119,22 @@ class Run {
   }
 
   private async start(): Promise<void> {
-    const { bed } = this;
+    const { bed, operator, started } = this;
     const { plan } = bed;
     const chosen = Object.entries(workloads).filter(([name]) => plan.workloads.includes(name));
+    if (plan.full !== undefined) refuse('full', whyNotFull(plan));
     for (const name of new Set([...plan.faults, ...plan.during]))
       refuse(name, faultNamed(name).prepare?.(bed));
     for (const [name, workload] of chosen) refuse(name, workload.prepare?.(bed));
     if (plan.secure) await bed.access.secure();
     await bed.start(...bed.members);
     await this.recover();
+    if (plan.full !== undefined) {
+      const prng = this.prng.fork(chosen.length);
+      await fillStore(plan.full, { bed, operator, prng, started, say: this.narrator('full') });
+    }
     for (const [at, [name, workload]] of chosen.entries())
-      this.started.set(name, await workload.start(bed, this.prng.fork(at)));
+      started.set(name, await workload.start(bed, this.prng.fork(at)));
     await this.loads.progress();
   }
 
@@ -153,10 +159,13 @@ class Run {
     this.hasRecovered = true;
   }
 
+  private narrator(name: string): (line: string) => void {
+    return (line) => this.say(`${this.seconds.toFixed(1).padStart(7)} s  ${name}: ${line.trim()}`);
+  }
+
   private async inject(name: string, prng: Prng): Promise<void> {
     const { bed, operator, loads } = this;
-    const say = (line: string): void =>
-      this.say(`${this.seconds.toFixed(1).padStart(7)} s  ${name}: ${line.trim()}`);
+    const say = this.narrator(name);
     const context: FaultContext = { bed, operator, loads, prng, say, turn: this.injected[name] ?? 0 };
     const reason = faultNamed(name).whyNot?.(context);
     if (reason !== undefined) {

@@ -9,8 +9,8 @@ import { TcpProxy } from '../processes/tcpProxy.js';
 import { Access } from './access.js';
 import type { Plan } from './plan.js';
 
-/** The heap limit of packaging/kubernetes/servers.yaml. */
-const HEAP_MIB = 512;
+/** The heap of a server. That of a full store is small, so that it fills within seconds. */
+export const HEAP_MIB = { usual: 512, full: 128 };
 /** How many servers can be added to those of the plan. */
 const SPARE_SERVERS = 4;
 
@@ -67,6 +67,12 @@ export class Testbed {
     return Math.floor((this.members.length - 1) / 2);
   }
 
+  /** The flag of Node.js that limits the heap of a server. */
+  get heapFlag(): string {
+    const { heap, full } = this.plan;
+    return `--max-old-space-size=${heap ?? (full === undefined ? HEAP_MIB.usual : HEAP_MIB.full)}`;
+  }
+
   others(...ids: readonly number[]): number[] {
     return this.members.filter((id) => !ids.includes(id));
   }
@@ -87,7 +93,7 @@ export class Testbed {
     return cluster.launch(id, [...this.flags, ...this.access.provision(id), ...joins, ...moreFlags], {
       ...host.env,
       ...this.environments.get(id),
-      NODE_OPTIONS: `${host.env.NODE_OPTIONS} --max-old-space-size=${HEAP_MIB}`,
+      NODE_OPTIONS: `${host.env.NODE_OPTIONS} ${this.heapFlag}`,
     });
   }
 

@@ -20,13 +20,18 @@ export function checkServers(
     const { deathCause, isRunning, pid, stderr } = server;
     if (deathCause !== undefined && !mayExit.has(server))
       throw new Error(
-        `a server exited by itself with ${deathCause}: ${/FATAL ERROR.*/.exec(stderr)?.[0] ?? stderr.slice(-1_000)}`,
+        `${nameOf(server)} exited by itself with ${deathCause}: ${/FATAL ERROR.*/.exec(stderr)?.[0] ?? stderr.slice(-1_000)}`,
       );
     // A process that is exiting reports no memory.
-    if (isRunning && existsSync('/proc/self'))
-      highest = Math.max(highest, Math.round(memoryMib(pid, 'VmHWM')) || 0);
+    const peakMib = isRunning && existsSync('/proc/self') ? Math.round(memoryMib(pid, 'VmHWM')) || 0 : 0;
+    if (peakMib > boundMib)
+      throw new Error(`${nameOf(server)} took ${peakMib} MiB of memory, and ${boundMib} are allowed`);
+    highest = Math.max(highest, peakMib);
   }
-  if (highest > boundMib)
-    throw new Error(`a server took ${highest} MiB of memory, and ${boundMib} are allowed`);
   return highest;
+}
+
+function nameOf({ command }: Program): string {
+  const [, , subcommand, , id] = command;
+  return subcommand === 'server' ? `server ${id ?? ''}` : 'a server';
 }

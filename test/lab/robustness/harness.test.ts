@@ -67,7 +67,7 @@ describe('the robustness harness', function () {
   it('fails as soon as a server exits by itself', async () => {
     const bug = 'setTimeout(() => process.exit(9), 1500);';
     expect(await failureOf(bug, '--workloads', 'files', '--seconds', '600')).to.match(
-      /^1 .*FAILED a server exited by itself with exit code 9/s,
+      /^1 .*FAILED server 0 exited by itself with exit code 9/s,
     );
   });
 

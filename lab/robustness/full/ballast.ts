@@ -1,0 +1,114 @@
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MetadataClient } from '../../../src/client/index.js';
+import type { TransactionOutcome } from '../../../src/protocol/records.js';
+import { LoadRunner } from '../../cluster/loadRunner.js';
+import type { Prng } from '../../sim/prng.js';
+import type { Testbed } from '../testbed.js';
+import { clientOf } from '../workloads/libraryClients.js';
+import { OPERATION_MS, type Counts, type Load } from '../workloads/workload.js';
+import { ABSENT, Batch } from './batch.js';
+import type { DataKind } from './dataKinds.js';
+
+/** After a refusal this many batches are deleted, so that the other workloads find room when they retry. */
+const ROOM_BATCHES = 12;
+/** Then this many are overwritten, before the store is filled again. */
+const OVERWRITES_PER_FILL = 100;
+const ANSWER_MS = 10_000;
+const PAUSE_MS = 25;
+/** These statuses blame the request, which is within the documented limits. */
+const INVALID = [400, 413];
+
+type Outcome = 'acknowledged' | 'refused' | 'unknown';
+
+/**
+ * One client keeps the store at its limit: it adds data until a write is refused, deletes a little, overwrites the rest
+ * for a while, and begins again. It uses plain HTTP, because the library would retry a refusal.
+ */
+export class Ballast implements Load {
+  readonly runner: LoadRunner;
+  readonly counts = { acknowledged: 0, refused: 0, unknown: 0, overwrites: 0, batchesMax: 0 };
+  /** Whether it pauses between writes, to leave processor time to the other workloads. */
+  isPaced = false;
+  private readonly client: () => MetadataClient;
+  private readonly batches: Batch[] = [];
+  /** The batches before this one are stored. */
+  private size = 0;
+  private deletionsDue = 0;
+  private overwritesDue = 0;
+  private stamps = 0;
+  private server = 0;
+
+  constructor(
+    private readonly bed: Testbed,
+    private readonly prng: Prng,
+    private readonly kind: DataKind,
+  ) {
+    this.client = clientOf(bed, MetadataClient, 1);
+    const acknowledged = (): number => this.counts.overwrites;
+    this.runner = new LoadRunner(bed.cluster, { clients: 1, deadlineMs: OPERATION_MS, acknowledged });
+    this.runner.start(() => () => this.advance());
+  }
+
+  async verify(): Promise<Counts> {
+    await this.runner.end();
+    for (const batch of this.batches) await this.check(batch);
+    return this.counts;
+  }
+
+  private async advance(): Promise<void> {
+    const outcome = await this.writeNext();
+    this.counts[outcome] += 1;
+    this.counts.batchesMax = Math.max(this.counts.batchesMax, this.size);
+    if (outcome === 'refused') {
+      this.deletionsDue = Math.min(this.size, ROOM_BATCHES);
+      this.overwritesDue = OVERWRITES_PER_FILL;
+    }
+    if (outcome !== 'acknowledged') this.server = this.prng.pick(this.bed.members);
+    if (outcome !== 'acknowledged' || this.isPaced) await sleep(PAUSE_MS);
+  }
+
+  private async writeNext(): Promise<Outcome> {
+    if (this.deletionsDue > 0) {
+      const outcome = await this.write(this.size - 1, ABSENT);
+      if (outcome !== 'acknowledged') return outcome;
+      this.size -= 1;
+      this.deletionsDue -= 1;
+      return outcome;
+    }
+    this.stamps += 1;
+    const stamp = String(this.stamps).padStart(8, '0');
+    const grows = this.overwritesDue === 0 || this.size === 0;
+    const outcome = await this.write(grows ? this.size : this.prng.between(0, this.size - 1), stamp);
+    if (outcome !== 'acknowledged') return outcome;
+    if (grows) this.size += 1;
+    else {
+      this.overwritesDue -= 1;
+      this.counts.overwrites += 1;
+    }
+    return outcome;
+  }
+
+  private async write(at: number, stamp: string): Promise<Outcome> {
+    const { server } = this;
+    const batch = (this.batches[at] ??= new Batch(this.kind, `ballast/${at}/`));
+    const request = { body: { steps: batch.steps(stamp) }, timeoutMs: ANSWER_MS };
+    const { status, body } = await this.bed.access.request(server, '/transactions', request);
+    const text = body.toString();
+    assert.ok(!INVALID.includes(status), `server ${server} rejected a valid write: ${text}`);
+    if (status !== 200) {
+      // A server may forward a write twice, so even a refusal leaves its outcome open.
+      batch.noteUnanswered(stamp);
+      return status === 503 && text.startsWith('overloaded') ? 'refused' : 'unknown';
+    }
+    const outcome = JSON.parse(text) as TransactionOutcome;
+    if (outcome.applied) batch.noteAcknowledged(stamp, outcome.revision);
+    else await this.check(batch);
+    return outcome.applied ? 'acknowledged' : 'unknown';
+  }
+
+  private async check(batch: Batch): Promise<void> {
+    const { of } = this.kind;
+    batch.reconcile((await this.client().getRecords({ [of]: batch.names }))[of]);
+  }
+}
