@@ -23,6 +23,7 @@ soak         | build   | tsx lab/bench/soak.ts                              | me
 large-writes | build   | tsx lab/bench/largeWrites.ts                       | how the largest writes disturb a cluster
 large-ranges | build   | mocha test/e2e/largeDeletions.ts                   | the largest deletions and reads, under 100 watchers and in a small heap
 large-store  | build   | tsx lab/bench/largeStore.ts                        | restart, listing and the cost of one change with many files
+capacity     | build   | tsx lab/bench/capacity/main.ts                     | memory, disk and pauses of a large store under maintenance; also of etcd
 sync-plans   | sources | tsx lab/sim/sync/plansMain.ts                      | the plans of the sync client for random directory trees
 sync-sim     | sources | tsx lab/sim/sync/main.ts                           | folders, clients, cluster and blocks on the simulator
 sync-folders | build   | tsx lab/system/foldersMain.ts                      | two real folders, with killed clients and crashed servers

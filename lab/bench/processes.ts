@@ -73,3 +73,8 @@ export function memoryMib(pid: number, field: 'VmRSS' | 'VmHWM' | 'RssAnon'): nu
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1] ?? Number.NaN) / 1024;
 }
+
+/** The bytes that a process has sent to the disk so far. */
+export function writtenBytes(pid: number): number {
+  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
+}

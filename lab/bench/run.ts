@@ -5,6 +5,7 @@
 import { Command, Option } from 'commander';
 import { runAndCleanUp } from './processes.js';
 import { comparePeers, type ComparisonSettings } from './comparison.js';
+import { measureFootprint } from './footprint.js';
 import { LoadProcess } from './loadProcess.js';
 import { measureOwnCases, type OwnCaseSettings } from './ownCases.js';
 import { measureRestartPauses } from './restartPauses.js';
@@ -13,6 +14,7 @@ interface Flags extends Omit<OwnCaseSettings & ComparisonSettings, 'clients'> {
   readonly clients?: readonly number[];
   readonly peers?: boolean;
   readonly restarts?: number;
+  readonly footprint?: number;
 }
 
 function clientsOf({ clients, peers, openLoop }: Flags): readonly number[] {
@@ -25,6 +27,7 @@ function clientsOf({ clients, peers, openLoop }: Flags): readonly number[] {
 async function run(flags: Flags): Promise<string> {
   const settings = { ...flags, clients: clientsOf(flags) };
   if (flags.restarts !== undefined) return measureRestartPauses(settings, flags.restarts);
+  if (flags.footprint !== undefined) return measureFootprint(settings, flags.footprint);
   const load = LoadProcess.start();
   return flags.peers === true ? comparePeers(settings, load) : measureOwnCases(settings, load);
 }
@@ -63,6 +66,14 @@ const program = new Command('bench')
     )
       .argParser(Number)
       .conflicts(['peers', 'cases', 'against', 'secure', 'limited', 'revisions', 'cpuProfile', 'openLoop']),
+  )
+  .addOption(
+    new Option(
+      '--footprint <files>',
+      'instead: memory, disk writes and restart time with this many new files',
+    )
+      .argParser(Number)
+      .conflicts(['peers', 'restarts', 'cases', 'secure', 'limited', 'revisions', 'cpuProfile', 'openLoop']),
   )
   .option('--keys <n>', 'with --peers: the number of keys that are listed', Number, 100_000)
   .option('--svg <file>', 'with --peers: a picture of the throughput of writes');

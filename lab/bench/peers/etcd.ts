@@ -36,24 +36,10 @@ export class EtcdCluster implements System {
   static async start(size: number): Promise<EtcdCluster> {
     const directory = temporaryDirectory('etcd');
     const ports = await freePorts(2 * size);
-    const members = Array.from({ length: size }, (_, id) => ({
-      name: `etcd${id}`,
-      client: ports[2 * id] ?? 0,
-      peer: ports[2 * id + 1] ?? 0,
-    }));
-    const initialCluster = members.map(({ name, peer }) => `${name}=http://${HOST}:${peer}`).join(',');
     const logFileOf = (name: string): string => join(directory, `log-${name}`);
-    const servers = members.map(({ name, client, peer }) => {
-      const args = [
-        ...['--name', name, '--data-dir', join(directory, name), '--logger', 'zap', '--log-level', 'warn'],
-        ...['--listen-client-urls', `http://${HOST}:${client}`],
-        ...['--advertise-client-urls', `http://${HOST}:${client}`],
-        ...['--listen-peer-urls', `http://${HOST}:${peer}`],
-        ...['--initial-advertise-peer-urls', `http://${HOST}:${peer}`],
-        ...['--initial-cluster', initialCluster, '--initial-cluster-state', 'new'],
-      ];
-      const pid = startLogged(logFileOf(name), [BINARY, ...args]);
-      return { host: HOST, port: client, pid };
+    const servers = Array.from({ length: size }, (_, id) => {
+      const pid = startLogged(logFileOf(`etcd${id}`), etcdCommand(directory, ports, id));
+      return { host: HOST, port: ports[2 * id] ?? 0, pid };
     });
     const cluster = new EtcdCluster(servers, logFileOf('etcd0'));
     const { leader } = await cluster.roles();
@@ -73,6 +59,23 @@ export class EtcdCluster implements System {
       });
     });
   }
+}
+
+/**
+ * The command that runs one member, whose data directory is `etcdID` in `directory`.
+ * @param ports for each member in turn, the port for its clients and that for its peers
+ */
+export function etcdCommand(directory: string, ports: readonly number[], id: number): string[] {
+  const urlAt = (at: number): string => `http://${HOST}:${ports[at] ?? 0}`;
+  const [name, client, peer] = [`etcd${id}`, urlAt(2 * id), urlAt(2 * id + 1)];
+  const members = Array.from({ length: ports.length / 2 }, (_, at) => `etcd${at}=${urlAt(2 * at + 1)}`);
+  return [
+    BINARY,
+    ...['--name', name, '--data-dir', join(directory, name), '--logger', 'zap', '--log-level', 'warn'],
+    ...['--listen-client-urls', client, '--advertise-client-urls', client],
+    ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
+    ...['--initial-cluster', members.join(','), '--initial-cluster-state', 'new'],
+  ];
 }
 
 async function statusOf({ host, port }: SystemServer): Promise<MaintenanceStatus> {
