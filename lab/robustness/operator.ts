@@ -1,7 +1,11 @@
 import { SurfStoreClient, type SurfStoreClientOptions } from '../../src/client/index.js';
+import type { HealthStatus } from '../../src/protocol/sample.js';
 import { LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { until } from '../cluster/waiting.js';
+import { isHealthyButFull } from './checks/fullHealth.js';
 import type { Testbed } from './testbed.js';
+
+const HEALTHY_WITHIN_MS = 180_000;
 
 /** Inspects and changes the cluster through its public commands, as docs/teams/operating.md describes. */
 export class Operator {
@@ -52,7 +56,8 @@ export class Operator {
 
   /** All members are voters with equal checksums, have their blocks, and pass the restart check. */
   untilHealthy(): Promise<void> {
-    return this.run('health', '--wait', '3m');
+    if (this.bed.plan.full !== undefined) return this.untilHealthyButFull();
+    return this.run('health', '--wait', `${HEALTHY_WITHIN_MS}ms`);
   }
 
   /** Restarts one member after another, each once the cluster is healthy. */
@@ -68,5 +73,24 @@ export class Operator {
   async metric(id: number, name: string): Promise<number> {
     const { body } = await this.bed.access.request(id, '/metrics');
     return Number(new RegExp(`^surfstore_${name}\\S* (\\d+)`, 'm').exec(body.toString())?.[1]);
+  }
+
+  private async untilHealthyButFull(): Promise<void> {
+    const { access, cluster, members } = this.bed;
+    let report = '';
+    const isHealthy = async (): Promise<boolean> => {
+      const program = access.command(['health', cluster.configFile, '--json', '--wait', '1s'], 'peer');
+      await program.closed;
+      report = program.stdout + program.stderr;
+      return program.stdout.startsWith('{') && isHealthyButFull(JSON.parse(program.stdout) as HealthStatus);
+    };
+    await until('the cluster is healthy', isHealthy, HEALTHY_WITHIN_MS).catch((cause: unknown) => {
+      throw new Error(`the cluster did not become healthy: ${report}`, { cause });
+    });
+    // `health` waits for the followers only before it says "healthy".
+    const applied = (id: number): Promise<number> => this.metric(id, 'raft_applied_index');
+    const goal = Math.max(...(await Promise.all(members.map(applied))).filter(Number.isFinite));
+    for (const id of members)
+      await until(`server ${id} catches up`, async () => (await applied(id)) >= goal, HEALTHY_WITHIN_MS);
   }
 }

@@ -69,6 +69,35 @@ export const scenarios = {
     about: "fair locks exclude etcdctl, Go's mutex and plain locks, while servers fail",
     run: { workloads: ['mutexes'], faults: ['kill', 'pause', 'partition'] },
   },
+  full: {
+    about: 'a store that is full of text survives a refill and a kill, under health checks and backups',
+    run: { full: 'text', workloads: ['files', 'appends'], faults: ['snapshot', 'kill'] },
+  },
+  'full-random': {
+    about: 'a store that is full of random bytes loses a disk, and changes its members',
+    run: { full: 'random', workloads: ['appends'], faults: ['lost-disk', 'add', 'remove'] },
+    isLong: true,
+  },
+  'full-zeros': {
+    about: 'a store that is full of zeros is refilled, and its disks are slow or full',
+    run: { full: 'zeros', workloads: ['appends'], faults: ['snapshot', 'slow-disk', 'full-disk'] },
+    isLong: true,
+  },
+  'full-keys': {
+    about: 'a store that is full of tiny keys is refilled, paused and killed',
+    run: { full: 'tiny-keys', workloads: ['revisions'], faults: ['snapshot', 'pause', 'kill'] },
+    isLong: true,
+  },
+  'full-hashes': {
+    about: 'a store that is full of long hash lists is refilled, and its blocks are collected',
+    run: { full: 'hash-lists', workloads: ['appends'], faults: ['snapshot', 'collection', 'transfer'] },
+    isLong: true,
+  },
+  'full-in-memory': {
+    about: 'full servers without data directories are refilled, crashed and killed',
+    run: { full: 'text', workloads: ['appends'], faults: ['snapshot', 'crash', 'kill'], inMemory: true },
+    isLong: true,
+  },
   locks: {
     about: '`surfstore lock` from four shells, while holders and servers fail',
     run: { workloads: ['locks'], faults: ['partition', 'kill'], seconds: 120 },

@@ -59,33 +59,40 @@ export class Ballast implements Load {
   private async advance(): Promise<void> {
     const outcome = await this.writeNext();
     this.counts[outcome] += 1;
-    this.counts.batchesMax = Math.max(this.counts.batchesMax, this.size);
+    if (outcome === 'unknown') this.server = this.prng.pick(this.bed.members);
+    if (outcome !== 'acknowledged' || this.isPaced) await sleep(PAUSE_MS);
+  }
+
+  private writeNext(): Promise<Outcome> {
+    if (this.deletionsDue > 0) return this.shrink();
+    this.stamps += 1;
+    const stamp = String(this.stamps).padStart(8, '0');
+    return this.overwritesDue > 0 && this.size > 0 ? this.overwrite(stamp) : this.grow(stamp);
+  }
+
+  private async grow(stamp: string): Promise<Outcome> {
+    const outcome = await this.write(this.size, stamp);
+    if (outcome === 'acknowledged') this.size += 1;
     if (outcome === 'refused') {
       this.deletionsDue = Math.min(this.size, ROOM_BATCHES);
       this.overwritesDue = OVERWRITES_PER_FILL;
     }
-    if (outcome !== 'acknowledged') this.server = this.prng.pick(this.bed.members);
-    if (outcome !== 'acknowledged' || this.isPaced) await sleep(PAUSE_MS);
+    this.counts.batchesMax = Math.max(this.counts.batchesMax, this.size);
+    return outcome;
   }
 
-  private async writeNext(): Promise<Outcome> {
-    if (this.deletionsDue > 0) {
-      const outcome = await this.write(this.size - 1, ABSENT);
-      if (outcome !== 'acknowledged') return outcome;
-      this.size -= 1;
-      this.deletionsDue -= 1;
-      return outcome;
-    }
-    this.stamps += 1;
-    const stamp = String(this.stamps).padStart(8, '0');
-    const grows = this.overwritesDue === 0 || this.size === 0;
-    const outcome = await this.write(grows ? this.size : this.prng.between(0, this.size - 1), stamp);
+  private async shrink(): Promise<Outcome> {
+    const outcome = await this.write(this.size - 1, ABSENT);
     if (outcome !== 'acknowledged') return outcome;
-    if (grows) this.size += 1;
-    else {
-      this.overwritesDue -= 1;
-      this.counts.overwrites += 1;
-    }
+    this.size -= 1;
+    this.deletionsDue -= 1;
+    return outcome;
+  }
+
+  private async overwrite(stamp: string): Promise<Outcome> {
+    this.overwritesDue -= 1;
+    const outcome = await this.write(this.prng.between(0, this.size - 1), stamp);
+    if (outcome === 'acknowledged') this.counts.overwrites += 1;
     return outcome;
   }
 
