@@ -60,6 +60,11 @@ const command = new Command('robustness')
   )
   .addOption(listOf('--without', 'with --full, leave these out', optionalParts))
   .option(
+    '--history <MiB>',
+    `with --full, the budget of the history (default: ${defaultPlan.history})`,
+    wholeNumber,
+  )
+  .option(
     '--heap <MiB>',
     `of each server (default: ${HEAP_MIB.usual}, or ${HEAP_MIB.full} with --full)`,
     positive,
@@ -99,7 +104,8 @@ if (runs.length > 1 || random > 0 || typeof first === 'string')
 else {
   const plan = { ...first, ...changes };
   if (plan.during !== undefined && plan.faults === undefined) command.error('error: --during needs --faults');
-  if (plan.without !== undefined && plan.full === undefined) command.error('error: --without needs --full');
+  if ((plan.without ?? plan.history) !== undefined && plan.full === undefined)
+    command.error('error: --without and --history need --full');
   await runAndExit(plan);
 }
 

@@ -5,7 +5,7 @@ import type { dataKinds } from './full/dataKinds.js';
 export const expectations = ['quiet-sync', 'unbroken-lock', 'unbroken-watches'] as const;
 
 /** The parts of the condition `full` that a plan can leave out, to learn which of them causes a violation. */
-export const optionalParts = ['history', 'health', 'backup'] as const;
+export const optionalParts = ['health', 'backup'] as const;
 
 /** Everything that determines one run, apart from its timing. Each member is a flag of the command, which explains it. */
 export interface Plan {
@@ -24,6 +24,7 @@ export interface Plan {
   readonly proxies: boolean;
   readonly full?: keyof typeof dataKinds | undefined;
   readonly without: readonly (typeof optionalParts)[number][];
+  readonly history: number;
   readonly heap?: number | undefined;
   readonly from?: string | undefined;
   readonly main?: string | undefined;
@@ -45,6 +46,7 @@ export const defaultPlan: Plan = {
   inMemory: false,
   proxies: false,
   without: [],
+  history: 1_024,
   seed: 1,
 };
 

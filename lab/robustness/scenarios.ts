@@ -8,6 +8,11 @@ export interface Scenario {
   readonly isLong?: boolean;
 }
 
+/** The fault `snapshot` must write `snapshotEntries` large entries, which is slow on a full store. */
+function underFull(full: Plan['full']): Partial<Plan> {
+  return { full, snapshotEntries: 20 };
+}
+
 export const scenarios = {
   kills: {
     about: 'one, some or all servers are killed',
@@ -71,31 +76,40 @@ export const scenarios = {
   },
   full: {
     about: 'a store that is full of text survives a refill and a kill, under health checks and backups',
-    run: { full: 'text', workloads: ['files', 'appends'], faults: ['snapshot', 'kill'] },
+    run: { ...underFull('text'), workloads: ['files', 'appends'], faults: ['snapshot', 'kill'] },
   },
   'full-random': {
     about: 'a store that is full of random bytes loses a disk, and changes its members',
-    run: { full: 'random', workloads: ['appends'], faults: ['lost-disk', 'add', 'remove'] },
+    run: { ...underFull('random'), workloads: ['appends'], faults: ['lost-disk', 'add', 'remove'] },
     isLong: true,
   },
   'full-zeros': {
     about: 'a store that is full of zeros is refilled, and its disks are slow or full',
-    run: { full: 'zeros', workloads: ['appends'], faults: ['snapshot', 'slow-disk', 'full-disk'] },
+    run: { ...underFull('zeros'), workloads: ['appends'], faults: ['snapshot', 'slow-disk', 'full-disk'] },
     isLong: true,
   },
   'full-keys': {
     about: 'a store that is full of tiny keys is refilled, paused and killed',
-    run: { full: 'tiny-keys', workloads: ['revisions'], faults: ['snapshot', 'pause', 'kill'] },
+    run: { ...underFull('tiny-keys'), workloads: ['revisions'], faults: ['snapshot', 'pause', 'kill'] },
     isLong: true,
   },
   'full-hashes': {
     about: 'a store that is full of long hash lists is refilled, and its blocks are collected',
-    run: { full: 'hash-lists', workloads: ['appends'], faults: ['snapshot', 'collection', 'transfer'] },
+    run: {
+      ...underFull('hash-lists'),
+      workloads: ['appends'],
+      faults: ['snapshot', 'collection', 'transfer'],
+    },
     isLong: true,
   },
   'full-in-memory': {
     about: 'full servers without data directories are refilled, crashed and killed',
-    run: { full: 'text', workloads: ['appends'], faults: ['snapshot', 'crash', 'kill'], inMemory: true },
+    run: {
+      ...underFull('text'),
+      workloads: ['appends'],
+      faults: ['snapshot', 'crash', 'kill'],
+      inMemory: true,
+    },
     isLong: true,
   },
   locks: {

@@ -10,8 +10,9 @@ export const snapshot: Fault = {
   prepare: ({ plan }) =>
     plan.during.length > 0 ? 'another fault could reset the metrics that it reads' : undefined,
   whyNot: needsThreeMembers,
-  async inject({ bed, operator, prng, say }) {
+  async inject({ bed, operator, loads, prng, say }) {
     const follower = prng.pick(bed.others(await operator.leader()));
+    await loads.each((load) => load.beforeRefill?.(follower));
     const installs = (): Promise<number> => operator.metric(follower, 'raft_snapshots_installed_total');
     const before = await installs();
     say(`server ${follower}`);

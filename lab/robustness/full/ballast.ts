@@ -4,6 +4,7 @@ import { MetadataClient } from '../../../src/client/index.js';
 import type { TransactionOutcome } from '../../../src/protocol/records.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import type { Prng } from '../../sim/prng.js';
+import { Operator } from '../operator.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from '../workloads/libraryClients.js';
 import { OPERATION_MS, type Counts, type Load } from '../workloads/workload.js';
@@ -14,6 +15,8 @@ import type { DataKind } from './dataKinds.js';
 const ROOM_BATCHES = 12;
 /** Then this many are overwritten, before the store is filled again. */
 const OVERWRITES_PER_FILL = 100;
+/** Overwrites of this share of the store, with the fills between them, almost make the next snapshot due. */
+const LONG_LOG_SHARE = 0.75;
 const ANSWER_MS = 10_000;
 const PAUSE_MS = 25;
 /** These statuses blame the request, which is within the documented limits. */
@@ -54,6 +57,21 @@ export class Ballast implements Load {
     await this.runner.end();
     for (const batch of this.batches) await this.check(batch);
     return this.counts;
+  }
+
+  /** Waits for the worst moment, at which the follower's log is almost as large as its state. */
+  async beforeRefill(id: number): Promise<void> {
+    const operator = new Operator(this.bed);
+    const taken = (): Promise<number> => operator.metric(id, 'raft_snapshots_taken_total');
+    const before = await taken();
+    this.isPaced = false;
+    await this.runner.until(
+      `server ${id} takes a snapshot`,
+      async () => (await taken()) > before,
+      OPERATION_MS,
+    );
+    await this.runner.progress(LONG_LOG_SHARE * this.size, OPERATION_MS);
+    this.isPaced = true;
   }
 
   private async advance(): Promise<void> {

@@ -38,10 +38,10 @@ export async function fillStore(
   name: keyof typeof dataKinds,
   { bed, operator, prng, started, say }: FillContext,
 ): Promise<void> {
-  const { without } = bed.plan;
+  const { without, history } = bed.plan;
   const kind = dataKinds[name];
   const client = clientOf(bed, MetadataClient)();
-  const budget = without.includes('history') ? ['0'] : ['1GiB', `--${kind.of}-for`, '7d'];
+  const budget = history === 0 ? ['0'] : [`${history}MiB`, `--${kind.of}-for`, '7d'];
   await operator.run('history keep', `--${kind.of}`, ...budget);
   if (kind.of === 'files')
     for (const block of listedBlocks) await operator.withClient((uploader) => uploader.putBlock(0, block));
@@ -56,7 +56,7 @@ export async function fillStore(
   const stateBytes = await operator.metric(0, 'server_state_bytes');
   say(`a write is refused at a state of ${Math.round(stateBytes / 2 ** 20)} MiB; overwriting`);
 
-  if (!without.includes('history')) {
+  if (history > 0) {
     const hasDropped = async (): Promise<boolean> =>
       (await client.getHistory())[kind.of].oldest > revision + 1;
     await ballast.runner.until('the history drops its oldest versions', hasDropped, OPERATION_MS);

@@ -28,6 +28,8 @@ export interface Load {
   verify(): Promise<Counts>;
   /** Requires that this server's own copy has, or soon gets, every write that has been acknowledged so far. */
   checkReplica?(id: number): Promise<void>;
+  /** A follower is about to be cut off, and then refilled from a snapshot. */
+  beforeRefill?(id: number): Promise<void>;
   /** A reachable server is about to be removed. */
   beforeRemoval?(id: number): Promise<void>;
 }
