@@ -13,7 +13,7 @@ import { frameOf, RawGrpc } from '../support/rawGrpc.js';
 
 const MIB = 1024 * 1024;
 const DELIVERY_MS = 10 * 60_000;
-/** The values of packaging/kubernetes/servers.yaml. */
+/** The memory of packaging/kubernetes/servers.yaml, with a smaller heap. */
 const [HEAP_MIB, MEMORY_MIB] = [512, 1024];
 const LARGE_WINDOW = { settings: { initialWindowSize: 4 * MIB } };
 

@@ -49,7 +49,11 @@ describe('durable servers whose heap cannot hold their state twice', function ()
     follower = cluster.others(leader)[0] ?? expect.fail();
     await write(KEYS);
   });
-  afterEach(() => expect(cluster.running, cluster.stderr.match(/.*(?:fatal|\bms: ).*/gi)?.join('\n')).to.deep.equal(cluster.ids));
+  afterEach(() =>
+    expect(cluster.running, cluster.stderr.match(/.*(?:fatal|\bms: ).*/gi)?.join('\n')).to.deep.equal(
+      cluster.ids,
+    ),
+  );
   after(stopEverything);
 
   it('pass the restart check, however long their log is', async () => {

@@ -13,12 +13,11 @@ export function startMemoryChecks(
   members: Pick<Members, 'configuration'>,
 ): () => void {
   // The account is read for every batch of entries, which is too often to build the status of the node.
-  const heldLogBytes = (): number => 0;
   let logBytes = 0;
   memory.account.bufferBytes = () => logBytes + receivingBytes.bytes + openReplies.bytes;
   memory.isVoter = (server) => votersOf(members.configuration).includes(server);
   const check = (isCollected: boolean): void => {
-    logBytes = heldLogBytes();
+    logBytes = node.status.core.heldLogBytes;
     if (isCollected) memory.guard.noteCollection();
     memory.expireReports();
     memory.check();

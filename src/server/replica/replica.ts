@@ -117,7 +117,12 @@ export function buildReplica(
       elections,
       slowDisks,
       stored.listener,
-      { roleChanged: changed, lifecycleChanged: changed, stateDropped: changed, applied: () => memory.check() },
+      {
+        roleChanged: changed,
+        lifecycleChanged: changed,
+        stateDropped: changed,
+        applied: () => memory.check(),
+      },
     ],
     (error) => log.error({ err: error }, 'an observer threw'),
   );
