@@ -18,7 +18,6 @@ import type { Command } from '../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState, StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/node/stateMachine.js';
-import type { SnapshotPlan } from './plan.js';
 import type { Prng } from './prng.js';
 import { levelToOpen, versionOfLevel, versionWithoutLevels, type ServerVersion } from './versions.js';
 import type { FormerDirectory, WatchedServer } from './safety.js';
@@ -40,7 +39,7 @@ export interface SimServerSettings {
   readonly electionMinTicks: number;
   readonly exchange: ExchangeSettings;
   readonly waitingCallsMax: number;
-  readonly snapshots: SnapshotPolicy & Pick<SnapshotPlan, 'heldBytesMax'>;
+  readonly snapshots: SnapshotPolicy & { readonly heldBytesMax?: number };
   readonly sessionsMax: number;
   /** As `--level-after`. @default servers have no levels */
   readonly levelAfterMs?: number | undefined;

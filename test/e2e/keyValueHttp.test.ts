@@ -215,7 +215,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
   it('413 for a body that is too large, 415 for one that is not JSON or compressed in an unknown way', async () => {
     expect((await put(follower, ['x'.repeat(100_001)])).status).to.equal(413);
     // It fits into a request, but not with what it takes on the way to the other servers.
-    expect((await put(follower, ['\\'.repeat(40_000)])).status).to.equal(413);
+    expect((await put(follower, ['x'.repeat(99_000)])).status).to.equal(413);
     for (const type of ['text/plain', 'application/x-www-form-urlencoded'])
       expect((await put(leader, ['a'], { 'Content-Type': type })).status).to.equal(415);
     expect((await put(leader, ['a'], { 'Content-Encoding': 'br' })).status).to.equal(415);
@@ -223,6 +223,8 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
     expect((await get(leader)).status).to.equal(404);
     const withCharset = { 'Content-Type': 'application/json; charset=utf-8' };
     expect((await put(leader, ['a'], withCharset)).status).to.equal(204);
+    // Escapes do not count against the limit a second time.
+    expect((await put(follower, ['\\'.repeat(40_000)])).status).to.equal(204);
   });
 
   it('with an Idempotency-Key a write takes effect once, on whichever server it arrives again', async () => {

@@ -361,7 +361,7 @@ export const snapshotMutations: readonly Mutation[] = [
     title: 'an installation that was begun before a crash goes on after it',
     source: ours,
     edits: [
-      { file: snapshots, find: '    this.receiver.cancel();\n    this.cancelRecovery();\n', replace: '' },
+      { file: snapshots, find: '    this.receiver.cancel();\n    this.recovery?.cancel();\n', replace: '' },
     ],
   },
   {

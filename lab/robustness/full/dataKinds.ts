@@ -10,7 +10,7 @@ const HASHES_PER_LIST = 2_000;
 export const listedBlocks = Array.from({ length: 8 }, (_none, at) => Buffer.from(`ballast ${at}`));
 const listedHashes = listedBlocks.map(hashOf);
 
-export type Content = Pick<KeyStep, 'value' | 'encoding'> | Pick<FileStep, 'hashlist'>;
+type Content = Pick<KeyStep, 'value' | 'encoding'> | Pick<FileStep, 'hashlist'>;
 
 export interface DataKind {
   readonly of: NameSpace;

@@ -131,7 +131,6 @@ function countBase64Excess(command: Command): number {
   let chars = 0;
   if (command.type === 'transact')
     for (const step of command.steps)
-      if ('encoding' in step && step.encoding === 'base64' && typeof step.value === 'string')
-        chars += step.value.length;
+      if ('encoding' in step && typeof step.value === 'string') chars += step.value.length;
   return Math.floor(chars * (1 - BYTES_PER_BASE64_CHAR));
 }
