@@ -52,11 +52,20 @@ export async function givenPlainValue(
       EXIT.usage,
     );
   const bytes = await readBytes(file, config);
-  if (bytes.length > 0) return valueOfBytes(bytes);
+  if (bytes.length > 0) return shorterFormOf(bytes);
   throw new CommandError(
     `${nameOf(file)} is empty; nothing was written; for an empty value, give the argument ''`,
     EXIT.usage,
   );
+}
+
+/** JSON takes six characters for a control character. The server stores Base64 of text as that text. */
+function shorterFormOf(bytes: Buffer): Pick<KeyStep, 'value' | 'encoding'> {
+  const plain = valueOfBytes(bytes);
+  const value = bytes.toString('base64');
+  return Buffer.byteLength(JSON.stringify(plain.value)) > value.length + 2
+    ? { value, encoding: 'base64' }
+    : plain;
 }
 
 /** The item that `append` adds: the argument, as it is or as JSON. @throws CommandError */

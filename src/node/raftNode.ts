@@ -146,6 +146,21 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return this.options.stateMachine.lastApplied;
   }
 
+  /** The size of the entries that were applied since the last snapshot began. */
+  get bytesSinceSnapshot(): number {
+    return this.snapshots.bytesSinceLast;
+  }
+
+  /** Whether a leader's snapshot is being decoded, beside the state or in its place. */
+  get isLoadingSnapshot(): boolean {
+    return this.snapshots.isDecoding;
+  }
+
+  /** Starts a snapshot before one is due, and returns whether it did. Must not be called from a listener. */
+  takeSnapshot(): boolean {
+    return this.lifecycle.state === 'running' && this.snapshots.takeEarly();
+  }
+
   /** The end of the log; if the server is down, as of the time it went down. */
   get logTail(): LogTail {
     return this.core?.logTail ?? this.lastTail;

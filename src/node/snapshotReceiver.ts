@@ -52,6 +52,10 @@ export class SnapshotReceiver {
     return this.incoming instanceof ChunkQueue;
   }
 
+  get isDecoding(): boolean {
+    return this.loading !== undefined;
+  }
+
   get isBacklogged(): boolean {
     return this.incoming instanceof ChunkQueue && this.incoming.chars > BACKLOG_CHARS_MAX;
   }

@@ -67,6 +67,10 @@ export class Snapshots {
     return this.receiver.isLoading;
   }
 
+  get isDecoding(): boolean {
+    return this.receiver.isDecoding;
+  }
+
   /** Whether the storage has to write the chunks that were received before it can take another. */
   get isBacklogged(): boolean {
     return this.receiver.isBacklogged;
@@ -129,6 +133,16 @@ export class Snapshots {
     if (!this.receiver.isStreaming) this.taker.takeIfDue(last);
   }
 
+  /** The size of the entries that were applied since the last snapshot began. */
+  get bytesSinceLast(): number {
+    return this.taker.bytes;
+  }
+
+  /** Returns false if a snapshot is in progress, or nothing was applied since the last. */
+  takeEarly(): boolean {
+    return !this.receiver.isStreaming && this.taker.takeEarly(this.parts.stateMachine.lastApplied);
+  }
+
   /** Cancels all snapshot work in progress. */
   cancel(): void {
     this.epoch += 1;
@@ -162,9 +176,11 @@ export interface SnapshotPolicy {
  * the log has grown by at least the size of the previous one, which bounds write amplification.
  */
 export class SnapshotTaker {
+  bytes = 0;
   private entries = 0;
-  private bytes = 0;
   private lastSize = 0;
+  /** The last applied entry, unless a snapshot covers it. */
+  private uncovered: EntryId | undefined;
   /** The last configuration entry that was applied. */
   private configuration: Entry | undefined;
   private giveUp: (() => void) | undefined;
@@ -183,6 +199,7 @@ export class SnapshotTaker {
     this.cancel();
     this.entries = 0;
     this.bytes = 0;
+    this.uncovered = undefined;
     this.lastSize = snapshot === null ? 0 : sizeOf(snapshot.chunks);
     this.configuration = snapshot?.configuration;
     applied.forEach((entry) => this.note(entry));
@@ -192,6 +209,7 @@ export class SnapshotTaker {
   note(entry: Entry): void {
     this.entries += 1;
     this.noteBytes(entryBytes(entry));
+    this.uncovered = entry;
     if (entry.kind === 'configuration') this.configuration = entry;
   }
 
@@ -204,9 +222,13 @@ export class SnapshotTaker {
     const { entriesMax, bytesMax } = this.policy;
     if (this.giveUp !== undefined || this.bytes < this.lastSize) return;
     if (this.entries < entriesMax && this.bytes < bytesMax) return;
-    this.entries = 0;
-    this.bytes = 0;
     this.take(last);
+  }
+
+  takeEarly(lastApplied: number): boolean {
+    if (this.giveUp !== undefined || this.uncovered?.index !== lastApplied) return false;
+    this.take(this.uncovered);
+    return true;
   }
 
   cancel(): void {
@@ -215,6 +237,9 @@ export class SnapshotTaker {
   }
 
   private take(last: EntryId): void {
+    this.entries = 0;
+    this.bytes = 0;
+    this.uncovered = undefined;
     const reader: SnapshotReader = this.stateMachine.snapshot(this.policy.chunkChars);
     const { configuration } = this;
     const head = { last: { term: last.term, index: last.index }, ...(configuration && { configuration }) };

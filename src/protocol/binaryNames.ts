@@ -30,6 +30,11 @@ export function bytesOfName(name: string): ByteString {
   return nameOfBytes(bytes) === name ? bytes : encoded;
 }
 
+/** A copy that takes one byte of memory per character. The result of a conversion takes two, like its name. */
+export function narrowed(bytes: ByteString): ByteString {
+  return unescape(escape(bytes));
+}
+
 export function nameOfBytes(bytes: ByteString): string {
   if (!BEYOND_ASCII.test(bytes)) return bytes;
   return bytes.replace(UTF8_OR_BYTE, (byte, utf8: string | undefined) =>

@@ -113,6 +113,8 @@ export async function assembleApis(
         if (headers[PEER_HEADER] !== undefined) return BODY_BYTES_LIMIT;
         return namesRecipient(headers) ? bodyBytesMax * PACKED_GROWTH_MAX : bodyBytesMax;
       },
+      // A follower must take the entries that free its memory, and those for which its own clients wait.
+      isAlwaysAdmitted: (headers) => headers[PEER_HEADER] !== undefined,
       tooMuchUnreadFault: xmlrpc.tooMuchUnreadFault,
     },
     pages: probePages(

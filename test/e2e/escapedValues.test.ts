@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'chai';
 import {
   Cluster,
@@ -38,6 +40,15 @@ describe('values that JSON must escape', function () {
     const stored = await (await send(id, 'GET', `/values/${key}`)).arrayBuffer();
     expect(Buffer.from(value).equals(Buffer.from(stored)), key).to.equal(true);
   }
+
+  it('are stored by kv set from a file', async () => {
+    ({ cluster } = await Cluster.startWithLeader(1));
+    const file = join(temporaryFolder(), 'zeros');
+    writeFileSync(file, ZEROS);
+    const program = surfstore(['kv', 'set', cluster.configFile, 'zeros', '--file', file]);
+    expect(await program.closed, program.stderr).to.equal(0);
+    await expectValue(0, 'zeros', ZEROS);
+  });
 
   for (const durable of [false, true])
     it(`pass through a follower of every API ${durable ? 'with directories' : 'in memory'}`, async () => {

@@ -101,6 +101,38 @@ describe('a server with a small heap', function () {
     await until('there is room', async () => (await metric(0, 'memory_full')) === 0, LONG_TIMEOUT_MS);
   });
 
+  it('survives overwrites, and finds room after deletes, without a data directory', async () => {
+    ({ cluster } = await Cluster.startWithLeader(1, { flags: NO_LIMIT, env: heapOf(128) }));
+    await keep('--keys', '0');
+    const value = 'x'.repeat(100_000);
+    await until(
+      'the heap stays full',
+      async () => (await fill(0, 0, value)).includes('delete keys'),
+      LONG_TIMEOUT_MS,
+    );
+    for (let key = 0; key < 100; key += 1) await untilAccepted(0, `k${key}`, value);
+    for (let key = 0; key < 200; key += 1) expect(await send(0, 'DELETE', `k${key}`)).to.equal(undefined);
+    await untilAccepted(0, 'new', value);
+  });
+
+  it('refuses the requests that do not fit beside the others, or not at all', async () => {
+    ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags: ['--etcd'], env: heapOf(128) }));
+    const post = async (path: string, body: unknown): Promise<string> => {
+      const headers = { 'Content-Type': 'application/json' };
+      return (await fetch(url(0, path), { method: 'POST', headers, body: JSON.stringify(body) })).text();
+    };
+    const value = 'x'.repeat(MIB);
+    for (const write of [
+      () => send(0, 'PUT', 'k', value.repeat(7)),
+      () => send(0, 'PUT', 'k', value),
+      () => post('/v3/kv/put', { key: btoa('k'), value: btoa(value) }),
+    ])
+      await Promise.all(Array.from({ length: 30 }, write));
+    const steps = [{ key: 'objects', value: Array(1_500_000).fill({}) }];
+    expect(await post('/transactions', { steps })).to.include('no room for a request of this size');
+    await untilAccepted(0, 'k', value.repeat(7));
+  });
+
   it('has the leader refuse new data while it answers', async () => {
     const flags = [...NO_LIMIT, ...slowElections, '--etcd'];
     cluster = await Cluster.prepare(3, flags);

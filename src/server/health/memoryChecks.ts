@@ -1,5 +1,6 @@
 import { votersOf } from '../../raft/membership/configuration.js';
 import { openReplies, receivingBytes } from '../../wire/http/limits.js';
+import { requestMemory } from '../../wire/http/requestMemory.js';
 import type { Members } from '../peers/members.js';
 import { observeCollections } from '../process/heap.js';
 import type { MemoryLimit } from '../replica/memoryLimit.js';
@@ -15,12 +16,16 @@ export function startMemoryChecks(
   // The account is read for every batch of entries, which is too often to build the status of the node.
   let logBytes = 0;
   memory.account.bufferBytes = () => logBytes + receivingBytes.bytes + openReplies.bytes;
+  // Requests that are still arriving are not on the heap.
+  requestMemory.roomBytes = () => memory.computeRoom(receivingBytes.bytes);
+  memory.node = node;
   memory.isVoter = (server) => votersOf(members.configuration).includes(server);
   const check = (isCollected: boolean): void => {
     logBytes = node.status.core.heldLogBytes;
     if (isCollected) memory.guard.noteCollection();
     memory.expireReports();
     memory.check();
+    memory.limitLog();
     if (node.isLeader) memory.limitHistory();
   };
   check(false);
@@ -30,6 +35,7 @@ export function startMemoryChecks(
   });
   return () => {
     clearInterval(timer);
+    requestMemory.roomBytes = () => Infinity;
     stopObserving();
   };
 }

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { Socket } from 'node:net';
 import { ClientCall, noCallEvents, writeInSlices, type CallEvents } from '../../wire/http/httpCall.js';
+import { heapTooSmall } from '../../wire/http/requestMemory.js';
 import { openReplies, receivingBytes, type Share } from '../../wire/http/limits.js';
 import { tooMuchUnread } from '../../wire/http/message.js';
 import { sliceQueue } from '../../wire/slices/sliceQueue.js';
@@ -204,6 +205,8 @@ export class LineConnection {
   private async answer(text: string): Promise<readonly Uint8Array[]> {
     const call = new ClientCall(this.socket, this.events);
     try {
+      if (!call.admit(text, 'json'))
+        return [failReply(`overloaded: ${heapTooSmall}`, 'overloaded', 'notDone')];
       return await this.surface.answer(text, call);
     } catch (error) {
       call.internalError(error);

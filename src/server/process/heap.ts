@@ -10,6 +10,8 @@ const YOUNG_BYTES = (Number.parseInt(process.versions.node, 10) < 23 ? 48 : 192)
 export interface Heap {
   /** The limit of `--max-old-space-size`, beyond which the process aborts. */
   readonly bytesMax: number;
+  /** Slightly less, because V8 aborts before its limit while much garbage is being made. */
+  readonly usableBytes: number;
   /** V8's own figure, which includes the space for new objects. */
   readonly totalBytesMax: number;
   /** `usedBytes` includes garbage. `slackBytes` is the unused space in the pages that hold old objects. */
@@ -20,6 +22,7 @@ export interface Heap {
 
 export const processHeap: Heap = {
   bytesMax: oldSpaceBytesMax(),
+  usableBytes: oldSpaceBytesMax() - 8 * MIB,
   totalBytesMax: getHeapStatistics().heap_size_limit,
   read: () => {
     const old = getHeapSpaceStatistics().find(({ space_name: name }) => name === 'old_space');

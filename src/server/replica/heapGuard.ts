@@ -1,7 +1,7 @@
 import type { Heap } from '../process/heap.js';
 import type { MemoryAccount } from './memoryAccount.js';
 
-/** Shares of the heap: from `SHORT` on old versions must go, and from `FULL` until `ROOM` no data may be added. */
+/** Shares of the usable heap: from `SHORT` on old versions must go, and from `FULL` until `ROOM` no data may be added. */
 const SHORT = 0.85;
 const ROOM = 0.88;
 const FULL = 0.9;
@@ -42,13 +42,13 @@ export class HeapGuard {
 
   /** By how much the data may grow until memory is short. Pinned values do not count, because they go by themselves. */
   get headroomBytes(): number {
-    const { heap, account } = this;
+    const { account } = this;
     if (this.unaccountedBytes === 0) return Infinity;
-    return SHORT * heap.bytesMax - (account.bytes - account.pinnedBytes + this.unaccountedBytes);
+    return SHORT * this.heap.usableBytes - (account.bytes - account.pinnedBytes + this.unaccountedBytes);
   }
 
   get isCritical(): boolean {
-    return this.isFull && this.account.bytes + this.suspectedBytes >= CRITICAL * this.heap.bytesMax;
+    return this.isFull && this.account.bytes + this.suspectedBytes >= CRITICAL * this.heap.usableBytes;
   }
 
   /** Call after each full collection. */
@@ -56,14 +56,14 @@ export class HeapGuard {
     this.measuredBytes = this.read();
     this.suspectedBytes = this.measuredBytes - this.account.bytes;
     this.unaccountedBytes = Math.max(0, Math.min(this.unaccountedBytes, this.suspectedBytes));
-    if (this.measuredBytes < ROOM * this.heap.bytesMax) this.isFull = false;
+    if (this.measuredBytes < ROOM * this.heap.usableBytes) this.isFull = false;
   }
 
   /** Forces a collection if its result could change a decision. Call periodically, and when the data has changed. */
   check(): void {
     const { heap, account } = this;
     const expectedBytes = account.bytes + this.suspectedBytes;
-    if (!this.isFull && expectedBytes < SHORT * heap.bytesMax) return;
+    if (!this.isFull && expectedBytes < SHORT * this.heap.usableBytes) return;
     const startedAtMs = this.nowMs();
     if (!this.isCollectionDue(expectedBytes, startedAtMs - this.forcedAtMs)) return;
     heap.collect();
@@ -71,18 +71,18 @@ export class HeapGuard {
     this.forcedForMs = this.forcedAtMs - startedAtMs;
     this.noteCollection();
     this.unaccountedBytes = Math.max(0, this.suspectedBytes);
-    if (this.measuredBytes >= FULL * heap.bytesMax) this.isFull = true;
+    if (this.measuredBytes >= FULL * this.heap.usableBytes) this.isFull = true;
   }
 
   private isCollectionDue(expectedBytes: number, sinceMs: number): boolean {
-    const { bytesMax } = this.heap;
+    const { usableBytes } = this.heap;
     if (sinceMs < PAUSE_FACTOR * this.forcedForMs) return false;
     if (this.isFull)
       return (
-        expectedBytes < ROOM * bytesMax || sinceMs >= Math.max(RETRY_MS, RETRY_FACTOR * this.forcedForMs)
+        expectedBytes < ROOM * usableBytes || sinceMs >= Math.max(RETRY_MS, RETRY_FACTOR * this.forcedForMs)
       );
-    const isUnconfirmed = this.suspectedBytes - this.unaccountedBytes > TOLERANCE * bytesMax;
-    const threshold = (isUnconfirmed ? SHORT : FULL) * bytesMax;
+    const isUnconfirmed = this.suspectedBytes - this.unaccountedBytes > TOLERANCE * usableBytes;
+    const threshold = (isUnconfirmed ? SHORT : FULL) * usableBytes;
     return expectedBytes >= threshold && this.read() >= threshold;
   }
 

@@ -131,7 +131,8 @@ export class MemoryAccount {
 
   private get stateBytes(): number {
     const { state } = this.parts;
-    return state.bytes + state.removedBytes + SESSION_BYTES * state.sessions.size;
+    const uncountedBytes = state.removedBytes + state.keys.sorted.secondFormBytes;
+    return state.bytes + uncountedBytes + SESSION_BYTES * state.sessions.size;
   }
 
   /** Includes the changes that are compacted but retained. */

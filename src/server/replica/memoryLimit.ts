@@ -1,3 +1,4 @@
+import type { RaftNode } from '../../node/raftNode.js';
 import { StateLimit } from '../../node/stateLimit.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { MemorySample } from '../../protocol/sample.js';
@@ -13,11 +14,16 @@ import { MemoryAccount } from './memoryAccount.js';
 const REPORT_COUNTS_MS = 3_000;
 /** Pinned values matter from this share of the heap on. */
 const PINNED_SHARE = 0.02;
+/** A server without a data directory takes a snapshot early if its heap is this full, and the snapshot frees this much. */
+const EARLY_SNAPSHOT = { usedShare: 0.7, freedShare: 0.1 };
 /** How long backups may keep a heap full, and thus hold up writes. */
 const BACKUP_GRACE_MS = 5_000;
 /** Decoded commands may fill the heap up to the first share, and may always take the second. */
 const DECODED_UP_TO_SHARE = 0.8;
 const DECODED_SHARE_MIN = 0.02;
+/** The same for the requests that are being served. */
+const REQUESTS_UP_TO_SHARE = 0.9;
+const REQUESTS_SHARE_MIN = 0.04;
 /** The text and the decoded value, with two bytes per character and with padding. */
 const DECODED_BYTES_PER_CHAR = 6;
 
@@ -41,7 +47,8 @@ interface ServerReport extends MemoryReport {
  * tightest report. The remedies come in this order:
  *
  * 1. The history may use only the memory that the state leaves over, and is compacted beyond that.
- * 2. While a heap is full, writes that add data are refused. Overwrites add data while a view pins the old values.
+ * 2. While a heap is full, writes that add data are refused. Overwrites add data while a view pins the old values. On a
+ *    server without a data directory, the log and the last snapshot do so too, and it takes its next snapshot early.
  * 3. A server ends its own backups if they keep its heap full.
  */
 export class MemoryLimit {
@@ -55,12 +62,16 @@ export class MemoryLimit {
   /** Frees at least this many bytes of history, through the log. */
   compact: ((excessBytes: number) => Promise<void>) | undefined;
   isVoter: (server: number) => boolean = () => true;
+  /** Set once the node exists. */
+  node: Pick<RaftNode<unknown>, 'bytesSinceSnapshot' | 'takeSnapshot' | 'isLoadingSnapshot'> | undefined;
   private readonly stateLimit: StateLimit;
   private readonly reports = new Map<number, ServerReport>();
   /** The function that ends each backup, oldest first, and the history of the state that the backup reads. */
   private readonly backups = new Map<() => void, object>();
   /** The last time at which no backup kept the heap full. */
   private unburdenedAtMs = 0;
+  /** The largest size of state and history since the last early snapshot. */
+  private peakBytes = 0;
   private own: MemoryReport = { dataBytesMax: Number.MAX_SAFE_INTEGER };
 
   constructor(private readonly parts: MemoryLimitParts) {
@@ -114,12 +125,31 @@ export class MemoryLimit {
     const { account, guard } = this;
     const { state, heap } = this.parts;
     state.limitDecoded(this.decodedCharsMax);
+    // While a snapshot is loaded, the heap holds a second state for a short time, and the account lacks it.
+    if (this.node?.isLoadingSnapshot === true) return;
     guard.check();
     const measuredMax = state.bytes + state.historyBytes + guard.headroomBytes;
     const dataBytesMax = Math.max(0, Math.floor(Math.min(account.dataBytesMax, measuredMax)));
     const isPinning = guard.isFull && account.pinnedBytes >= PINNED_SHARE * heap.bytesMax;
-    this.own = guard.isFull ? { dataBytesMax, full: isPinning ? 'pinned' : 'data' } : { dataBytesMax };
+    const full = isPinning || this.needsSnapshot() ? 'pinned' : 'data';
+    this.own = guard.isFull ? { dataBytesMax, full } : { dataBytesMax };
     if (this.backups.size > 0) this.limitBackups(isPinning);
+  }
+
+  /** The heap that requests may take while they are served. @param outsideBytes the buffers that are not on the heap */
+  computeRoom(outsideBytes: number): number {
+    const { bytesMax } = this.parts.heap;
+    const usedBytes = (this.account.bytes - outsideBytes) * (1 + this.account.paddingShare);
+    const freeBytes = Math.min(
+      REQUESTS_UP_TO_SHARE * bytesMax - usedBytes,
+      this.guard.headroomBytes + outsideBytes,
+    );
+    return Math.max(REQUESTS_SHARE_MIN * bytesMax, freeBytes);
+  }
+
+  /** Starts a snapshot if the heap needs the memory that it would free. Call periodically, outside the node's steps. */
+  limitLog(): void {
+    if (this.needsSnapshot() && this.node?.takeSnapshot() === true) this.peakBytes = 0;
   }
 
   /** Compacts the history if it has outgrown the memory of a voter. Call periodically, on the leader. */
@@ -141,6 +171,18 @@ export class MemoryLimit {
     if (reason === undefined) return held;
     this.refusals = { count: this.refusals.count + 1, reason };
     throw new ServiceError('overloaded', reason);
+  }
+
+  /** Without a data directory, only a snapshot frees the log, and the removed values that the last snapshot holds. */
+  private needsSnapshot(): boolean {
+    const { state, heap, isDurable } = this.parts;
+    if (isDurable) return false;
+    const dataBytes = state.bytes + state.historyBytes;
+    this.peakBytes = Math.max(this.peakBytes, dataBytes);
+    const freedShare = ((this.node?.bytesSinceSnapshot ?? 0) + this.peakBytes - dataBytes) / heap.bytesMax;
+    if (this.guard.isFull) return freedShare >= PINNED_SHARE;
+    const usedShare = this.guard.measuredBytes / heap.bytesMax;
+    return usedShare >= EARLY_SNAPSHOT.usedShare && freedShare >= EARLY_SNAPSHOT.freedShare;
   }
 
   /** The cache of decoded commands also keeps the refused ones, so it gets only memory that nothing else needs. */

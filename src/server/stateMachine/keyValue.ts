@@ -94,7 +94,7 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
     return this.keys.binaryValues > 0;
   }
 
-  get sorted(): Pick<SortedKeys, 'range' | 'count' | 'hasBinaryNames'> {
+  get sorted(): Pick<SortedKeys, 'range' | 'count' | 'hasBinaryNames' | 'secondFormBytes'> {
     return this.keys.sorted;
   }
 

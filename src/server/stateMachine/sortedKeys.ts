@@ -1,4 +1,4 @@
-import { type ByteString, bytesOfName, nameOfBytes } from '../../protocol/binaryNames.js';
+import { type ByteString, bytesOfName, nameOfBytes, narrowed } from '../../protocol/binaryNames.js';
 import type { KeyPage } from '../../protocol/command.js';
 import { SortedSet } from './sortedSet.js';
 
@@ -22,6 +22,9 @@ export interface NameRange {
 /** Sorts after every byte. Alone it is the end of an unbounded range, and after a prefix the end of that prefix. */
 export const AFTER_ALL_BYTES = '\uffff';
 
+/** The header of a string, and its slots in two maps. */
+const SECOND_FORM_BYTES = 96;
+
 type Names = Generator<string, void, undefined>;
 
 /** The work of converting and comparing a name, in units of one short name. It lets a slice end early on long names. */
@@ -31,6 +34,8 @@ export function workOf(name: string): number {
 
 /** A set of names in the order of their bytes, which for text is the order of code points. */
 export class SortedKeys {
+  /** The memory of the byte strings of the names beyond ASCII. */
+  secondFormBytes = 0;
   private readonly texts = new SortedSet<ByteString>(isLess);
   /** Most listings omit binary names, and must not have to skip them one by one. */
   private readonly binaries = new SortedSet<ByteString>(isLess);
@@ -43,11 +48,8 @@ export class SortedKeys {
   }
 
   add(key: string, bytes = bytesOfName(key)): void {
-    if (bytes !== key) {
-      this.bytesByName.set(key, bytes);
-      this.nameByBytes.set(bytes, key);
-    }
-    this.setOf(key, bytes).add(bytes);
+    const kept = bytes === key ? key : (this.bytesByName.get(key) ?? this.addSecondForm(key, bytes));
+    this.setOf(key, kept).add(kept);
   }
 
   delete(key: string): void {
@@ -56,6 +58,7 @@ export class SortedKeys {
     if (bytes !== key) {
       this.bytesByName.delete(key);
       this.nameByBytes.delete(bytes);
+      this.secondFormBytes -= SECOND_FORM_BYTES + bytes.length;
     }
     this.setOf(key, bytes).delete(bytes);
   }
@@ -105,6 +108,14 @@ export class SortedKeys {
 
   count({ from, end }: NameRange): number {
     return this.texts.count(from, end) + this.binaries.count(from, end);
+  }
+
+  private addSecondForm(name: string, converted: ByteString): ByteString {
+    const bytes = narrowed(converted);
+    this.bytesByName.set(name, bytes);
+    this.nameByBytes.set(bytes, name);
+    this.secondFormBytes += SECOND_FORM_BYTES + bytes.length;
+    return bytes;
   }
 
   private nameOf(bytes: ByteString): string {

@@ -21,6 +21,7 @@ import {
   type ServerRequest,
 } from './message.js';
 import { failedPrecondition } from './preconditions.js';
+import { heapTooSmall, requestMemory, type RequestFormat } from './requestMemory.js';
 import type { Socket } from 'node:net';
 
 /** The client's side of a call, as services see it. */
@@ -75,6 +76,7 @@ export class ClientCall implements Caller {
   private listeners: (() => void)[] = NO_LISTENERS;
   /** The open calls on its connection. */
   private readonly openCalls: ClientCall[];
+  private releaseRequest: (() => void) | null = null;
 
   constructor(
     readonly connection: Socket,
@@ -96,6 +98,13 @@ export class ClientCall implements Caller {
   onHangUp(listener: () => void): void {
     if (this.state === 'hung up') this.notify(listener);
     else if (this.state === 'waiting') this.listeners = [...this.listeners, listener];
+  }
+
+  /** Reserves the heap that this request needs until the call is over. Returns false if there is no room. */
+  admit(request: Buffer | string, format: RequestFormat): boolean {
+    const release = (this.releaseRequest = requestMemory.reserve(request, format));
+    if (this.state !== 'waiting') release?.();
+    return release !== null;
   }
 
   /** The answer is being sent. Has no effect once the call is over. */
@@ -120,6 +129,7 @@ export class ClientCall implements Caller {
   private settle(): boolean {
     const isFirst = this.state === 'waiting';
     if (isFirst) this.state = 'answered';
+    this.releaseRequest?.();
     this.listeners = NO_LISTENERS;
     const position = this.openCalls.indexOf(this);
     if (position >= 0) this.openCalls.splice(position, 1);
@@ -131,6 +141,7 @@ export class ClientCall implements Caller {
     if (this.state !== 'waiting') return;
     const { listeners } = this;
     this.state = 'hung up';
+    this.releaseRequest?.();
     this.listeners = NO_LISTENERS;
     if (this.surface !== '') this.events.abandoned(this);
     for (const listener of listeners) this.notify(listener);
@@ -176,6 +187,8 @@ interface BodyLimits {
   readonly bytesMax: number;
   /** The budget for bodies that are still arriving. @default the process-wide one */
   readonly receiving?: ByteBudget | undefined;
+  /** How the body is decoded. If this is given, the body is refused while the heap has no room for the result. */
+  readonly format?: RequestFormat | undefined;
 }
 
 /** One HTTP request and its response, for every API that is served over HTTP. */
@@ -222,7 +235,10 @@ export class HttpCall extends ClientCall {
    * Reads the body and passes it to `done`. A body that is too large, of unknown length or in an unknown content coding
    * is refused here. Nothing is called if the client disconnects first.
    */
-  readBody({ bytesMax, receiving }: BodyLimits, done: (body: Buffer | 'not inflatable') => void): void {
+  readBody(
+    { bytesMax, receiving, format }: BodyLimits,
+    done: (body: Buffer | 'not inflatable') => void,
+  ): void {
     const { method, headers } = this.request;
     const length = headers['content-length'];
     if (length === undefined && method === 'POST' && headers['transfer-encoding'] === undefined)
@@ -233,7 +249,8 @@ export class HttpCall extends ClientCall {
       readRequestBody(this.request, this.reply, bytesMax, receiving ?? receivingBytes, (body) => {
         if (body === 'too large') this.refuse(tooLarge(bytesMax));
         else if (body === 'no room') this.refuse(noRoom);
-        else done(body);
+        else if (typeof body === 'string' || format === undefined || this.admit(body, format)) done(body);
+        else this.refuse({ status: 503, reason: `overloaded: ${heapTooSmall}` });
       });
   }
 

@@ -40,6 +40,8 @@ export interface XmlRpcServerOptions {
   readonly dispatch: Dispatch;
   /** The size limit of the body for a request with these headers; a larger one gets HTTP 413. @default 8 MiB */
   readonly bodyBytesMax?: (headers: IncomingHttpHeaders) => number;
+  /** Whether a request with these headers is served even if the heap is short of room. */
+  readonly isAlwaysAdmitted?: (headers: IncomingHttpHeaders) => boolean;
   /** The budget for bodies that are still arriving. @default the process-wide one */
   readonly receiving?: ByteBudget;
   /** Limits for reading calls. @default CALL_LIMITS */
@@ -63,7 +65,8 @@ export function handleXmlRpc(call: HttpCall, options: XmlRpcServerOptions): void
     return;
   }
   const bytesMax = options.bodyBytesMax?.(call.request.headers) ?? BODY_BYTES_MAX;
-  const limits = { bytesMax, receiving: options.receiving };
+  const format = options.isAlwaysAdmitted?.(call.request.headers) === true ? undefined : 'json';
+  const limits = { bytesMax, receiving: options.receiving, format } as const;
   call.readBody(limits, (body) => {
     if (body === 'not inflatable') replyFault(call, FAULT_CODES.NOT_WELL_FORMED, NOT_INFLATABLE);
     else read(call, body, options);

@@ -29,6 +29,7 @@ describe('the memory limit', () => {
     heap = { liveBytes: 0, garbageBytes: 0, slackBytes: 0, collections: 0 };
     const fake: Heap = {
       bytesMax: heapMiB * MIB,
+      usableBytes: heapMiB * MIB,
       totalBytesMax: (heapMiB + 48) * MIB,
       read: () => ({ usedBytes: heap.liveBytes + heap.garbageBytes, slackBytes: heap.slackBytes }),
       collect: () => {
@@ -165,6 +166,43 @@ describe('the memory limit', () => {
     });
   });
 
+  describe('without a data directory', () => {
+    let snapshots: number;
+
+    function logged(mib: number, heapMiB: number): number {
+      limit.node = {
+        isLoadingSnapshot: false,
+        bytesSinceSnapshot: mib * MIB,
+        takeSnapshot: () => ++snapshots > 0,
+      };
+      collected(heapMiB);
+      limit.limitLog();
+      return snapshots;
+    }
+
+    beforeEach(() => {
+      snapshots = 0;
+      start(100, false);
+      for (const key of ['k0', 'k1', 'k2']) apply(put(key));
+    });
+
+    it('takes a snapshot early only if the heap is filling up and the log is long', () => {
+      expect([logged(20, 69), logged(9, 80), logged(10, 70)]).to.deep.equal([0, 0, 1]);
+    });
+
+    it('refuses overwrites on a full heap until a snapshot has freed the log', () => {
+      expect(logged(2, 91)).to.equal(1);
+      expect(classifyRefusal(refusalOf(put('k0')) ?? '')).to.equal('brieflyFull');
+      expect([logged(0, 91), refusalOf(put('k0'))]).to.deep.equal([1, undefined]);
+    });
+
+    it('frees deleted values by one snapshot', () => {
+      expect(logged(0, 91)).to.equal(0);
+      for (const key of ['k0', 'k1']) apply({ type: 'kvDelete', key });
+      expect([logged(0, 91), logged(0, 91)]).to.deep.equal([1, 1]);
+    });
+  });
+
   describe('with a measured heap', () => {
     beforeEach(() => {
       start(100);
@@ -233,6 +271,19 @@ describe('the memory limit', () => {
       nowMs += 5_000;
       limit.check();
       expect(isEnded).to.equal(true);
+    });
+
+    it('keeps its report while a snapshot is loaded', () => {
+      const { report } = limit;
+      limit.node = { isLoadingSnapshot: true, bytesSinceSnapshot: 0, takeSnapshot: () => false };
+      collected(91);
+      expect(limit.report).to.deep.equal(report);
+    });
+
+    it('leaves requests the free heap, and a little of a full one', () => {
+      expect(limit.computeRoom(0)).to.equal(63 * MIB);
+      collected(91);
+      expect(limit.computeRoom(0)).to.equal(4 * MIB);
     });
 
     it('never ends a backup that pins nothing', () => {

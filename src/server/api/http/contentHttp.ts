@@ -121,7 +121,9 @@ export class ContentHttp implements Route {
     } else if (isPut) {
       const expiry = expiryIn(queryOf(call));
       const body = await untimed(
-        new Promise<Buffer | string>((resolve) => call.readBody({ bytesMax: this.bodyBytesMax }, resolve)),
+        new Promise<Buffer | string>((resolve) =>
+          call.readBody({ bytesMax: this.bodyBytesMax, format: 'value' }, resolve),
+        ),
         context,
       );
       if (typeof body === 'string')

@@ -32,7 +32,7 @@ export function readJson(call: HttpCall, bytesMax: number, done: (text: string) 
     call.refuse({ status: 415, reason });
     return;
   }
-  call.readBody({ bytesMax }, (body) => {
+  call.readBody({ bytesMax, format: 'json' }, (body) => {
     if (body === 'not inflatable') {
       call.text(400, 'The body is not compressed as its Content-Encoding says.');
       return;

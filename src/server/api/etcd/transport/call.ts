@@ -8,6 +8,7 @@ import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
 import type { CallEvents, Caller } from '../../../../wire/http/httpCall.js';
 import { OpenReplies } from '../../../../wire/http/limits.js';
 import { UNCOUNTED_BYTES } from '../../../../wire/http/longReply.js';
+import { requestMemory } from '../../../../wire/http/requestMemory.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import type { EtcdContext, EtcdMethod } from '../method.js';
 import { decodeRequest } from './binaryMessages.js';
@@ -114,7 +115,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
     const bytes = this.exchange.read(this.endpoint.messageBytesMax);
     if (bytes !== undefined && bytes.length > UNCOUNTED_BYTES) {
       this.releaseRequest?.();
-      this.releaseRequest = largeRequests.open([{ length: bytes.length }]);
+      this.releaseRequest = reserveFor(bytes);
       if (this.releaseRequest === null) throw etcdError('tooManyRequests');
     }
     if (bytes === undefined) return undefined;
@@ -150,6 +151,17 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
         this.endpoint.events.internalError(this, error);
       }
   }
+}
+
+function reserveFor(request: Buffer): (() => void) | null {
+  const releases = [
+    largeRequests.open([{ length: request.length }]),
+    requestMemory.reserve(request, 'value'),
+  ];
+  const release = (): void => releases.forEach((releaseOne) => releaseOne?.());
+  if (!releases.includes(null)) return release;
+  release();
+  return null;
 }
 
 function deadlineExceeded(): GrpcError {

@@ -1,0 +1,63 @@
+import { isAscii } from 'node:buffer';
+
+/** Smaller requests are bounded by the limits on calls and on the uncommitted log. */
+const UNCOUNTED_BYTES = 4096;
+/** A value is on the heap as a request, a command, a decoded command, and a message to each follower. */
+const COPIES = 6;
+/** Other text may take two bytes per character, and binary values become Base64. */
+const COPIES_BEYOND_ASCII = 10;
+
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+/** What a request and its command take for each of these characters outside the strings of JSON, in bytes. */
+const STRUCTURE_BYTES = new Uint8Array(256);
+for (const [character, bytes] of Object.entries({ '{': 112, '[': 96, ':': 48, ',': 24 }))
+  STRUCTURE_BYTES[character.charCodeAt(0)] = bytes;
+
+export const heapTooSmall =
+  "the server's heap has no room for a request of this size now; send it again, split it, or give the server a larger heap";
+
+/** `json` also stands for other formats that can contain JSON. */
+export type RequestFormat = 'json' | 'value';
+
+/** Admits complete requests only while the heap has room for all that is made from them. */
+export class RequestMemory {
+  /** The free heap, in bytes. Only a server limits it. */
+  roomBytes: () => number = () => Infinity;
+  private heldBytes = 0;
+
+  /** @returns a function to call, once or more, when the request is over; null if there is no room */
+  reserve(request: Buffer | string, format: RequestFormat): (() => void) | null {
+    if (request.length <= UNCOUNTED_BYTES) return releaseNothing;
+    const body = typeof request === 'string' ? Buffer.from(request) : request;
+    let bytes = body.length * (isAscii(body) ? COPIES : COPIES_BEYOND_ASCII);
+    if (format === 'json') bytes += estimateStructure(body);
+    if (this.heldBytes + bytes > this.roomBytes()) return null;
+    this.heldBytes += bytes;
+    return () => {
+      this.heldBytes -= bytes;
+      bytes = 0;
+    };
+  }
+}
+
+/** The process-wide limit. */
+export const requestMemory = new RequestMemory();
+
+function releaseNothing(): void {
+  // Nothing was reserved.
+}
+
+/** `{}` takes three characters in a list, and twenty times as many bytes on the heap. */
+function estimateStructure(body: Buffer): number {
+  if (!body.includes('{') && !body.includes('[')) return 0;
+  let bytes = 0;
+  let isInString = false;
+  for (let at = 0; at < body.length; at += 1) {
+    const byte = body[at] ?? 0;
+    if (byte === QUOTE) isInString = !isInString;
+    else if (!isInString) bytes += STRUCTURE_BYTES[byte] ?? 0;
+    else if (byte === BACKSLASH) at += 1;
+  }
+  return bytes;
+}
