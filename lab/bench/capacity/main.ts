@@ -1,6 +1,6 @@
 // What three durable servers need in order to hold data like that of Kubernetes, and to maintain it under overwrites.
 //
-// npm run check -- capacity --size 2048 --heap 6000 --memory 8192
+// npm run check -- capacity --size 2048 --heap 6656 --memory 8192
 
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';

@@ -100,11 +100,12 @@ export class Trial {
     return this.writers.writeInBulk(() => this.writers.writes >= goal);
   }
 
-  /** Stops a follower that has the whole state. */
+  /** Stops a follower once all servers have the whole state. Writes would otherwise wait for the other follower. */
   private async stopFollower(): Promise<number> {
     const { servers } = this;
     const follower = ((await servers.leader()).id + 1) % servers.ids.length;
-    await this.writers.writeDuring(servers.untilCaughtUp(follower).then(() => servers.stop(follower)));
+    const caughtUp = Promise.all(servers.ids.map((id) => servers.untilCaughtUp(id)));
+    await this.writers.writeDuring(caughtUp.then(() => servers.stop(follower)));
     return follower;
   }
 
