@@ -371,8 +371,8 @@ export const snapshotMutations: readonly Mutation[] = [
     edits: [
       {
         file: taker,
-        find: '    this.entries = 0;\n    this.bytes = 0;\n    this.take(last);',
-        replace: '    this.take(last);',
+        find: '  private take(last: EntryId): void {\n    this.entries = 0;\n    this.bytes = 0;\n',
+        replace: '  private take(last: EntryId): void {\n',
       },
     ],
   },
