@@ -42,7 +42,7 @@ export class StateLimit {
       throw new ServiceError(
         'overloaded',
         `the state takes ${state.bytes} bytes of at most ${bytesMax}, and this would add ${growth}; ` +
-          'delete keys, or raise --state-bytes-max, whose default grows with the heap',
+          'delete keys, or raise --state-bytes-max',
       );
     return growth;
   }

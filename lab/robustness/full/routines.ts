@@ -10,11 +10,16 @@ import { OPERATION_MS, type Load } from '../workloads/workload.js';
 
 const PAUSE_MS_MAX = 3_000;
 /** Healthy, degraded and down. A fault makes each of them a true answer. */
-const HEALTH_STATUSES = [0, 1, 3];
+const HEALTH_STATUSES: readonly unknown[] = [0, 1, 3];
+/** During a change of the members, the cluster file lists other servers than the cluster has. */
+const OTHER_MEMBERS = /^not judged: the cluster file /m;
+
+type Verdict = (status: unknown, output: string) => boolean;
 
 /** `health` makes every server run its restart check. */
 export function startHealthChecks(bed: Testbed, prng: Prng): Load {
-  return repeat(bed, prng, () => runCommand(bed, ['health', bed.cluster.configFile], HEALTH_STATUSES));
+  const isTrue: Verdict = (status, output) => HEALTH_STATUSES.includes(status) || OTHER_MEMBERS.test(output);
+  return repeat(bed, prng, () => runCommand(bed, ['health', bed.cluster.configFile], isTrue));
 }
 
 /** Every backup must succeed, since no fault lasts as long as its timeout, and must pass `backup check`. */
@@ -44,10 +49,10 @@ function repeat(bed: Testbed, prng: Prng, routine: () => Promise<void>): Load {
 async function runCommand(
   bed: Testbed,
   args: readonly string[],
-  statuses: readonly unknown[] = [0],
+  isAccepted: Verdict = (status) => status === 0,
 ): Promise<void> {
   const program = bed.access.command(args, 'peer', { NODE_OPTIONS: bed.heapFlag });
   const status = await program.closed;
   const output = `${program.stdout}${program.stderr}`;
-  assert.ok(statuses.includes(status), `${args.join(' ')} ended with ${status}: ${output}`);
+  assert.ok(isAccepted(status, output), `${args.join(' ')} ended with ${status}: ${output}`);
 }
