@@ -6,6 +6,8 @@ import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../l
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { health } from '../support/health.js';
+import { callXml, postBody } from '../support/http.js';
+import { RawGrpc } from '../support/rawGrpc.js';
 
 const MIB = 1024 * 1024;
 const NO_LIMIT = ['--state-bytes-max', String(1024 * MIB)];
@@ -39,6 +41,13 @@ describe('a server with a small heap', function () {
       if (refusal !== undefined) return refusal;
       expect(await send(reader, 'GET', `k${count}`)).to.equal(undefined);
     }
+  }
+
+  /** Fills the heap of a single server with its state alone. */
+  async function fillHeap(value: string): Promise<void> {
+    await keep('--keys', '0');
+    const staysFull = async () => (await fill(0, 0, value)).includes('delete keys');
+    await until('the heap stays full', staysFull, LONG_TIMEOUT_MS);
   }
 
   async function metric(id: number, name: string): Promise<number> {
@@ -86,13 +95,8 @@ describe('a server with a small heap', function () {
 
   it('keeps refusing without harm, and finds room after deletes without further writes', async () => {
     ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags: NO_LIMIT, env: heapOf(128) }));
-    await keep('--keys', '0');
     const value = 'x'.repeat(100_000);
-    await until(
-      'the heap stays full',
-      async () => (await fill(0, 0, value)).includes('delete keys'),
-      LONG_TIMEOUT_MS,
-    );
+    await fillHeap(value);
     // Refused commands must not pile up: these would take the whole heap.
     for (let count = 0; count < 700; count += 1) await send(0, 'PUT', `more${count}`, value);
     const backup = await fetch(url(0, '/admin/backup?level_max=1000'));
@@ -103,13 +107,8 @@ describe('a server with a small heap', function () {
 
   it('survives overwrites, and finds room after deletes, without a data directory', async () => {
     ({ cluster } = await Cluster.startWithLeader(1, { flags: NO_LIMIT, env: heapOf(128) }));
-    await keep('--keys', '0');
     const value = 'x'.repeat(100_000);
-    await until(
-      'the heap stays full',
-      async () => (await fill(0, 0, value)).includes('delete keys'),
-      LONG_TIMEOUT_MS,
-    );
+    await fillHeap(value);
     for (let key = 0; key < 100; key += 1) await untilAccepted(0, `k${key}`, value);
     for (let key = 0; key < 200; key += 1) expect(await send(0, 'DELETE', `k${key}`)).to.equal(undefined);
     await untilAccepted(0, 'new', value);
@@ -122,10 +121,14 @@ describe('a server with a small heap', function () {
       return (await fetch(url(0, path), { method: 'POST', headers, body: JSON.stringify(body) })).text();
     };
     const value = 'x'.repeat(MIB);
+    const grpc = new RawGrpc(cluster.port(0));
+    const hashes = `<array><data>${`<value>${'a'.repeat(64)}</value>`.repeat(30_000)}</data></array>`;
     for (const write of [
       () => send(0, 'PUT', 'k', value.repeat(7)),
       () => send(0, 'PUT', 'k', value),
       () => post('/v3/kv/put', { key: btoa('k'), value: btoa(value) }),
+      () => grpc.call('KV/Put', { key: Buffer.from('k'), value: Buffer.alloc(MIB, 0xff) }),
+      () => postBody(cluster.port(0), callXml('surfstore.updatefile', 'f', '<int>1</int>', hashes)),
     ])
       await Promise.all(Array.from({ length: 30 }, write));
     const steps = [{ key: 'objects', value: Array(1_500_000).fill({}) }];

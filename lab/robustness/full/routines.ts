@@ -13,12 +13,15 @@ const PAUSE_MS_MAX = 3_000;
 const HEALTH_STATUSES: readonly unknown[] = [0, 1, 3];
 /** During a change of the members, the cluster file lists other servers than the cluster has. */
 const OTHER_MEMBERS = /^not judged: the cluster file /m;
+const MEMBER_FAULTS = ['add', 'remove', 'move'];
 
 type Verdict = (status: unknown, output: string) => boolean;
 
 /** `health` makes every server run its restart check. */
 export function startHealthChecks(bed: Testbed, prng: Prng): Load {
-  const isTrue: Verdict = (status, output) => HEALTH_STATUSES.includes(status) || OTHER_MEMBERS.test(output);
+  const changesMembers = bed.plan.faults.some((name) => MEMBER_FAULTS.includes(name));
+  const isTrue: Verdict = (status, output) =>
+    HEALTH_STATUSES.includes(status) || (changesMembers && OTHER_MEMBERS.test(output));
   return repeat(bed, prng, () => runCommand(bed, ['health', bed.cluster.configFile], isTrue));
 }
 

@@ -128,7 +128,9 @@ export class MemoryLimit {
     // While a snapshot is loaded, the heap holds a second state for a short time, and the account lacks it.
     if (this.node?.isLoadingSnapshot === true) return;
     guard.check();
-    const measuredMax = state.bytes + state.historyBytes + guard.headroomBytes;
+    const dataBytes = state.bytes + state.historyBytes;
+    this.peakBytes = Math.max(this.peakBytes, dataBytes);
+    const measuredMax = dataBytes + guard.headroomBytes;
     const dataBytesMax = Math.max(0, Math.floor(Math.min(account.dataBytesMax, measuredMax)));
     const isPinning = guard.isFull && account.pinnedBytes >= PINNED_SHARE * heap.bytesMax;
     const full = isPinning || this.needsSnapshot() ? 'pinned' : 'data';
@@ -138,13 +140,8 @@ export class MemoryLimit {
 
   /** The heap that requests may take while they are served. @param outsideBytes the buffers that are not on the heap */
   computeRoom(outsideBytes: number): number {
-    const { bytesMax } = this.parts.heap;
-    const usedBytes = (this.account.bytes - outsideBytes) * (1 + this.account.paddingShare);
-    const freeBytes = Math.min(
-      REQUESTS_UP_TO_SHARE * bytesMax - usedBytes,
-      this.guard.headroomBytes + outsideBytes,
-    );
-    return Math.max(REQUESTS_SHARE_MIN * bytesMax, freeBytes);
+    const freeBytes = this.freeBytesBelow(REQUESTS_UP_TO_SHARE, outsideBytes);
+    return Math.max(REQUESTS_SHARE_MIN * this.parts.heap.bytesMax, freeBytes);
   }
 
   /** Starts a snapshot if the heap needs the memory that it would free. Call periodically, outside the node's steps. */
@@ -177,9 +174,8 @@ export class MemoryLimit {
   private needsSnapshot(): boolean {
     const { state, heap, isDurable } = this.parts;
     if (isDurable) return false;
-    const dataBytes = state.bytes + state.historyBytes;
-    this.peakBytes = Math.max(this.peakBytes, dataBytes);
-    const freedShare = ((this.node?.bytesSinceSnapshot ?? 0) + this.peakBytes - dataBytes) / heap.bytesMax;
+    const removedBytes = Math.max(0, this.peakBytes - state.bytes - state.historyBytes);
+    const freedShare = ((this.node?.bytesSinceSnapshot ?? 0) + removedBytes) / heap.bytesMax;
     if (this.guard.isFull) return freedShare >= PINNED_SHARE;
     const usedShare = this.guard.measuredBytes / heap.bytesMax;
     return usedShare >= EARLY_SNAPSHOT.usedShare && freedShare >= EARLY_SNAPSHOT.freedShare;
@@ -187,11 +183,15 @@ export class MemoryLimit {
 
   /** The cache of decoded commands also keeps the refused ones, so it gets only memory that nothing else needs. */
   private get decodedCharsMax(): number {
+    const freeBytes = this.guard.isFull ? 0 : this.freeBytesBelow(DECODED_UP_TO_SHARE);
+    return Math.max(DECODED_SHARE_MIN * this.parts.heap.bytesMax, freeBytes) / DECODED_BYTES_PER_CHAR;
+  }
+
+  /** What can be added until the account reaches this share of the heap, or the measured heap becomes short. */
+  private freeBytesBelow(share: number, outsideBytes = 0): number {
     const { account, guard } = this;
-    const { bytesMax } = this.parts.heap;
-    const paddedBytes = account.bytes * (1 + account.paddingShare);
-    const freeBytes = Math.min(DECODED_UP_TO_SHARE * bytesMax - paddedBytes, guard.headroomBytes);
-    return Math.max(DECODED_SHARE_MIN * bytesMax, guard.isFull ? 0 : freeBytes) / DECODED_BYTES_PER_CHAR;
+    const paddedBytes = (account.bytes - outsideBytes) * (1 + account.paddingShare);
+    return Math.min(share * this.parts.heap.bytesMax - paddedBytes, guard.headroomBytes + outsideBytes);
   }
 
   /** Followers and clients recognize these texts: see `classifyRefusal`. */

@@ -19,6 +19,7 @@ import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
 import { ElectionLog } from './electionLog.js';
 import type { MemoryLimit } from './memoryLimit.js';
 import { MembershipLog } from './membershipLog.js';
+import { snapshotChunkChars } from './snapshotChunkSize.js';
 import { SlowDisks } from './slowDisks.js';
 import { generateId } from '../storage/dataDirectory.js';
 import { ChecksumComparison } from './checksumComparison.js';
@@ -72,9 +73,6 @@ const REPORT_MS_MAX = 10 * 60 * 1000;
 
 /** When the leader is lost, followers campaign in consecutive slots of this length. An election takes less than one. */
 const TURN_MS = 40;
-
-/** The size of a snapshot chunk in UTF-16 code units. Processing one takes less than a millisecond. */
-const SNAPSHOT_CHUNK_CHARS = 32_768;
 
 /** Capacity of the trace buffer: enough for hours of normal operation, or minutes of elections. */
 const TRACED_EVENTS_MAX = 1_000;
@@ -149,7 +147,9 @@ export function buildReplica(
       get bytesMax() {
         return stored.snapshotBytes();
       },
-      chunkChars: SNAPSHOT_CHUNK_CHARS,
+      get chunkChars() {
+        return snapshotChunkChars(state.bytes + state.historyBytes);
+      },
     },
     generateId,
     randomElectionTicks: () => randomInt(options.electionMinMs / options.tickMs, raft.electionMaxTicks + 1),

@@ -68,7 +68,7 @@ export class GatewayExchange implements Exchange {
       listener.readable();
     };
     if ((headers['content-length'] ?? headers['transfer-encoding']) === undefined) take(Buffer.alloc(0));
-    else call.readBody({ bytesMax, format: this.isStream ? undefined : 'json' }, take);
+    else call.readBody({ bytesMax, format: this.isStream ? 'value' : 'json' }, take);
   }
 
   read(bytesMax: number): Buffer | undefined {
