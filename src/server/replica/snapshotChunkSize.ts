@@ -1,4 +1,4 @@
-/** In UTF-16 code units. Processing the smallest chunk takes less than a millisecond, and the largest about ten. */
+/** In UTF-16 code units. Processing a chunk of the smallest size takes less than a millisecond. */
 const CHARS_MIN = 32 * 1024;
 const CHARS_MAX = 512 * 1024;
 /** A follower gets one chunk per round trip, so the chunks of a large state grow in size rather than in number. */
