@@ -3,7 +3,7 @@ import type { SnapshotChunks } from '../raft/types.js';
 import type { Sliced } from '../wire/slices/sliced.js';
 
 /** The number of slices of a long chunk that are processed per event-loop iteration: a few milliseconds of work. */
-const SLICES_PER_TURN = 4;
+export const SLICES_PER_TURN = 4;
 
 export function advance<Result>(work: Sliced<Result>): IteratorResult<undefined, Result> {
   let slice = work.next();

@@ -6,7 +6,7 @@ import type { StateMachine, SnapshotReader } from './stateMachine.js';
 import type { Storage, StoredState, StreamedSnapshot } from './storage.js';
 import { type Defer, inPieces } from './clock.js';
 import type { NodeListener } from './listener.js';
-import { advance, ReencodedChunks } from './snapshotChunks.js';
+import { advance, ReencodedChunks, SLICES_PER_TURN } from './snapshotChunks.js';
 import { SnapshotLoading, SnapshotReceiver } from './snapshotReceiver.js';
 
 /** The parts of a node that snapshots use. */
@@ -290,12 +290,14 @@ function* nextChunk(reader: SnapshotReader): Sliced<string | undefined> {
   return reader.nextInSlices === undefined ? reader.next().value : yield* reader.nextInSlices();
 }
 
-/** Pauses only within long chunks, because the storage pauses for each of its writes. */
+/** Pauses only for chunks that take long to encode, because the storage pauses for each of its writes. */
 async function* chunksOf(reader: SnapshotReader, defer: Defer): AsyncIterable<string> {
-  for (let reading = nextChunk(reader); ;) {
-    const step = advance(reading);
-    if (step.done !== true) await new Promise<void>((resolve) => defer(resolve));
-    else if (step.value === undefined) return;
+  for (let reading = nextChunk(reader), slices = 0; ;) {
+    const step = reading.next();
+    if (step.done !== true) {
+      slices += 1;
+      if (slices % SLICES_PER_TURN === 0) await new Promise<void>((resolve) => defer(resolve));
+    } else if (step.value === undefined) return;
     else {
       yield step.value;
       reading = nextChunk(reader);

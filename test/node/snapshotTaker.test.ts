@@ -4,6 +4,7 @@ import { entryBytes } from '../../src/raft/log.js';
 import type { Entry, Snapshot } from '../../src/raft/types.js';
 import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
+import { ChunkReader, recordsOf } from '../../src/server/stateMachine/stateMachine.js';
 import { ManualDefer } from '../support/manualParts.js';
 import { viewsKept } from '../support/viewsKept.js';
 
@@ -207,6 +208,36 @@ describe('snapshot taker', () => {
       bench.turns.workAll();
       expect(bench.takenUpTo).to.deep.equal([10]);
     });
+  });
+
+  it('pauses while it streams short packed records, and so does their reader', async () => {
+    const records = Array.from({ length: 1_000 }, () => '\0'.repeat(1_024));
+    let [read, readAtPause, readPerTurnMax] = [0, 0, 0];
+    const source = { next: () => ({ done: read >= records.length, value: records[read++] }) };
+    const chunks: string[] = [];
+    const defer = (work: () => void) => {
+      readPerTurnMax = Math.max(readPerTurnMax, read - readAtPause);
+      readAtPause = read;
+      const immediate = setImmediate(work);
+      return () => clearImmediate(immediate);
+    };
+    const streamed = await new Promise<AsyncIterable<string> | Iterable<string>>((resolve) => {
+      const state = { snapshot: (chunkChars: number) => new ChunkReader(source, chunkChars, true) };
+      const policy = { entriesMax: 1, bytesMax: Infinity, chunkChars: 16 * 1_024 };
+      const taker = new SnapshotTaker(
+        policy,
+        state,
+        defer,
+        () => undefined,
+        (snapshot) => resolve(snapshot.chunks),
+      );
+      taker.note(update(1));
+      taker.takeIfDue(update(1));
+    });
+    for await (const chunk of streamed) chunks.push(chunk);
+    expect(chunks.flatMap((chunk) => JSON.parse(chunk) as unknown[])).to.have.length(records.length);
+    expect(readPerTurnMax).to.be.within(1, 25);
+    expect([...recordsOf(chunks[0] ?? '')]).to.have.length(1);
   });
 
   it('takes none when there is no limit', () => {

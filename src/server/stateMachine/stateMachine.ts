@@ -1,6 +1,6 @@
 import { packJson, unpackJson, writeUnlessEscaped } from '../../wire/slices/packedJson.js';
 import { parseJson } from '../../wire/slices/parseJson.js';
-import { completed, type Sliced } from '../../wire/slices/sliced.js';
+import { completed, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
 import { writeJson } from '../../wire/slices/writeJson.js';
 import type { FrozenView } from './copyOnWriteMap.js';
 import type { SnapshotReader } from '../../node/stateMachine.js';
@@ -90,6 +90,9 @@ interface ReadRecord {
   readonly isPacked: boolean;
 }
 
+/** Packing or unpacking this much text takes about as long as a slice of plain text. */
+const PACKED_SLICE_CHARS = SLICE_CHARS / 8;
+
 /** Combines records into chunks: JSON arrays. There is always at least one chunk, possibly empty. */
 export class ChunkReader implements SnapshotReader {
   private isFirst = true;
@@ -97,6 +100,7 @@ export class ChunkReader implements SnapshotReader {
   private waiting: ReadRecord | undefined;
   private lastRecords: readonly unknown[] = [];
   private lastHasPacked = false;
+  private packedChars = 0;
 
   /**
    * @param records their `return` is called when the reading ends early
@@ -157,11 +161,14 @@ export class ChunkReader implements SnapshotReader {
     if (step.done === true) return undefined;
     const record: unknown = step.value;
     const plain = yield* this.mayPack ? writeUnlessEscaped(record) : writeJson(record);
-    return {
-      record,
-      text: plain ?? `{"packed":"${yield* packJson(record)}"}`,
-      isPacked: plain === undefined,
-    };
+    if (plain !== undefined) return { record, text: plain, isPacked: false };
+    const packed = yield* packJson(record);
+    this.packedChars += packed.length;
+    if (this.packedChars >= PACKED_SLICE_CHARS) {
+      this.packedChars = 0;
+      yield;
+    }
+    return { record, text: `{"packed":"${packed}"}`, isPacked: true };
   }
 }
 
@@ -173,9 +180,14 @@ export class ChunkReader implements SnapshotReader {
 export function* recordsOf(chunk: string): Sliced<readonly unknown[]> {
   const records = yield* parse(parseJson(chunk));
   if (!Array.isArray(records)) throw new SnapshotError('a chunk of the snapshot is not an array');
-  for (let at = 0; at < records.length; at += 1) {
+  for (let at = 0, packedChars = 0; at < records.length; at += 1) {
     const packed = (records[at] as { readonly packed?: unknown } | null)?.packed;
-    if (typeof packed === 'string') records[at] = yield* parse(unpackJson(packed));
+    if (typeof packed !== 'string') continue;
+    records[at] = yield* parse(unpackJson(packed));
+    packedChars += packed.length;
+    if (packedChars < PACKED_SLICE_CHARS) continue;
+    packedChars = 0;
+    yield;
   }
   return records as readonly unknown[];
 }
