@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { stopEverything, writeClusterFile } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
-import { cleanUp, newFolder, SavedServer } from './savedServer.js';
+import { cleanUp, newFolder, SavedServer } from '../backup/savedServer.js';
 
 const HEAP_MIB = 48;
 
