@@ -8,7 +8,7 @@ import type { GradeResult } from '../../../chaos/grade/result.js';
 import { stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
 import { Program, root } from '../../../lab/cluster/program.js';
 import { until } from '../../../lab/cluster/waiting.js';
-import { subjects } from './matrix.js';
+import { listServers, subjects } from './matrix.js';
 
 const main = join(root, 'dist', 'chaos', 'grade', 'main.js');
 const servers = join(root, 'test', 'chaos', 'grade', 'servers');
@@ -76,14 +76,9 @@ describe('grade: the grader', function () {
   after(stopEverything);
 
   it('has an expected failing assertion for each broken server', () => {
-    const listed = (file: string): string[] =>
-      execFileSync('python3', [join(servers, file), '--list'], { encoding: 'utf8' })
-        .trim()
-        .split('\n');
     const names = [
-      ...listed('variants.py'),
-      ...listed('hurried.py'),
-      ...listed('keys_variants.py').map((name) => `keys:${name}`),
+      ...['variants.py', 'hurried.py', 'mistakes.py'].flatMap(listServers),
+      ...listServers('keys_variants.py').map((name) => `keys:${name}`),
     ];
     const broken = Object.entries(subjects).filter(([, { expected }]) => expected.length > 0);
     expect(names).to.have.members(broken.map(([name]) => name));

@@ -1,3 +1,5 @@
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
 import type { AssignmentName } from '../../../chaos/grade/assertions/assertion.js';
 import type { GradeResult } from '../../../chaos/grade/result.js';
 
@@ -53,6 +55,16 @@ const hurried: Expectations = {
   'forgets-at-crash': ['keeps-all'],
 };
 
+/** The names of the servers in a script of `servers`. */
+export function listServers(file: string): string[] {
+  const script = join(import.meta.dirname, 'servers', file);
+  return execFileSync('python3', ['-B', script, '--list'], { encoding: 'utf8' }).trim().split('\n');
+}
+
+/** Breaches of the safety rules of Raft, as DESIGN/MISTAKE. Each must be proved by a wrong answer. */
+export const mistakes = listServers('mistakes.py');
+const wrongAnswers = ['nothing-lost', 'linearizable', 'old-terms', 'replicas-equal'];
+
 /** Servers whose only fault endangers no data. */
 const minor: readonly string[] = [
   'term-grows-while-crashed',
@@ -100,9 +112,11 @@ const ours = 'node dist/src/cli/main.js server {config} {id}';
 /** By name. */
 export const subjects: Readonly<Record<string, Subject>> = {
   honest: right('surfstore', 'python3 test/chaos/grade/servers/honest.py {config} {id}'),
-  'without-empty-entry': right(
-    'surfstore',
-    'python3 test/chaos/grade/servers/without_empty_entry.py {config} {id}',
+  ...Object.fromEntries(
+    ['without-empty-entry', 'small-batches', 'paused-timer', 'long-timeouts'].map((name) => [
+      name,
+      right('surfstore', `python3 test/chaos/grade/servers/designs.py ${name} {config} {id}`),
+    ]),
   ),
   // The others are reached through counting proxies, so that each server has another config file.
   ours: right('surfstore', ours),
@@ -112,6 +126,7 @@ export const subjects: Readonly<Record<string, Subject>> = {
   ...Object.fromEntries([
     ...broken('surfstore', 'variants.py', surfstore),
     ...broken('surfstore', 'hurried.py', hurried),
+    ...broken('surfstore', 'mistakes.py', Object.fromEntries(mistakes.map((name) => [name, wrongAnswers]))),
     ...broken('keys', 'keys_variants.py', keys),
   ]),
 };

@@ -3,16 +3,19 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { durationText, type GradeResult } from '../../../chaos/grade/result.js';
-import { rankingProblems, subjects } from './matrix.js';
+import { Prng } from '../../../lab/sim/prng.js';
+import { mistakes, rankingProblems, subjects } from './matrix.js';
 
 // Grades the servers of test/chaos/grade/servers and ours. Reports whether each broken server failed an expected
 // assertion, whether the correct ones got the full score, and, without --quick, whether grave faults cost more than
 // minor ones.
 //
-//   npm run grade-matrix -- [--quick] [--parallel N] [--runs N] [--spin N] [--budget TIME] [NAME...]
+//   npm run grade-matrix -- [--quick] [--parallel N] [--runs N] [--spin N] [--budget TIME] [--seed N]
+//     [--mistakes N] [NAME...]
 //
 // With --quick, a broken server is checked only against the assertions that are expected to fail. --spin keeps N
 // processes busy meanwhile. A machine that stalls now and then needs a larger --budget, since steps are repeated.
+// --mistakes adds a sample of mistakes.py to the names. The seed picks it, and is the grader's seed in the first run.
 
 const root = join(import.meta.dirname, '..', '..', '..');
 const main = join(root, 'dist', 'chaos', 'grade', 'main.js');
@@ -38,7 +41,9 @@ const parallel = Number(optionOf('--parallel') ?? 1);
 const runs = Number(optionOf('--runs') ?? 1);
 const spinning = Number(optionOf('--spin') ?? 0);
 const budget = optionOf('--budget') ?? '4m';
-const named = process.argv.slice(2).filter((word) => !/^(--|\d)/.test(word));
+const seed = Number(optionOf('--seed') ?? 1);
+const sample = new Prng(seed).shuffle(mistakes).slice(0, Number(optionOf('--mistakes') ?? 0));
+const named = [...process.argv.slice(2).filter((word) => !/^(--|\d)/.test(word)), ...sample];
 const variants = named.length > 0 ? named : Object.keys(subjects);
 const out = mkdtempSync(join(tmpdir(), 'surfstore-matrix-'));
 const fullRuns: GradeResult[] = [];
@@ -48,9 +53,9 @@ async function grade({ variant, run }: Plan): Promise<Line> {
   const subject = subjects[variant];
   if (subject === undefined) throw new Error(`there is no server ${variant}`);
   const { assignment, start, expected } = subject;
-  const folder = join(out, `${variant.replace(':', '-')}-${run}`);
+  const folder = join(out, `${variant.replace(/[:/]/, '-')}-${run}`);
   const only = isQuick && expected.length > 0 ? ['--only', expected.join(',')] : [];
-  const flags = ['--cwd', root, '--out', folder, '--budget', budget, ...only];
+  const flags = ['--cwd', root, '--out', folder, '--budget', budget, '--seed', String(seed + run), ...only];
   const args = [main, '--assignment', assignment, '--start', start, ...flags];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   await new Promise((resolve) => child.once('exit', resolve));
@@ -89,6 +94,7 @@ const spinners = Array.from({ length: spinning }, () =>
   spawn(process.execPath, ['-e', 'for (;;);'], { stdio: 'ignore' }),
 );
 process.once('exit', () => spinners.forEach((spinner) => spinner.kill('SIGKILL')));
+process.stdout.write(`seed ${seed}; results in ${out}\n`);
 await Promise.all(Array.from({ length: parallel }, work));
 for (const spinner of spinners) spinner.kill('SIGKILL');
 writeFileSync(join(out, 'matrix.json'), `${JSON.stringify(lines, null, 2)}\n`);

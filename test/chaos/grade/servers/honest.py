@@ -2,7 +2,7 @@
 
     python3 honest.py CONFIG ID
 
-Each rule that a broken server forgets is a method of its own, so that `variants.py` can replace it.
+Each rule that a broken server forgets is a method of its own, so that `variants.py` and `mistakes.py` can replace it.
 """
 
 import random
@@ -83,6 +83,33 @@ class Raft:
         """Only an entry of the own term is committed by counting (paper 5.4.2)."""
         return self.log[index][0] == self.term
 
+    def may_vote_for(self, candidate):
+        return self.voted_for in (None, candidate)
+
+    def is_up_to_date(self, last_index, last_term):
+        """Whether a candidate's log is at least as up to date as this server's (paper 5.4.1)."""
+        return (last_term, last_index) >= (self.log[-1][0], len(self.log) - 1)
+
+    def has_entry(self, index, term):
+        return index < len(self.log) and self.log[index][0] == term
+
+    def store(self, before, entries):
+        """An entry that conflicts with a new one is deleted, with all that follow it."""
+        for index, (term, operation) in enumerate(entries, before + 1):
+            if not self.has_entry(index, term):
+                self.log[index:] = [(term, operation)]
+
+    def follow_commit(self, commit, checked):
+        """Entries after `checked` may differ from the leader's."""
+        self.commit_to(min(commit, checked))
+
+    def entries_after(self, index):
+        return self.log[index + 1 :]
+
+    def retry_index(self, rejected):
+        """Where the leader should go on after a rejected append."""
+        return min(len(self.log), rejected)
+
     def on_lead(self):
         """An entry of the own term commits those of earlier terms."""
         self.log.append((self.term, None))
@@ -151,7 +178,7 @@ class Raft:
                 while not (self.sends() and (self.has_news(peer) or time.monotonic() >= due)):
                     self.changed.wait(max(0.005, due - time.monotonic()) if self.sends() else None)
                 before = self.next[peer] - 1
-                entries = [list(entry) for entry in self.log[before + 1 :]]
+                entries = [list(entry) for entry in self.entries_after(before)]
                 request = (self.term, self.id, before, self.log[before][0], entries, self.commit)
             sent_at = time.monotonic()
             reply = self.call(peer, "appendEntries", request)
@@ -208,14 +235,10 @@ class Raft:
                 return [self.term, False, 0]
             self.step_down(term)
             self.hears_leader()
-            if before >= len(self.log) or self.log[before][0] != before_term:
-                return [self.term, False, min(len(self.log), before)]
-            for index, entry in enumerate(entries, before + 1):
-                if index < len(self.log) and self.log[index][0] != entry[0]:
-                    del self.log[index:]
-                if index >= len(self.log):
-                    self.log.append((entry[0], entry[1]))
-            self.commit_to(min(commit, before + len(entries)))
+            if not self.has_entry(before, before_term):
+                return [self.term, False, self.retry_index(before)]
+            self.store(before, entries)
+            self.follow_commit(commit, before + len(entries))
             return [self.term, True, 0]
 
     def hears_leader(self):
@@ -227,8 +250,7 @@ class Raft:
                 raise Fault(2, "isCrashed")
             if term > self.term:
                 self.step_down(term)
-            up_to_date = (last_term, last_index) >= (self.log[-1][0], len(self.log) - 1)
-            granted = term == self.term and self.voted_for in (None, candidate) and up_to_date
+            granted = term == self.term and self.may_vote_for(candidate) and self.is_up_to_date(last_index, last_term)
             if granted:
                 self.voted_for = candidate
                 self.rest()
@@ -248,16 +270,23 @@ class Raft:
         """Appends an operation and waits, as long as it takes, until a majority knows that it is committed."""
         with self.lock:
             self.check_leads()
-            term, index = self.term, len(self.log)
-            self.log.append((term, operation))
+            self.log.append((self.term, operation))
             self.advance_commit()
             self.changed.notify_all()
-            while not self.is_done(index, term):
-                self.changed.wait()
-                self.check_leads()
-                if term != self.term:
-                    raise Fault(4, "steppedDown: another leader decides what becomes of it")
-            return self.answers.pop(index, True)
+            return self.await_answer(len(self.log) - 1)
+
+    def await_answer(self, index):
+        self.lead_until(lambda: self.is_done(index))
+        return self.answers.pop(index, True)
+
+    def lead_until(self, condition):
+        """Waits for the condition, and ends in a fault when this server stops leading."""
+        term = self.term
+        while not condition():
+            self.changed.wait()
+            self.check_leads()
+            if term != self.term:
+                raise Fault(4, "steppedDown: another leader decides what becomes of it")
 
     def check_leads(self):
         if self.crashed:
@@ -265,7 +294,7 @@ class Raft:
         if self.role != "leader":
             raise Fault(1, "notLeader")
 
-    def is_done(self, index, term):
+    def is_done(self, index):
         """Whether a majority knows that the entry is committed."""
         knowing = 1 + sum(self.told[peer] >= index for peer in self.peers)
         return self.applied >= index and knowing >= self.majority()

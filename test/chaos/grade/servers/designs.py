@@ -1,0 +1,114 @@
+"""Correct servers of different designs, which the grader must never accuse.
+
+    python3 designs.py DESIGN CONFIG ID
+"""
+
+import random
+import sys
+import time
+
+from honest import Raft
+
+
+class WithoutEmptyEntry(Raft):
+    """Its leaders append no empty entry, so that figure 8 of the paper can arise."""
+
+    def on_lead(self):
+        pass
+
+
+class SmallBatches(WithoutEmptyEntry):
+    """Differs from `honest.py` wherever the paper leaves a choice.
+
+    Its timeouts are short, and it sends two entries at a time. It answers as soon as an entry is committed, which the
+    followers learn from the next heartbeat. Reads do not go through the log (paper, section 8).
+    """
+
+    def __init__(self, config, own_id):
+        super().__init__(config, own_id)
+        self.read_at = 0.0
+        self.sent_at = {peer: 0.0 for peer in self.peers}
+        self.confirmed_at = dict(self.sent_at)  # when the last append that a peer answered in this term was sent
+
+    def election_timeout(self):
+        return random.uniform(0.35, 0.7)
+
+    def heartbeat_s(self):
+        return 0.1
+
+    def entries_after(self, index):
+        return self.log[index + 1 : index + 3]
+
+    def retry_index(self, rejected):
+        """Skips the whole conflicting term (paper, end of 5.3)."""
+        if rejected >= len(self.log):
+            return len(self.log)
+        return [term for term, _ in self.log].index(self.log[rejected][0])
+
+    def has_news(self, peer):
+        return self.next[peer] < len(self.log) or self.confirmed_at[peer] < self.read_at
+
+    def call(self, peer, method, request):
+        if method == "appendEntries":
+            time.sleep(max(0, self.sent_at[peer] + 0.04 - time.monotonic()))
+            self.sent_at[peer] = time.monotonic()
+            if self.crashed:
+                return None
+        return super().call(peer, method, request)
+
+    def on_append_reply(self, peer, request, reply):
+        super().on_append_reply(peer, request, reply)
+        if request[0] == reply[0] == self.term:
+            self.confirmed_at[peer] = self.sent_at[peer]
+            self.changed.notify_all()
+
+    def is_done(self, index):
+        return self.applied >= index
+
+    def knows_commit_index(self):
+        return self.log[self.commit][0] == self.term
+
+    def get_file_info_map(self):
+        with self.lock:
+            self.check_leads()
+            if not self.knows_commit_index():
+                self.propose(None)
+            since = self.read_at = time.monotonic()
+            self.changed.notify_all()
+            self.lead_until(lambda: 1 + sum(at >= since for at in self.confirmed_at.values()) >= self.majority())
+            return self.apply(["map"])
+
+
+class PausedTimer(Raft):
+    """Its election timer stands still while it is crashed, so crashing it does not keep it from campaigning."""
+
+    def crash(self):
+        with self.lock:
+            if not self.crashed:
+                self.left_s = self.election_timeout() if self.role == "leader" else self.timeout_at - time.monotonic()
+            return super().crash()
+
+    def restore(self):
+        with self.lock:
+            if self.crashed:
+                self.crashed, self.timeout_at = False, time.monotonic() + self.left_s
+            return True
+
+
+class LongTimeouts(Raft):
+    """Takes nearly all of the five seconds that the assignment allows for an election."""
+
+    def election_timeout(self):
+        return random.uniform(3.0, 4.5)
+
+
+DESIGNS = {
+    "honest": Raft,
+    "without-empty-entry": WithoutEmptyEntry,
+    "small-batches": SmallBatches,
+    "paused-timer": PausedTimer,
+    "long-timeouts": LongTimeouts,
+}
+
+if __name__ == "__main__":
+    DESIGNS[sys.argv[1]](sys.argv[2], int(sys.argv[3])).run()
