@@ -143,7 +143,7 @@ interface BestRun {
 /** Runs until the score is full, the number of runs is reached, or the budget is too short for another one. */
 async function bestRun(options: GradingOptions, bestOf: number, listener: GradingListener): Promise<BestRun> {
   const since = performance.now();
-  const seeds: { seed: number; points: number }[] = [];
+  const seeds: GradeResult['seeds'][number][] = [];
   let found: { readonly best: GradingOutcome; readonly seed: number } | undefined;
   let [longestMs, extraMs] = [0, 0];
   for (let number = 0; number < bestOf; number += 1) {
@@ -153,10 +153,17 @@ async function bestRun(options: GradingOptions, bestOf: number, listener: Gradin
     const seed = options.seed + number;
     const out = number === 0 ? options.out : join(options.out, `run${number + 1}`);
     const extraMsMax = options.extraMsMax - extraMs;
-    const outcome = await runGrading({ ...options, seed, budgetMs, extraMsMax, out }, listener);
+    const laterRuns = bestOf - 1 - number;
+    const outcome = await runGrading({ ...options, seed, budgetMs, extraMsMax, out, laterRuns }, listener);
     extraMs += outcome.extraMs;
-    longestMs = Math.max(longestMs, outcome.durationMs);
-    seeds.push({ seed, points: outcome.score.points });
+    const { durationMs, steering, score } = outcome;
+    // A run without time for steering must not outscore one in which steering has proved a failure.
+    const optionalMs = steering?.hasProvedFailure === false ? steering.durationMs : 0;
+    longestMs = Math.max(longestMs, durationMs - optionalMs);
+    const loss = score.rows.find(
+      ({ assertion, isSafe }) => assertion.id === 'nothing-lost' && isSafe === false,
+    );
+    seeds.push({ seed, points: score.points, ...(loss && { loss: [loss.summary, ...loss.details] }) });
     if (found === undefined || outcome.score.points > found.best.score.points)
       found = { best: outcome, seed };
     if (outcome.score.points >= outcome.score.pointsMax || options.interrupted.aborted) break;

@@ -21,6 +21,8 @@ export interface GradingOptions {
   /** Time lost to stalls of the machine is added to the budget, up to this much. */
   readonly extraMsMax: number;
   readonly seed: number;
+  /** How many runs of `--best-of` may follow this one. */
+  readonly laterRuns?: number;
   readonly limits: IdleLimits;
   readonly consistency: Consistency;
   /** The wire format of servers of JSON messages; undefined: it is detected. */
@@ -43,7 +45,17 @@ export interface GradingListener {
   onStep(title: string): void;
   /** The step is repeated, because the machine stalled for this long while something failed. */
   onRepeat(stallMs: number): void;
+  /** A steered scenario has proved no failure. @param reason why it was not played to its end, if so */
+  onScenario(reason: string | undefined): void;
   onAssertion(assertion: Assertion, result: AssertionResult): void;
+}
+
+/** What became of the steered part of a run. */
+export interface SteeringOutcome {
+  readonly durationMs: number;
+  readonly hasProvedFailure: boolean;
+  /** One line for each scenario that did not arise, or did not fit into the budget. */
+  readonly unmeasured: readonly string[];
 }
 
 /** A cluster of the submission, with what a step needs to know about it. */
@@ -55,6 +67,7 @@ interface ClosableHarness extends Harness {
 export class GradingRun {
   readonly card: Scorecard;
   concurrent: RunRecord | undefined;
+  steering: SteeringOutcome | undefined;
   /** How long the part with one client took; undefined: it has not ended, or there is no such part. */
   oneClientMs: number | undefined;
   private readonly harnesses = new Set<ClosableHarness>();
@@ -155,6 +168,7 @@ export class GradingRun {
   end(reason: string): void {
     this.isOver = true;
     this.stalls.close();
+    for (const harness of this.harnesses) this.card.recordProofs(harness.findProofs?.() ?? []);
     this.card.close(reason);
     for (const { cluster } of this.harnesses) cluster.killNow();
   }

@@ -38,7 +38,12 @@ export interface GradeResult {
   /** The seed of the run that counts. */
   readonly seed: number;
   /** The seeds of all runs, in order: more than one with --best-of, none if it could not be graded. */
-  readonly seeds: readonly { readonly seed: number; readonly points: number }[];
+  readonly seeds: readonly {
+    readonly seed: number;
+    readonly points: number;
+    /** If the run proved the loss of an acknowledged update: a sentence, and the calls that show it. */
+    readonly loss?: readonly string[];
+  }[];
   readonly allowance: number;
   readonly endedEarly: string | null;
   readonly points: number;
@@ -48,6 +53,8 @@ export interface GradeResult {
   readonly rows: readonly Row[];
   /** The report of the part with many clients, beside the result; null: it did not take place. */
   readonly manyClients: string | null;
+  /** The steered scenarios that were not measured, each with its reason. */
+  readonly unmeasured?: readonly string[];
   /** The files into which the servers printed something, beside the result. */
   readonly logs?: readonly string[];
   /** A digest of the names and contents in its folder, if it was graded in a copy. */
@@ -62,6 +69,7 @@ export function resultOf(
     oneClientMs,
     endedEarly,
     concurrent,
+    steering,
   }: Omit<GradingOutcome, 'extraMs' | 'logs'>,
   about: Pick<
     GradeResult,
@@ -91,6 +99,7 @@ export function resultOf(
     caps: score.caps,
     rows: score.rows,
     manyClients: concurrent === undefined ? null : manyClientsIn(about),
+    ...(steering && { unmeasured: steering.unmeasured }),
   };
 }
 
@@ -122,7 +131,27 @@ export function notesOf(result: GradeResult): string[] {
     result.rows.some(({ status }) => status === 'fail') && startFailureOf(result) === undefined;
   const silence =
     hasFailed && result.logs?.length === 0 ? `The servers printed nothing. ${FLUSH_HINT}` : undefined;
-  return [...caps, runsText(result), doubtOf(result), silence].filter((note) => note !== undefined);
+  const unmeasured = (result.unmeasured ?? []).map((line) => `Not measured, which costs nothing: ${line}`);
+  return [...caps, ...runsNotes(result), doubtOf(result), silence, ...unmeasured].filter(
+    (note) => note !== undefined,
+  );
+}
+
+/** The failures, by the points that each costs, including those that it takes from its part through a cap. */
+export function failuresByCost({ rows, parts, caps }: GradeResult): Row[] {
+  const cappedPoints = (id: string): number => {
+    const passed = rows.filter(({ assertion, status }) => assertion.part === id && status === 'pass');
+    return (
+      passed.reduce((sum, row) => sum + row.pointsMax, 0) -
+      (parts.find((part) => part.id === id)?.points ?? 0)
+    );
+  };
+  const costOf = ({ assertion, pointsMax }: Row): number =>
+    caps.reduce(
+      (sum, { unless, part }) => sum + (unless === assertion.id ? cappedPoints(part) : 0),
+      pointsMax,
+    );
+  return rows.filter(({ status }) => status === 'fail').sort((one, other) => costOf(other) - costOf(one));
 }
 
 /** Why no server started, and the most telling line of its log; undefined: one did, or none was tried. */
@@ -138,7 +167,14 @@ export function startFailureOf({ rows }: Pick<GradeResult, 'rows'>): string[] | 
 export function remarksOf({ remarks, mayFollowFrom }: AssertionResult): string[] {
   const lines = remarks.map((remark) => `Remark: ${remark}`);
   if (mayFollowFrom === undefined) return lines;
-  return [...lines, `This may follow from the first failure, ${mayFollowFrom}: fix that first.`];
+  return [...lines, `This may follow from an earlier failure, ${mayFollowFrom}: fix that first.`];
+}
+
+export const RULES_HEADING = 'A breach of one of these rules of the Raft paper could explain it:';
+
+/** The rules that could explain a failure, as the lines of a list. */
+export function rulesOf({ rules = [] }: AssertionResult): string[] {
+  return rules.length === 0 ? [] : [RULES_HEADING, ...rules.map((rule) => `- ${rule}`)];
 }
 
 /** Says that the points are not a score, if only some assertions were tried; undefined otherwise. */
@@ -149,10 +185,18 @@ export function triedText({ rows }: GradeResult): string | undefined {
   return `${tried.length} of ${rows.length} assertions checked: ${held} passed. For a score, run the grader without --only.`;
 }
 
-/** For example "The best of 3 runs: 14.2, 15, 13.8 points."; undefined: there was only one. */
-export function runsText({ seeds }: GradeResult): string | undefined {
-  if (seeds.length < 2) return undefined;
-  return `The best of ${seeds.length} runs counts: ${seeds.map(({ points }) => pointsText(points)).join(', ')} points.`;
+/** The points of all runs, if there were several, and the losses that were proved in those that do not count. */
+export function runsNotes({ seeds, seed: counting }: GradeResult): string[] {
+  if (seeds.length < 2) return [];
+  const losses = seeds.flatMap(({ seed, loss: [summary, ...calls] = [] }, run) =>
+    summary === undefined || seed === counting
+      ? []
+      : `Run ${run + 1} does not count, but it proved that an acknowledged update was lost. ${summary} The calls: ${calls.join('; ')}`,
+  );
+  return [
+    `The best of ${seeds.length} runs counts: ${seeds.map(({ points }) => pointsText(points)).join(', ')} points.`,
+    ...losses,
+  ];
 }
 
 export const statusWords = {

@@ -1,7 +1,7 @@
 import { seconds } from '../format.js';
 import type { RunRecord } from '../../lab/runRecord.js';
 import type { AssignmentName } from './assertions/assertion.js';
-import { GradingRun, type GradingListener, type GradingOptions } from './gradingRun.js';
+import { GradingRun, type GradingListener, type GradingOptions, type SteeringOutcome } from './gradingRun.js';
 import { measureAllowance } from './machine.js';
 import { keysSuite } from './suites/keys.js';
 import { messagesSuite } from './suites/messages.js';
@@ -22,6 +22,8 @@ export interface GradingOutcome {
   readonly endedEarly: string | undefined;
   /** The concurrent part, if it took place. */
   readonly concurrent: RunRecord | undefined;
+  /** The steered part, if it took place. */
+  readonly steering?: SteeringOutcome | undefined;
 }
 
 const suites: Readonly<Record<AssignmentName, (run: GradingRun) => Promise<void>>> = {
@@ -72,6 +74,7 @@ export async function runGrading(
     logs: run.logs,
     endedEarly,
     concurrent: run.concurrent,
+    steering: run.steering,
   };
 }
 

@@ -1,5 +1,6 @@
 import { withSingleStops } from '../format.js';
 import type { Assertion, Cap, RubricPart } from './assertions/assertion.js';
+import { consequences } from './assertions/causes.js';
 import { apportion, hundredthsOf, shareOf } from './hundredths.js';
 import type { Rubric } from './rubric.js';
 
@@ -18,9 +19,6 @@ export function isStallRemark(remark: string): boolean {
   return remark === STALL_REMARK || remark === OLD_STALL_REMARK;
 }
 
-/** A failure of these assertions causes no other failures. */
-const HARMLESS: readonly string[] = ['little-log', 'version-of-missing', 'unknown-method', 'status-form'];
-
 /**
  * The outcome of an assertion. `notReached`: a precondition, such as a leader, was not met, so it earns nothing.
  * `notMeasured`: it cannot be checked, through no fault of the servers, and does not count.
@@ -35,11 +33,22 @@ export interface AssertionResult {
   readonly details: readonly string[];
   /** Behaviour that is tolerated, but could be better. */
   readonly remarks: readonly string[];
-  /** For a failure: the id of the assertion that failed first, if that was another one. It may be the cause. */
+  /** For a failure: the id of the first assertion that failed before it, and that can be its cause. */
   readonly mayFollowFrom?: string;
-  /** For a failure: a call was not served, but no answer was wrong. Caps with `ifFails` do not apply. */
+  /**
+   * For a failure. True: a call was not served, but no answer was wrong, so caps with `ifFails` do not apply. False: an
+   * answer is proved wrong, which no stall of the machine can excuse.
+   */
   readonly isSafe?: boolean;
+  /** For a failure: the rules whose breach could explain it. */
+  readonly rules?: readonly string[];
 }
+
+/** An assertion's result without its remarks. */
+export type Finding = Omit<AssertionResult, 'remarks'>;
+
+/** A failure that no delay can explain, and the assertion that it belongs to. */
+export type Proof = readonly [id: string, finding: Finding];
 
 export interface Row extends AssertionResult {
   readonly assertion: Assertion;
@@ -78,12 +87,22 @@ const NOT_YET: AssertionResult = {
   remarks: [],
 };
 
+function isAsked({ summary }: AssertionResult): boolean {
+  return !summary.startsWith('Not asked for');
+}
+
+function replaces({ status, isSafe }: AssertionResult, before: AssertionResult): boolean {
+  if (status !== 'fail' || before.status === 'fail') return false;
+  return before.status === 'pass' || (isSafe === false && isAsked(before));
+}
+
 /**
- * Collects the results of assertions. The first result of an assertion is final, except that a failure replaces a pass.
+ * Collects the results of assertions. The first result of an assertion is final, except that a failure replaces a pass,
+ * and a proven failure replaces every result but a failure.
  */
 export class Scorecard {
   private readonly results = new Map<string, AssertionResult>();
-  private firstFailure: string | undefined;
+  private readonly failures: string[] = [];
   private isClosed = false;
 
   constructor(
@@ -112,18 +131,24 @@ export class Scorecard {
     if (assertion === undefined) throw new Error(`there is no assertion ${id}`);
     if (this.isClosed) return;
     const before = this.results.get(id);
-    if (before?.status === 'notMeasured') return;
-    if (before !== undefined && !(before.status === 'pass' && result.status === 'fail')) return;
-    const cause = result.status === 'fail' ? this.firstFailure : undefined;
+    if (before !== undefined && !replaces(result, before)) return;
+    const cause = result.status === 'fail' ? this.findEarlierCause(id, result) : undefined;
     const entered = {
       ...result,
       summary: withSingleStops(result.summary),
       remarks: result.remarks.map(withSingleStops),
       ...(cause === undefined ? {} : { mayFollowFrom: cause }),
     };
-    if (result.status === 'fail' && !HARMLESS.includes(id)) this.firstFailure ??= id;
+    if (result.status === 'fail') this.failures.push(id);
     this.results.set(id, entered);
-    if (!result.summary.startsWith('Not asked for')) this.onAssertion(assertion, entered);
+    if (isAsked(result)) this.onAssertion(assertion, entered);
+  }
+
+  /** Records the failures that a history proves, and returns whether any of them is new. */
+  recordProofs(proofs: readonly Proof[]): boolean {
+    const before = this.failures.length;
+    for (const [id, finding] of proofs) this.record(id, { ...finding, remarks: [] });
+    return this.failures.length > before;
   }
 
   /**
@@ -143,6 +168,13 @@ export class Scorecard {
       points: total(({ points }) => points),
       pointsMax: total(({ pointsMax }) => pointsMax),
     };
+  }
+
+  private findEarlierCause(id: string, { isSafe }: AssertionResult): string | undefined {
+    const causes = consequences[this.rubric.assignment.name]
+      .filter(({ are, isDelay }) => are.includes(id) && !(isDelay === true && isSafe === false))
+      .flatMap(({ of }) => of);
+    return this.failures.find((earlier) => causes.includes(earlier));
   }
 
   /** The assertion because of which a cap applies; undefined: it does not. */

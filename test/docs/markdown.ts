@@ -115,7 +115,8 @@ function anchorsOf(page: Page): Set<string> {
 export function brokenLinks(page: Page, pages: readonly Page[]): string[] {
   return withoutBlocks(page).flatMap((line, index) =>
     [...line.replace(/`[^`]*`/g, '').matchAll(/\]\(([^)\s]+)\)/g)].flatMap(([, target = '']) => {
-      if (/^[a-z]+:/.test(target)) return [];
+      // The Raft page exists only after a build, and a test of the guide for students reads its links.
+      if (/^[a-z]+:|dist\/web\/raft\.html#v1\./.test(target)) return [];
       const [path = '', anchor] = target.split('#');
       const file = path === '' ? page.path : normalize(join(dirname(page.path), path));
       const where = `${page.path}:${index + 1}: ${target}`;

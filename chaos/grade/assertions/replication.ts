@@ -158,9 +158,9 @@ export const replicationAssertions: readonly Assertion[] = [
   replication(
     'old-terms',
     0.5,
-    'an entry of an earlier term is not committed by counting its holders',
+    'a version that a server has shown is never lost, even in figure 8',
     'The RAFT paper: Section 1, 2, 4, 5, 8, and 11 are required reading (this is figure 8, section 5.4.2)',
-    '# docs/reference/grader.md describes the six crashes of figure 8',
+    '# repeat the calls above; docs/reference/grader.md describes the six crashes of figure 8',
   ),
   replication(
     'calls-answered',
@@ -174,14 +174,14 @@ export const replicationAssertions: readonly Assertion[] = [
     1,
     'under faults and with many clients all answers fit one order of the operations',
     consistent,
-    '# the report of the concurrent part draws the shortest bad history',
+    '# repeat the calls above; if many clients made them, their report draws the shortest bad history',
   ),
   replication(
     'nothing-lost',
     0.5,
     'under faults no acknowledged update is lost',
     consistent,
-    '# the report of the concurrent part names the update',
+    '# repeat the calls above; docs/course/students.md shows how to decide an election',
   ),
   replication(
     'no-early-answers',

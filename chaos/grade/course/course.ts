@@ -37,6 +37,7 @@ const quiet: GradingListener = {
   onEnclosed: () => undefined,
   onStep: () => undefined,
   onRepeat: () => undefined,
+  onScenario: () => undefined,
   onAssertion: () => undefined,
 };
 

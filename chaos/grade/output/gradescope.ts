@@ -1,4 +1,4 @@
-import { notesOf, pointsText, remarksOf, statusWords, type GradeResult } from '../result.js';
+import { notesOf, pointsText, remarksOf, rulesOf, statusWords, type GradeResult } from '../result.js';
 import type { Row } from '../scorecard.js';
 
 /** Gradescope's `results.json`: https://gradescope-autograders.readthedocs.io/en/latest/specs/ */
@@ -39,7 +39,8 @@ export function gradescopeResults(result: GradeResult): GradescopeResults {
 
 function testOf(row: Row, place: number): GradescopeTest {
   const { assertion, status, summary, details, points, pointsMax } = row;
-  const evidence = status === 'pass' ? [] : [...details, '', `From the assignment: ${assertion.source}`];
+  const evidence =
+    status === 'pass' ? [] : [...details, ...rulesOf(row), '', `From the assignment: ${assertion.source}`];
   return {
     name: assertion.title,
     number: String(place + 1),

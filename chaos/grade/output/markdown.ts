@@ -1,4 +1,12 @@
-import { notesOf, pointsText, remarksOf, statusWords, type GradeResult } from '../result.js';
+import {
+  failuresByCost,
+  notesOf,
+  pointsText,
+  remarksOf,
+  rulesOf,
+  statusWords,
+  type GradeResult,
+} from '../result.js';
 
 /** The result as Markdown, to be sent to a student. */
 export function gradeMarkdown(result: GradeResult): string {
@@ -15,9 +23,10 @@ export function gradeMarkdown(result: GradeResult): string {
       );
     }
   }
-  const failed = rows.filter(({ status }) => status === 'fail');
+  const failed = failuresByCost(result);
   if (failed.length > 0) lines.push('', '## What failed, call by call', '');
-  for (const { assertion, summary, details } of failed) {
+  for (const row of failed) {
+    const { assertion, summary, details } = row;
     lines.push(
       `### Must hold: ${assertion.title}`,
       '',
@@ -27,6 +36,7 @@ export function gradeMarkdown(result: GradeResult): string {
       '',
     );
     if (details.length > 0) lines.push('```text', ...details.map(fenced), '```', '');
+    if (row.rules !== undefined) lines.push(...rulesOf(row), '');
     lines.push('Reproduce it with Python:', '', '```python', result.preamble, assertion.python, '```', '');
   }
   return `${lines.join('\n').trimEnd()}\n`;

@@ -4,9 +4,11 @@ import { colours } from '../../report/styles.js';
 import { markup, trusted, type Markup } from '../../report/markup.js';
 import {
   durationText,
+  failuresByCost,
   notesOf,
   pointsText,
   remarksOf,
+  RULES_HEADING,
   statusWords,
   triedText,
   type GradeResult,
@@ -21,10 +23,7 @@ const order: Readonly<Record<Status, number>> = { fail: 0, notReached: 1, notMea
 /** The report of a submission as one HTML page that needs no network and no other file. */
 export function gradePage(result: GradeResult): string {
   const { name, points, pointsMax, rows, parts, manyClients } = result;
-  const isLater = ({ mayFollowFrom }: Row): number => Number(mayFollowFrom !== undefined);
-  const failed = rows
-    .filter(({ status }) => status === 'fail')
-    .sort((one, other) => isLater(one) - isLater(other));
+  const failed = failuresByCost(result);
   const page = markup`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
@@ -68,7 +67,7 @@ function bar({ title, points, pointsMax }: ScoredPart): Markup {
 
 /** All that a student needs for one mistake. */
 function failureCard(row: Row, { manyClients, preamble }: GradeResult): Markup {
-  const { assertion, summary, details, pointsMax } = row;
+  const { assertion, summary, details, pointsMax, rules } = row;
   const { id, title, source, python } = assertion;
   const calls =
     details.length === 0
@@ -76,7 +75,7 @@ function failureCard(row: Row, { manyClients, preamble }: GradeResult): Markup {
       : markup`<details open><summary>Calls and answers</summary><pre class="calls">${details.join('\n')}</pre></details>`;
   return markup`<article id="${id}"><h3><span class="badge fail">✗ FAIL</span> <span class="must">must hold:</span> ${title} <small>${counted(pointsMax, 'point')}</small></h3>
 <p class="seen">${summary}</p>${remarksOf(row).map((remark) => markup`<p class="remark">${remark}</p>`)}
-${calls}${
+${calls}${rules && markup`<p>${RULES_HEADING}</p><ul>${rules.map((rule) => markup`<li>${rule}</li>`)}</ul>`}${
     manyClients !== null && isOfMany(row)
       ? markup`<p><a href="${manyClients}#bad-history">A timeline of the operations that show this failure</a></p>`
       : undefined
@@ -108,9 +107,9 @@ function logLinks({ logs = [] }: GradeResult): Markup | undefined {
   return markup`<p class="more logs">What the servers printed:${links}</p>`;
 }
 
-/** Those that only the part with many clients decides. */
-function isOfMany({ assertion }: Row): boolean {
-  return ['linearizable', 'no-early-answers'].includes(assertion.id);
+/** Whether the part with many clients draws this failure. A failure with rules was proved by other calls. */
+function isOfMany({ assertion, rules }: Row): boolean {
+  return rules === undefined && ['linearizable', 'no-early-answers'].includes(assertion.id);
 }
 
 function partTable({ id: part, title, points, pointsMax }: ScoredPart, rows: readonly Row[]): Markup {

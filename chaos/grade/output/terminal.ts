@@ -5,10 +5,12 @@ import type { GradingListener } from '../gradingRun.js';
 import {
   doubtOf,
   durationText,
+  failuresByCost,
   notesOf,
   pointsText,
   remarksOf,
-  runsText,
+  rulesOf,
+  runsNotes,
   triedText,
   type GradeResult,
 } from '../result.js';
@@ -53,6 +55,12 @@ export class Terminal implements GradingListener {
     );
   }
 
+  onScenario(reason: string | undefined): void {
+    const status = reason === undefined ? 'pass' : 'notMeasured';
+    const text = reason === undefined ? 'no answer was wrong' : cut(`not measured: ${reason}`);
+    this.line(`  ${coloured(colours[status], signs[status])} ${text}`);
+  }
+
   onAssertion({ id, title }: Assertion, result: AssertionResult): void {
     const { status, summary, details } = result;
     this.line(
@@ -61,10 +69,14 @@ export class Terminal implements GradingListener {
     // An assertion that was not reached often has the reason of the one before.
     if (status !== 'pass' && !(status === 'notReached' && summary === this.reason)) {
       this.indented(summary);
-      for (const line of details.slice(-CALLS_MAX)) this.line(coloured('gray', `      ${cut(line)}`));
+      // The calls of a proof are few, and each is needed.
+      const calls = result.rules === undefined ? details.slice(-CALLS_MAX) : details;
+      for (const line of calls) this.line(coloured('gray', `      ${cut(line)}`));
     }
     this.reason = status === 'notReached' ? summary : undefined;
-    for (const remark of remarksOf(result)) this.indented(remark);
+    // The rules stand with the earlier failure.
+    const rules = result.mayFollowFrom === undefined ? rulesOf(result) : [];
+    for (const remark of [...remarksOf(result), ...rules]) this.indented(remark);
     if (status === 'fail') this.indented(`To check only this assertion: --only ${id}`);
   }
 
@@ -73,18 +85,19 @@ export class Terminal implements GradingListener {
     this.line('');
     const tried = triedText(result);
     if (tried !== undefined) {
-      for (const note of [runsText(result), doubtOf(result)]) if (note !== undefined) this.indented(note);
+      for (const note of [...runsNotes(result), doubtOf(result)]) if (note !== undefined) this.indented(note);
       this.line(`${coloured('bold', tried)}\n\n${files.join('\n')}`);
       return;
     }
     for (const { title, points: earned, pointsMax: most } of result.parts)
       this.line(`${title.padEnd(18)}${pointsText(earned).padStart(6)} of ${pointsText(most)}`);
-    const failed = rows.filter(({ status }) => status === 'fail').length;
+    const failures = failuresByCost(result).map(({ assertion }) => assertion.id);
     const missed = rows.filter(({ status }) => status === 'notReached').length;
     for (const note of notesOf(result)) this.indented(note);
+    if (failures.length > 1) this.indented(`The failures, the most costly first: ${failures.join(', ')}.`);
     this.line(
       coloured('bold', `Score             ${pointsText(points).padStart(6)} of ${pointsText(pointsMax)}`) +
-        `   ${failed} failed, ${missed} not reached, ${rows.length} in all, ${durationText(result)}`,
+        `   ${failures.length} failed, ${missed} not reached, ${rows.length} in all, ${durationText(result)}`,
     );
     this.line(`\n${files.join('\n')}`);
   }

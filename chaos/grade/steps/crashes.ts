@@ -228,7 +228,7 @@ async function survives(
   file: string,
 ): Promise<void> {
   // An entry of the old term may only be committed with the first one of the new term.
-  const other = await next.update(harness.newFile(), 1, ['first of the new leader']);
+  const { reply: other } = await harness.writeAndLook(next, 'first of the new leader');
   const version = await next.version(file);
   const reply = await next.update(file, 2, ['after the crash']);
   const problem =

@@ -3,9 +3,10 @@ import { createFolder, writeRun } from '../../output/files.js';
 import { runChaos } from '../../run.js';
 import type { CheckResult, VerdictName } from '../../../lab/runRecord.js';
 import type { Step as ScenarioStep } from '../../scenarios/scenario.js';
-import type { Consistency } from '../assertions/assertion.js';
 import type { GradingRun } from '../gradingRun.js';
-import type { Finding, Step } from './step.js';
+import { lossRules, rules } from '../history/rules.js';
+import type { Finding } from '../scorecard.js';
+import type { Step } from './step.js';
 
 const CLIENTS = 6;
 const FILES = 3;
@@ -52,15 +53,24 @@ const canFail: Partial<Record<VerdictName, string>> = {
   'blocked calls finish': 'waiting-ends',
 };
 
+/** The failures that rest on wrong answers alone, and not on any deadline. */
+const proofs: Partial<Record<VerdictName, Pick<Finding, 'isSafe' | 'rules'>>> = {
+  linearizable: { isSafe: false },
+  'nothing acknowledged is lost': {
+    isSafe: false,
+    rules: [rules.waitingCalls, rules.checkVersion, ...lossRules],
+  },
+};
+
 /** Many clients under faults, verified by the checks of the chaos monkey. */
 export function manyClients(run: GradingRun): Step {
   return {
     title: 'Many clients under faults',
     assertionIds: Object.values(decides),
     async perform(harness, results) {
-      const { seed, command, interrupted, out, consistency } = run.options;
-      // The linked page belongs to the attempt that counts, which is the last one.
-      run.concurrent = undefined;
+      const { seed, command, interrupted, out } = run.options;
+      // The linked page belongs to the last attempt, unless an earlier one has proved a failure.
+      if (run.concurrent?.checks.some(isProof) !== true) run.concurrent = undefined;
       for (const { id } of harness.subjects) await harness.cluster.start(id);
       await harness.leader();
       const { record } = await runChaos(harness.cluster, {
@@ -86,31 +96,37 @@ export function manyClients(run: GradingRun): Step {
         command,
         interrupted,
       });
-      const folder = join(out, 'many-clients');
-      createFolder(folder);
-      writeRun(folder, record);
-      run.concurrent = record;
+      if (run.concurrent === undefined) {
+        const folder = join(out, 'many-clients');
+        createFolder(folder);
+        writeRun(folder, record);
+        run.concurrent = record;
+      }
       const lastWords = harness.cluster.lastWords();
-      results.recordTogether(
-        new Map(record.checks.flatMap((check) => findingsOf(check, consistency, lastWords))),
-      );
+      results.recordTogether(new Map(record.checks.flatMap((check) => findingsOf(check, lastWords))));
     },
   };
+}
+
+function isProof({ name, verdict }: CheckResult): boolean {
+  return verdict === 'fail' && name in proofs;
 }
 
 /** @param lastWords the ends of the servers' logs, which may show why there was no leader */
 function findingsOf(
   { name, verdict, summary, details }: CheckResult,
-  consistency: Consistency,
   lastWords: readonly string[],
 ): (readonly [id: string, finding: Finding])[] {
   const evidence = [...details.slice(0, DETAILS_MAX), ...(name === 'a leader within 5 s' ? lastWords : [])];
   const status = verdict === 'unknown' ? 'notReached' : verdict;
-  const finding: Finding = { status, summary, details: verdict === 'pass' ? [] : evidence };
+  const finding: Finding = {
+    status,
+    summary,
+    details: verdict === 'pass' ? [] : evidence,
+    ...(verdict === 'fail' && proofs[name]),
+  };
   const id = decides[name] ?? (verdict === 'fail' ? canFail[name] : undefined);
   if (id === undefined) return [];
-  if (id === 'linearizable' && consistency === 'eventual')
-    return [[id, { status: 'notMeasured', summary: 'Not asked for: --consistency eventual.', details: [] }]];
   // Whether clients asked a leader without a majority is up to them, not to the servers.
   const isUnasked = id === 'no-early-answers' && verdict === 'unknown';
   return [[id, isUnasked ? { ...finding, status: 'notMeasured' } : finding]];

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listed } from '../../../src/util/format.js';
+import { divergenceRules } from '../history/rules.js';
 import { updateSays, type Reply } from '../subject/reply.js';
 import type { Subject } from '../subject/subject.js';
 import { StepEnded, type RpcHarness } from './rpcHarness.js';
@@ -67,15 +68,17 @@ export const oldTerms: Step = {
     await restore([third, fourth, fifth]);
     const last = await harness.leader((id) => [third.id, fourth.id, fifth.id].includes(id));
     if (last === undefined) throw noneLed(harness, [third, fourth, fifth]);
-    await last.leader.update(harness.newFile(), 1, ['c']);
+    await harness.writeAndLook(last.leader, 'c');
     await sleep(SETTLE_MS);
     const version = await last.leader.version(fileA);
+    results.recordProofs();
     results.check(
       'old-terms',
       version === 1
         ? undefined
-        : `${holders.length === 1 ? 'Server' : 'Servers'} ${listed(holders)} reported version 1 of "${fileA}", so it was committed; the next leader, server ${last.leader.id}, has version ${version ?? '?'}. An entry of an earlier term must not be committed by counting its replicas.`,
+        : `${holders.length === 1 ? 'Server' : 'Servers'} ${listed(holders)} reported version 1 of "${fileA}", so it was committed; the next leader, server ${last.leader.id}, has version ${version ?? '?'}.`,
       'An entry of an earlier term was committed, and survived the next change of leader.',
+      { rules: divergenceRules },
     );
   },
 };
@@ -99,8 +102,7 @@ async function checkHeldBack(
   leader: Subject,
   file: string,
 ): Promise<void> {
-  const other = harness.newFile();
-  const reply = await leader.update(other, 1, ['c']);
+  const { file: other, reply } = await harness.writeAndLook(leader, 'c');
   if (reply.kind !== 'value') throw new StepEnded(unacknowledgedText(other, leader, reply));
   if ((await leader.version(file)) === 1)
     results.pass(
@@ -110,7 +112,7 @@ async function checkHeldBack(
   else
     results.notMeasured(
       'old-terms',
-      'Figure 8 did not arise, so this does not count: the uncommitted entry was discarded. That is correct, and usual if each new leader appends an empty entry.',
+      'Figure 8 did not arise, so this does not count: the entry was discarded before any server showed it. That is usual if each new leader appends an empty entry.',
     );
 }
 

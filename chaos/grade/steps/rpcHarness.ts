@@ -1,7 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { majorityOf } from '../../../src/raft/config.js';
 import { listed } from '../../../src/util/format.js';
-import { asTruth, replyText } from '../subject/reply.js';
+import { CallHistory } from '../history/callHistory.js';
+import { findProofs } from '../history/proofs.js';
+import type { Proof } from '../scorecard.js';
+import { CallLimit } from '../subject/callLimit.js';
+import { asTruth, replyText, type Reply } from '../subject/reply.js';
 import { Subject, until } from '../subject/subject.js';
 import { SubjectCluster, type SubjectClusterOptions } from '../subject/subjectCluster.js';
 
@@ -26,6 +30,7 @@ export class StepEnded extends Error {
  */
 export class RpcHarness {
   readonly subjects: readonly Subject[];
+  private readonly history: CallHistory;
   private lines: string[] = [];
   private files = 0;
   private losses: string[] = [];
@@ -36,13 +41,21 @@ export class RpcHarness {
     readonly cluster: SubjectCluster,
     /** The factor by which all time limits are stretched on this machine. */
     readonly allowance: number,
+    private readonly isSteered: boolean,
   ) {
     const trace = (line: string): void => void this.lines.push(line);
-    this.subjects = cluster.servers.map((address) => new Subject(address, trace));
+    this.history = new CallHistory(() => cluster.epoch);
+    this.subjects = cluster.servers.map(
+      (address) => new Subject(address, trace, this.history, isSteered ? new CallLimit() : undefined),
+    );
   }
 
-  static async prepare(options: SubjectClusterOptions, allowance: number): Promise<RpcHarness> {
-    return new RpcHarness(await SubjectCluster.prepare(options), allowance);
+  static async prepare(
+    options: SubjectClusterOptions,
+    allowance: number,
+    { isSteered = false } = {},
+  ): Promise<RpcHarness> {
+    return new RpcHarness(await SubjectCluster.prepare(options), allowance, isSteered);
   }
 
   get majority(): number {
@@ -81,7 +94,22 @@ export class RpcHarness {
   /** A name that no step has used in this cluster. */
   newFile(): string {
     this.files += 1;
-    return `file${this.files}.txt`;
+    return this.isSteered ? `s${this.subjects.length}-${this.files}.txt` : `file${this.files}.txt`;
+  }
+
+  /** Writes a new file and asks for its version. A leader that shows it must show all that was committed before. */
+  async writeAndLook(
+    leader: Subject,
+    hash: string,
+  ): Promise<{ readonly file: string; readonly reply: Reply }> {
+    const file = this.newFile();
+    const reply = await leader.update(file, 1, [hash]);
+    await leader.version(file);
+    return { file, reply };
+  }
+
+  findProofs(): Proof[] {
+    return this.history.histories.flatMap(findProofs);
   }
 
   /** Those of these servers that claim to be the leader. */

@@ -1,6 +1,12 @@
 import { ClusterError } from '../../cluster/cluster.js';
 import { replyText, type Reply } from '../subject/reply.js';
-import { STALL_REMARK, type AssertionResult, type Scorecard } from '../scorecard.js';
+import {
+  STALL_REMARK,
+  type AssertionResult,
+  type Finding,
+  type Proof,
+  type Scorecard,
+} from '../scorecard.js';
 import { StepEnded, type RpcHarness } from './rpcHarness.js';
 import type { Subject } from '../subject/subject.js';
 import { isFromLog, type SubjectCluster } from '../subject/subjectCluster.js';
@@ -15,6 +21,8 @@ export interface Harness {
   takeTrace(): string[];
   /** Kills all servers; a step that is performed after this starts those that it needs. */
   reset(): Promise<void>;
+  /** The failures that the calls so far prove, by assertion, if the harness keeps a history of them. */
+  findProofs?(): readonly Proof[];
 }
 
 /** Checks some assertions with one cluster. */
@@ -35,8 +43,7 @@ export interface RetryPolicy {
   onRepeat(stallMs: number, lostMs: number): void;
 }
 
-/** An assertion's result without its remarks. */
-export type Finding = Omit<AssertionResult, 'remarks'>;
+type FailureKind = Pick<Finding, 'isSafe' | 'rules'>;
 
 /** The assertion results of one attempt at a step. */
 export class StepResults {
@@ -57,12 +64,12 @@ export class StepResults {
   }
 
   /** The calls since the last result serve as evidence. */
-  fail(id: string, summary: string, kind: Pick<Finding, 'isSafe'> = {}): void {
+  fail(id: string, summary: string, kind: FailureKind = {}): void {
     this.record(id, { status: 'fail', summary, details: this.evidence(), ...kind });
   }
 
   /** Passes unless there is a problem. */
-  check(id: string, problem: string | undefined, summary: string, kind: Pick<Finding, 'isSafe'> = {}): void {
+  check(id: string, problem: string | undefined, summary: string, kind: FailureKind = {}): void {
     if (problem === undefined) this.pass(id, summary);
     else this.fail(id, problem, kind);
   }
@@ -85,19 +92,25 @@ export class StepResults {
   }
 
   record(id: string, finding: Finding): void {
-    if (this.provisional.has(id) || this.open?.has(id) === false) return;
+    if (!isProof(finding) && (this.provisional.has(id) || this.open?.has(id) === false)) return;
     this.enter(id, finding, this.isProvisional(id, finding));
   }
 
   /** Results that share a report belong to one attempt: if one of them is provisional, all are checked again. */
   recordTogether(findings: ReadonlyMap<string, Finding>): void {
     const isProvisional = [...findings].some(([id, finding]) => this.isProvisional(id, finding));
-    for (const [id, finding] of findings) this.enter(id, finding, isProvisional);
+    for (const [id, finding] of findings) this.enter(id, finding, isProvisional && !isProof(finding));
   }
 
-  /** An assertion that does not count is not worth another attempt. */
+  /** Fails the assertions that the history of the calls disproves, whichever step they belong to. */
+  recordProofs(): void {
+    this.card.recordProofs(this.harness.findProofs?.() ?? []);
+  }
+
+  /** An assertion that does not count, or has failed for good, is not worth another attempt. */
   private isProvisional(id: string, finding: Finding): boolean {
-    return isFailure(finding) && this.card.statusOf(id) !== 'notMeasured' && this.hasStalled();
+    const isOpen = !['notMeasured', 'fail'].includes(this.card.statusOf(id) ?? '');
+    return isFailure(finding) && !isProof(finding) && isOpen && this.hasStalled();
   }
 
   private enter(id: string, finding: Finding, isProvisional: boolean): void {
@@ -124,10 +137,14 @@ function isFailure({ status }: Finding): boolean {
   return status === 'fail' || status === 'notReached';
 }
 
+function isProof({ status, isSafe }: Finding): boolean {
+  return status === 'fail' && isSafe === false;
+}
+
 /**
  * Performs a step; whatever happens, each of its assertions gets a result. Servers that were starved of CPU lose their
  * leader, or answer late, through no fault of their own, so a failure after a stall of the machine is retried with new
- * processes.
+ * processes. A stall never excuses a wrong answer.
  */
 export async function performStep<W extends Harness>(
   step: Step<W>,
@@ -140,6 +157,7 @@ export async function performStep<W extends Harness>(
     const since = performance.now();
     const results = new StepResults(card, harness, () => retryPolicy.stalledSince(since) > 0, provisional);
     await perform(step, harness, results);
+    results.recordProofs();
     ({ provisional } = results);
     if (provisional.size === 0) return;
     if (attempt === ATTEMPTS_MAX || !retryPolicy.hasTime()) break;

@@ -51,7 +51,7 @@ export const succession: Step = {
       );
     if (updateSays(written) !== 'applied') throw new StepEnded(unacknowledgedText(file, first, written));
     await sleep(300);
-    const again = await next.leader.update(harness.newFile(), 1, ['after all']);
+    const { reply: again } = await harness.writeAndLook(next.leader, 'after all');
     const version = await next.leader.version(file);
     const problem =
       version === 1

@@ -2,12 +2,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RpcClient, type RpcParameter } from '../../calls/rpcClient.js';
 import { RpcFault } from '../../calls/outcome.js';
 import type { ServerAddress } from '../../../src/config/clusterFile.js';
-import { asTruth, asVersion, inWords, replyText, type Reply } from './reply.js';
+import type { CallHistory } from '../history/callHistory.js';
+import type { CallLimit } from './callLimit.js';
+import { asTruth, asVersion, callText, replyText, type Reply } from './reply.js';
 
 /** The time limit for calls that a server answers without its peers. */
 export const OWN_CALL_MS = 2_000;
 /** The time limit for asking a server whether it is the leader. */
 const IS_LEADER_MS = 1_000;
+/** The limit on calls per second, where there is one. The difference is kept free, so that a crash is not delayed. */
+const CALLS_MAX = { hooks: 24, others: 20 };
 /** Python writes the class of an exception in front of its text. */
 const CLASS_OF_EXCEPTION = /^<class '(?:\w+\.)*(\w+)'>:/;
 
@@ -23,14 +27,15 @@ export class Subject {
   constructor(
     private readonly address: ServerAddress,
     private readonly trace: Trace,
+    private readonly history: CallHistory,
+    private readonly limit: CallLimit | undefined,
   ) {
     this.id = address.id;
   }
 
   async call(method: string, params: readonly RpcParameter[] = [], timeoutMs = OWN_CALL_MS): Promise<Reply> {
     const reply = await this.ask(method, params, timeoutMs);
-    const said = params.map(inWords).join(', ');
-    this.trace(`server ${this.id}: ${method}(${said}) -> ${replyText(reply)} (${Math.round(reply.ms)} ms)`);
+    this.trace(`${callText(this.id, method, params)} -> ${replyText(reply)} (${Math.round(reply.ms)} ms)`);
     return reply;
   }
 
@@ -62,6 +67,14 @@ export class Subject {
   }
 
   private async ask(method: string, params: readonly RpcParameter[], timeoutMs: number): Promise<Reply> {
+    await this.limit?.take(method === 'crash' || method === 'restore' ? CALLS_MAX.hooks : CALLS_MAX.others);
+    const record = this.history.begin(this.id, method, params);
+    const reply = await this.send(method, params, timeoutMs);
+    record(reply);
+    return reply;
+  }
+
+  private async send(method: string, params: readonly RpcParameter[], timeoutMs: number): Promise<Reply> {
     const client = new RpcClient(this.address.host, this.address.port);
     const since = performance.now();
     try {

@@ -30,6 +30,8 @@ export interface SubjectClusterOptions {
 export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cluster, Processes {
   readonly processes: Processes = this;
   readonly dialect = 'assignment';
+  /** Changes before a process is killed or started. */
+  epoch = 0;
   private readonly deathReports: string[] = [];
   private readonly memoryWatch: MemoryWatch | undefined;
   private isClosed = false;
@@ -72,6 +74,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
    */
   async start(server: ServerId): Promise<void> {
     if (this.isClosed) throw new ClusterError('the run is over');
+    this.epoch += 1;
     const { start, cwd, confinement } = this.options.submission;
     const home = this.folderOf(server);
     const line = shellLine(start, {
@@ -98,6 +101,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   }
 
   override kill(server: ServerId): Promise<void> {
+    this.epoch += 1;
     this.noteDeaths();
     return super.kill(server);
   }

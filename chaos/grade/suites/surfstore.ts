@@ -1,5 +1,6 @@
 import type { GradingRun } from '../gradingRun.js';
 import { NO_TIME_LEFT } from '../scorecard.js';
+import { SteeredPart } from '../steering/steeredPart.js';
 import { basics, unknownMethod } from '../steps/basics.js';
 import { followerCrash, leaderCrash } from '../steps/crashes.js';
 import { idle } from '../steps/idle.js';
@@ -26,8 +27,10 @@ const served: readonly Step[] = [
   killedLeaders,
 ];
 
-/** First one client and one assertion after the other, then many clients. */
+/** First one client and one assertion after the other, then many clients, and last the steered elections. */
 export async function surfstoreSuite(run: GradingRun): Promise<void> {
+  if (run.options.consistency === 'eventual')
+    run.notMeasured(['linearizable'], 'Not asked for: --consistency eventual.');
   const steps = [starts, idle(run.options.limits), ...served];
   await run.withHarness(harnessOf(run, 5, 'five'), async (harness) => {
     for (const step of steps) {
@@ -40,6 +43,8 @@ export async function surfstoreSuite(run: GradingRun): Promise<void> {
   await performSeparately(run, 1, 'of-1', oneServer);
   run.oneClientMs = run.elapsedMs;
   await concurrently(run);
+  if (!['first-update', 'next-leader'].some((id) => run.hasFailed(id)))
+    run.steering = await new SteeredPart(run).play();
 }
 
 function harnessOf(run: GradingRun, size: number, name: string): Promise<RpcHarness> {

@@ -141,6 +141,16 @@ describe('grade: the grader', function () {
     );
   });
 
+  it('proves by a steered election that a server votes without comparing logs', async () => {
+    const start = 'python3 mistakes.py honest/votes-without-comparing-logs {config} {id}';
+    const { program, out } = grade(start, servers, '--only', 'nothing-lost');
+    expect(await program.closed, program.stdout + program.stderr).to.equal(1);
+    expect(idsWith('fail', resultIn(out))).to.deep.equal(['nothing-lost']);
+    expect(readFileSync(join(out, 'report.md'), 'utf8')).to.contain(
+      'Vote only for a candidate whose last entry',
+    );
+  });
+
   it('shows and links the log when no leader is elected', async () => {
     const { program, out } = gradeVariant('timer-dies', '--only', 'one-of-one');
     expect(await program.closed, program.stderr).to.equal(1);

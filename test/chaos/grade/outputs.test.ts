@@ -10,6 +10,8 @@ import { gradeMarkdown } from '../../../chaos/grade/output/markdown.js';
 import { gradePage } from '../../../chaos/grade/output/page.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
+import { consequences } from '../../../chaos/grade/assertions/causes.js';
+import { failuresByCost } from '../../../chaos/grade/result.js';
 import { NO_TIME_LEFT, STALL_REMARK } from '../../../chaos/grade/scorecard.js';
 import { sampleGrade } from './support/sample.js';
 
@@ -128,13 +130,51 @@ describe('grade: outputs', () => {
     expect(text.match(/Nobody leads\./g)).to.have.length(1);
   });
 
-  it('later failures note that they may follow from the first, unless that one is harmless', () => {
+  it('a failure notes that it may follow from an earlier one only if that one can cause it', () => {
     const fail = { status: 'fail' } as const;
-    const result = sampleGrade('a', { 'little-log': fail, 'next-leader': fail, 'keeps-all': fail });
+    const result = sampleGrade('a', {
+      'little-log': fail,
+      'next-leader': fail,
+      'keeps-all': fail,
+      'map-form': fail,
+      linearizable: { ...fail, isSafe: false },
+    });
     const later = result.rows.filter(({ mayFollowFrom }) => mayFollowFrom !== undefined);
-    expect(later.map(({ assertion }) => assertion.id)).to.deep.equal(['keeps-all']);
+    expect(later.map(({ assertion, mayFollowFrom }) => [assertion.id, mayFollowFrom])).to.deep.equal([
+      ['keeps-all', 'next-leader'],
+      ['linearizable', 'keeps-all'],
+    ]);
     for (const text of [gradePage(result), gradeMarkdown(result), JSON.stringify(gradescopeResults(result))])
-      expect(text.match(/may follow from the first failure, next-leader/g)).to.have.length(1);
+      expect(text.match(/may follow from an earlier failure, next-leader/g)).to.have.length(1);
+  });
+
+  it('the table of causes names only assertions that exist', () => {
+    for (const { name, assertions } of Object.values(assignments))
+      expect(assertions.map(({ id }) => id)).to.include.members(
+        consequences[name].flatMap(({ of, are }) => [...of, ...are]),
+      );
+  });
+
+  it('the failure that costs most comes first, counting its cap, and names the rules', () => {
+    const fail = { status: 'fail' } as const;
+    const lost = { ...fail, isSafe: false, rules: ['Compare <logs>.'] };
+    const result = sampleGrade('a', { 'little-log': fail, 'next-leader': fail, 'nothing-lost': lost });
+    const order = ['nothing-lost', 'next-leader', 'little-log'];
+    expect(failuresByCost(result).map(({ assertion }) => assertion.id)).to.deep.equal(order);
+    expect(gradePage(result).match(/(?<=<article id=")[\w-]+/g)).to.deep.equal(order);
+    expect(gradePage(result)).to.contain('<li>Compare &lt;logs&gt;.</li>');
+    for (const text of [gradeMarkdown(result), JSON.stringify(gradescopeResults(result))])
+      expect(text).to.contain('- Compare <logs>.');
+  });
+
+  it('a loss in a run that does not count is shown with its calls', () => {
+    const seeds = [
+      { seed: 6, points: 9.37, loss: ['f is gone.', 'call 1', 'call 2'] },
+      { seed: 7, points: 15 },
+    ];
+    const result = { ...sampleGrade('a'), seeds };
+    for (const text of [gradePage(result), gradeMarkdown(result), gradescopeResults(result).output])
+      expect(text).to.match(/Run 1 does not count, but .* f is gone\. The calls: call 1; call 2/);
   });
 
   it('the author of a failing server that printed nothing is advised to flush its output, in any language', () => {

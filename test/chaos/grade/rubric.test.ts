@@ -12,6 +12,7 @@ import {
 import { Scorecard, type AssertionResult, type Status } from '../../../chaos/grade/scorecard.js';
 import { UsageError } from '../../../chaos/flags.js';
 import { root } from '../../../lab/cluster/program.js';
+import { readLink } from '../../../lab/playground/permalink.js';
 
 const { surfstore } = assignments;
 const { assertions } = surfstore;
@@ -228,6 +229,14 @@ describe('grade: the documents', () => {
         .and.contain(source)
         .and.match(new RegExp(`\\| ${weight} +\\|`));
     }
+  });
+
+  it('link the mistakes of students to bugs of the Raft page', async () => {
+    const links = read('course/students.md').match(/(?<=raft\.html)#v1\.[\w-]+/g) ?? [];
+    const bugs = await Promise.all(links.map(async (link) => (await readLink(link)).bug));
+    expect([...new Set(bugs)])
+      .to.have.length(11)
+      .and.not.include(undefined);
   });
 
   it('mention only existing assertions in the guide for students', () => {

@@ -4,16 +4,10 @@ import { GradingRun, type GradingOptions } from '../../../chaos/grade/gradingRun
 import { StallWatch } from '../../../chaos/grade/machine.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { defaultRubric } from '../../../chaos/grade/rubric.js';
-import { Scorecard } from '../../../chaos/grade/scorecard.js';
+import { Scorecard, type Finding, type Proof } from '../../../chaos/grade/scorecard.js';
 import type { RpcHarness } from '../../../chaos/grade/steps/rpcHarness.js';
 import { otherLeader } from '../../../chaos/grade/steps/starts.js';
-import {
-  performStep,
-  type RetryPolicy,
-  type Finding,
-  type Step,
-  type Harness,
-} from '../../../chaos/grade/steps/step.js';
+import { performStep, type RetryPolicy, type Step, type Harness } from '../../../chaos/grade/steps/step.js';
 
 const cluster = { deaths: () => [], lastErrors: () => [] } as unknown as Harness['cluster'];
 
@@ -24,7 +18,8 @@ function perform(
     stallMs = [],
     hasTime = true,
     isTogether = false,
-  }: { stallMs?: readonly number[]; hasTime?: boolean; isTogether?: boolean } = {},
+    proofs = [],
+  }: { stallMs?: readonly number[]; hasTime?: boolean; isTogether?: boolean; proofs?: readonly Proof[] } = {},
 ): Promise<{ readonly card: Scorecard; readonly events: readonly string[] }> {
   const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);
   const events: string[] = [];
@@ -41,6 +36,7 @@ function perform(
           status: isRight ? 'pass' : 'fail',
           summary: `Attempt ${attempt} ${isRight ? 'held' : 'failed'}.`,
           details: [],
+          ...(id === 'nothing-lost' && !isRight && { isSafe: false }),
         },
       ]);
       if (isTogether) results.recordTogether(new Map(findings));
@@ -51,6 +47,7 @@ function perform(
   const harness: Harness = {
     cluster,
     takeTrace: () => [],
+    findProofs: () => (attempt === 0 ? proofs : []),
     reset: () => Promise.resolve(void events.push('reset')),
   };
   const retryPolicy: RetryPolicy = {
@@ -98,6 +95,29 @@ describe('grade: a step that fails', () => {
     expect(rowOf(card, 'calls-answered')).to.include({ status: 'pass', summary: 'Attempt 1 held.' });
   });
 
+  for (const isTogether of [false, true])
+    it(`keeps a loss that it saw during a stall, ${isTogether ? 'with a shared report' : 'on its own'}`, async () => {
+      const attempts = [
+        { 'nothing-lost': false, 'calls-answered': false },
+        { 'nothing-lost': true, 'calls-answered': true },
+      ];
+      const { card } = await perform(attempts, { stallMs: [400], isTogether });
+      expect(rowOf(card, 'nothing-lost')).to.deep.include({
+        status: 'fail',
+        summary: 'Attempt 0 failed.',
+        remarks: [],
+      });
+      expect(card.statusOf('calls-answered')).to.equal('pass');
+    });
+
+  it('keeps what the history of a discarded attempt proves about another assertion', async () => {
+    const proofs: Proof[] = [
+      ['nothing-lost', { status: 'fail', summary: 'It is gone.', details: [], isSafe: false }],
+    ];
+    const { card } = await perform([{ stable: false }, { stable: true }], { stallMs: [400], proofs });
+    expect([card.statusOf('stable'), card.statusOf('nothing-lost')]).to.deep.equal(['pass', 'fail']);
+  });
+
   it('counts as failed when it fails again without a stall', async () => {
     const { card, events } = await perform([{ stable: false }, { stable: false }], { stallMs: [400] });
     expect(events.filter((event) => event === 'performed')).to.have.length(2);
@@ -116,6 +136,21 @@ describe('grade: a step that fails', () => {
     const { card, events } = await perform([{ stable: false }], { stallMs: [400], hasTime: false });
     expect(events).to.deep.equal(['performed']);
     expect(card.statusOf('stable')).to.equal('fail');
+  });
+});
+
+describe('grade: a proof', () => {
+  it('replaces every result but an earlier failure, and one that was not asked for', () => {
+    const summaryAfter = (status: Finding['status'], summary: string): string => {
+      const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);
+      card.record('old-terms', { status, summary, details: [], remarks: [] });
+      card.recordProofs([['old-terms', { status: 'fail', summary: 'Proved.', details: [], isSafe: false }]]);
+      return rowOf(card, 'old-terms').summary;
+    };
+    for (const status of ['pass', 'notReached', 'notMeasured'] as const)
+      expect(summaryAfter(status, 'Before.'), status).to.equal('Proved.');
+    expect(summaryAfter('fail', 'Before.')).to.equal('Before.');
+    expect(summaryAfter('notMeasured', 'Not asked for.')).to.equal('Not asked for.');
   });
 });
 

@@ -1,0 +1,91 @@
+import { sentence } from '../../format.js';
+import type { Finding, Proof } from '../scorecard.js';
+import { updateSays } from '../subject/reply.js';
+import type { Call } from './callHistory.js';
+import { describeProof, wasCrashedDuring } from './evidence.js';
+import { findLosses, findReplacement, type Loss } from './losses.js';
+import { findDisorder } from './order.js';
+import { divergenceRules, lossRules, rules } from './rules.js';
+
+/** The assertions that a history can fail. */
+export const provableIds = ['nothing-lost', 'old-terms', 'replicas-equal', 'linearizable'] as const;
+
+/** The failures that a history proves. No delay of a server, of the network or of the grader can explain them. */
+export function findProofs(history: readonly Call[]): Proof[] {
+  const losses = findLosses(history);
+  const isAcknowledged = ({ lost }: Loss): boolean => lost.call.method === 'updatefile';
+  const atLeader = losses.filter(({ isAtLeader }) => isAtLeader);
+  const acknowledged = atLeader.find(isAcknowledged);
+  const shown = atLeader.find((loss) => !isAcknowledged(loss));
+  const skipped = losses.find(({ isAtLeader }) => !isAtLeader);
+  const lost = acknowledged ? proveLoss(acknowledged, history) : proveReplacement(history);
+  const findings = {
+    'nothing-lost': lost,
+    'old-terms': shown && proveLoss(shown, history),
+    'replicas-equal': skipped && proveLoss(skipped, history),
+    linearizable: proveDisorder(history, lost),
+  };
+  return provableIds.flatMap((id): Proof[] => (findings[id] ? [[id, findings[id]]] : []));
+}
+
+function proveLoss(loss: Loss, history: readonly Call[]): Finding {
+  const { lost, later, showsLater, showsLower, isAtLeader } = loss;
+  const how = lost.call.method === 'updatefile' ? 'acknowledged' : 'showed';
+  const who = `server ${showsLower.call.server}${isAtLeader ? ', as the leader,' : ''}`;
+  const lower = showsLower.version === 0 ? 'no' : `only version ${showsLower.version} of`;
+  // A version that was only shown is easier to understand with the update that it came from.
+  const origin = history.find(
+    ({ method, params }) => method === 'updatefile' && params[0] === lost.file && params[1] === lost.version,
+  );
+  const calls = [
+    lost.call.method === 'updatefile' ? lost.call : (origin ?? lost.call),
+    lost.call,
+    later.call,
+    showsLater,
+    showsLower.call,
+  ];
+  return failure(
+    `Server ${lost.call.server} ${how} version ${lost.version} of "${lost.file}". Later, ${who} had "${later.file}", which was written afterwards, but ${lower} "${lost.file}".`,
+    describeProof(calls, [later.file, lost.file], history),
+    rulesFor(loss, history),
+  );
+}
+
+function rulesFor({ lost, isAtLeader }: Loss, history: readonly Call[]): readonly string[] {
+  if (!isAtLeader) return divergenceRules;
+  if (wasCrashedDuring(lost.call, history)) return [rules.waitingCalls, ...lossRules];
+  return lost.call.method === 'updatefile' ? lossRules : [...new Set([...divergenceRules, ...lossRules])];
+}
+
+function proveReplacement(history: readonly Call[]): Finding | undefined {
+  const found = findReplacement(history);
+  if (found === undefined) return undefined;
+  const { lost, by } = found;
+  const how = by.method === 'updatefile' ? 'acknowledged' : 'returned';
+  return failure(
+    `Server ${lost.call.server} acknowledged version ${lost.version} of "${lost.file}", and server ${by.server} ${how} the same version with another hash list.`,
+    describeProof([lost.call, by], [lost.file], history),
+    [rules.checkVersion, ...(by.server === lost.call.server ? [] : [rules.waitingCalls, ...lossRules])],
+  );
+}
+
+/** @param lost a proven loss, which also makes the history not linearizable */
+function proveDisorder(history: readonly Call[], lost: Finding | undefined): Finding | undefined {
+  const found = findDisorder(history);
+  if (found === undefined) return undefined;
+  const { reason, calls, files } = found;
+  const isRefused = calls.some(
+    ({ method, reply }) => method === 'updatefile' && reply && updateSays(reply) === 'refused',
+  );
+  const own =
+    calls.some(({ method }) => method === 'getfileinfomap') && !isRefused
+      ? [rules.readOwnTerm, rules.readMajority]
+      : [rules.waitingCalls, rules.checkVersion];
+  return failure(sentence(reason), describeProof(calls, files, history), [
+    ...new Set([...(lost?.rules ?? []), ...own]),
+  ]);
+}
+
+function failure(summary: string, details: readonly string[], explaining: readonly string[]): Finding {
+  return { status: 'fail', summary, details, rules: explaining, isSafe: false };
+}

@@ -1,0 +1,193 @@
+// Sequences of crashes in which one forgotten rule of figure 2 loses data. In each, `a` is the first leader.
+import type { Prng } from '../../../lab/sim/prng.js';
+import { majorityOf } from '../../../src/raft/config.js';
+import { StepEnded } from '../steps/rpcHarness.js';
+import type { Subject } from '../subject/subject.js';
+import type { Steering } from './steering.js';
+
+export interface Scenario {
+  readonly title: string;
+  play(steering: Steering): Promise<void>;
+}
+
+/** More than a small batch of entries. */
+const MISSED_UPDATES = 10;
+/** More than the entries that the next two leaders append. */
+const UNCOMMITTED_UPDATES = 10;
+
+/** Comparing logs, counting votes and replies, keeping the log, and the first read of a leader. */
+const staleCandidate: Scenario = {
+  title: 'A server that missed updates campaigns first',
+  async play(steering) {
+    const [a, , c] = await steering.begin();
+    await steering.crash(c);
+    await steering.put(a);
+    await steering.crash(a);
+    await steering.restore(c);
+    const leader = await steering.favour(c);
+    await steering.audit(leader);
+    await replaceLeader(steering, leader, a);
+  },
+};
+
+/** Comparing terms before lengths, the consistency check, deleting conflicts, and the answers to waiting updates. */
+const formerLeader: Scenario = {
+  title: 'A former leader with a long uncommitted log campaigns first',
+  async play(steering) {
+    const [a, b, c] = await steering.begin();
+    await steering.crash(b, c);
+    await steering.leaveWaiting(a, UNCOMMITTED_UPDATES);
+    await steering.crash(a);
+    await steering.restore(b, c);
+    const second = await steering.elect();
+    const file = await steering.put(second);
+    await steering.awaitHeartbeat();
+    await steering.crash(second);
+    await steering.restore(a);
+    const third = await steering.favour(a);
+    await steering.inspect(a, third, file);
+    await steering.audit(third);
+    await replaceLeader(steering, third, second);
+  },
+};
+
+/** What a follower's reply says about its log, and applying every entry. */
+const laggingFollower: Scenario = {
+  title: 'The majority depends on a follower that is far behind',
+  async play(steering) {
+    const [a, b, c] = await steering.begin();
+    await steering.crash(c);
+    const missed = await steering.putMany(a, MISSED_UPDATES);
+    await steering.crash(b);
+    await steering.restore(c);
+    await steering.put(a);
+    const leader = await replaceLeader(steering, a, b);
+    await steering.inspect(leader === b ? c : b, leader, ...missed.slice(0, 3));
+    await steering.audit(leader);
+  },
+};
+
+/** One vote per term. Without an empty entry, two leaders of one term write different entries with the same index. */
+const sameTerm: Scenario = {
+  title: 'A server that missed an election campaigns in the same term',
+  async play(steering) {
+    const [a, b, c] = await steering.begin();
+    await steering.crash(a, b, c);
+    await steering.restore(a, b);
+    const second = await steering.elect();
+    const voter = second === a ? b : a;
+    await steering.crash(voter);
+    await steering.leaveWaiting(second, 1);
+    await steering.crash(second);
+    await steering.restore(voter, c);
+    const third = await steering.favour(c);
+    const file = await steering.put(third);
+    await steering.restore(second);
+    await steering.inspect(second, third, file);
+    await steering.audit(third);
+  },
+};
+
+/** A follower's uncommitted entries count for nothing, and an update that was left waiting may still take effect. */
+const unknownOutcome: Scenario = {
+  title: 'Updates wait at two leaders in a row',
+  async play(steering) {
+    const [a, b, c] = await steering.begin();
+    const file = await steering.put(a);
+    await steering.crash(b, c);
+    await steering.leaveWaiting(a, 2, file);
+    await steering.crash(a);
+    await steering.restore(b, c);
+    const second = await steering.elect();
+    const voter = second === b ? c : b;
+    await steering.restore(a);
+    await steering.awaitHeartbeat();
+    await steering.crash(a, voter);
+    await steering.leaveWaiting(second, 1);
+    await steering.crash(second);
+    await steering.restore(a, voter);
+    await steering.audit(await steering.elect());
+  },
+};
+
+/** A leader forgets what its followers had in its earlier term. With three servers, those entries were committed. */
+const secondLeadership: Scenario = {
+  title: 'A former leader of five servers is elected again',
+  async play(steering) {
+    const [a, b, ...others] = await steering.begin();
+    await steering.crash(...others);
+    await steering.leaveWaiting(a, UNCOMMITTED_UPDATES);
+    await steering.awaitHeartbeat();
+    await steering.crash(a, b);
+    await steering.restore(...others);
+    const second = await steering.elect();
+    await steering.restore(a);
+    await steering.inspect(a, second);
+    await steering.crash(second);
+    if ((await steering.favour(a)) !== a) throw new StepEnded('the former leader could not be elected again');
+    const [holder = a, ...rest] = others.filter((server) => server !== second);
+    await steering.crash(...rest);
+    await steering.leaveWaiting(a, 1);
+    await steering.crash(a, holder);
+    await steering.restore(b, second, ...rest);
+    await steering.audit(await steering.elect());
+  },
+};
+
+/** By the number of servers, the most telling first. */
+export const scenarios: Readonly<Record<3 | 5, readonly Scenario[]>> = {
+  3: [staleCandidate, formerLeader, laggingFollower, sameTerm, unknownOutcome],
+  5: [secondLeadership],
+};
+
+/**
+ * Round after round, a leader writes with or without a majority and is crashed. The next majority includes a server that
+ * is stale, has led before, or has uncommitted entries, and that server is favoured.
+ */
+export function randomElections(prng: Prng, goesOn: () => boolean): Scenario {
+  return {
+    title: 'Random crashes, after which a stale server or a former leader campaigns first',
+    async play(steering) {
+      let [leader] = await steering.begin();
+      const { servers } = steering;
+      const majority = majorityOf(servers.length);
+      const pick = (from: readonly Subject[], count: number): Subject[] => prng.shuffle(from).slice(0, count);
+      do {
+        const followers = steering.up.filter((server) => server !== leader);
+        await steering.crash(...pick(followers, steering.up.length - majority));
+        await steering.putMany(leader, prng.between(0, 3));
+        const stale = servers.filter((server) => !steering.up.includes(server));
+        if (prng.chance(0.5)) {
+          await steering.crash(
+            ...pick(
+              steering.up.filter((server) => server !== leader),
+              prng.between(1, majority - 1),
+            ),
+          );
+          await steering.leaveWaiting(leader, prng.between(1, 6));
+        }
+        await steering.crash(...steering.up);
+        const candidate = prng.pick([leader, ...stale]);
+        await steering.restore(
+          candidate,
+          ...pick(
+            servers.filter((server) => server !== candidate),
+            majority - 1,
+          ),
+        );
+        leader = await steering.favour(candidate);
+        await steering.inspect(prng.pick(steering.up), leader);
+        await steering.audit(leader);
+      } while (goesOn());
+    },
+  };
+}
+
+/** Crashes the leader at once, so that only its last majority knows what it has committed, and audits the next one. */
+async function replaceLeader(steering: Steering, leader: Subject, crashed: Subject): Promise<Subject> {
+  await steering.crash(leader);
+  await steering.restore(crashed);
+  const next = await steering.elect();
+  await steering.audit(next);
+  return next;
+}
