@@ -143,12 +143,11 @@ interface BestRun {
 /** Runs until the score is full, the number of runs is reached, or the budget is too short for another one. */
 async function bestRun(options: GradingOptions, bestOf: number, listener: GradingListener): Promise<BestRun> {
   const since = performance.now();
-  const seeds: GradeResult['seeds'][number][] = [];
-  let found: { readonly best: GradingOutcome; readonly seed: number } | undefined;
+  const runs: Omit<BestRun, 'seeds'>[] = [];
   let [longestMs, extraMs] = [0, 0];
   for (let number = 0; number < bestOf; number += 1) {
     const budgetMs = options.budgetMs + extraMs - (performance.now() - since);
-    if (found !== undefined && budgetMs < longestMs) break;
+    if (number > 0 && budgetMs < longestMs) break;
     if (bestOf > 1) listener.onRun(number + 1, bestOf);
     const seed = options.seed + number;
     const out = number === 0 ? options.out : join(options.out, `run${number + 1}`);
@@ -157,19 +156,30 @@ async function bestRun(options: GradingOptions, bestOf: number, listener: Gradin
     const outcome = await runGrading({ ...options, seed, budgetMs, extraMsMax, out, laterRuns }, listener);
     extraMs += outcome.extraMs;
     const { durationMs, steering, score } = outcome;
-    // A run without time for steering must not outscore one in which steering has proved a failure.
+    // Another run needs time for steering only if it has to refute a failure.
     const optionalMs = steering?.hasProvedFailure === false ? steering.durationMs : 0;
     longestMs = Math.max(longestMs, durationMs - optionalMs);
-    const loss = score.rows.find(
-      ({ assertion, isSafe }) => assertion.id === 'nothing-lost' && isSafe === false,
-    );
-    seeds.push({ seed, points: score.points, ...(loss && { loss: [loss.summary, ...loss.details] }) });
-    if (found === undefined || outcome.score.points > found.best.score.points)
-      found = { best: outcome, seed };
-    if (outcome.score.points >= outcome.score.pointsMax || options.interrupted.aborted) break;
+    runs.push({ best: outcome, seed });
+    if (score.points >= score.pointsMax || options.interrupted.aborted) break;
   }
-  if (found === undefined) throw new Error('there was no run');
-  return { ...found, seeds };
+  return { ...chooseBest(runs), seeds: runs.map(({ best, seed }) => summarizeRun(best, seed)) };
+}
+
+/** A run that lacked the time for steering must not outscore one in which steering has proved a failure. */
+export function chooseBest<Run extends Pick<BestRun, 'best'>>(runs: readonly Run[]): Run {
+  const isProved = ({ best }: Run): boolean => best.steering?.hasProvedFailure === true;
+  const isExcluded = (run: Run): boolean =>
+    runs.some(isProved) && !isProved(run) && run.best.steering?.isOutOfTime !== false;
+  return runs
+    .filter((run) => !isExcluded(run))
+    .reduce((found, run) => (run.best.score.points > found.best.score.points ? run : found));
+}
+
+function summarizeRun({ score }: GradingOutcome, seed: number): GradeResult['seeds'][number] {
+  const loss = score.rows.find(
+    ({ assertion, isSafe }) => assertion.id === 'nothing-lost' && isSafe === false,
+  );
+  return { seed, points: score.points, ...(loss && { loss: [loss.summary, ...loss.details] }) };
 }
 
 function writeGrade(folder: string, result: GradeResult, gradescope: string | undefined): string[] {

@@ -54,6 +54,8 @@ export interface GradingListener {
 export interface SteeringOutcome {
   readonly durationMs: number;
   readonly hasProvedFailure: boolean;
+  /** Whether a scenario did not fit into the budget. */
+  readonly isOutOfTime: boolean;
   /** One line for each scenario that did not arise, or did not fit into the budget. */
   readonly unmeasured: readonly string[];
 }

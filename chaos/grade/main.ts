@@ -135,8 +135,10 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
     terminal,
   );
   terminal.onResult(result, files);
+  // A run that ends during the steered scenarios has all its points, but has not earned them yet.
+  const isFull = result.points >= result.pointsMax && result.endedEarly === null;
   if (result.rows.every(({ status }) => status === 'notReached')) process.exitCode = EXIT.nothing;
-  else process.exitCode = result.points >= result.pointsMax ? EXIT.full : EXIT.less;
+  else process.exitCode = isFull ? EXIT.full : EXIT.less;
 }
 
 function commandOf(given: readonly string[]): string {

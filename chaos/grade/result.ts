@@ -131,8 +131,9 @@ export function notesOf(result: GradeResult): string[] {
     result.rows.some(({ status }) => status === 'fail') && startFailureOf(result) === undefined;
   const silence =
     hasFailed && result.logs?.length === 0 ? `The servers printed nothing. ${FLUSH_HINT}` : undefined;
-  const unmeasured = (result.unmeasured ?? []).map((line) => `Not measured, which costs nothing: ${line}`);
-  return [...caps, ...runsNotes(result), doubtOf(result), silence, ...unmeasured].filter(
+  const { unmeasured = [] } = result;
+  const skipped = unmeasured.length === 0 ? undefined : `${unmeasured.join(' ')} This costs no points.`;
+  return [...caps, ...runsNotes(result), doubtOf(result), silence, skipped].filter(
     (note) => note !== undefined,
   );
 }
@@ -170,7 +171,8 @@ export function remarksOf({ remarks, mayFollowFrom }: AssertionResult): string[]
   return [...lines, `This may follow from an earlier failure, ${mayFollowFrom}: fix that first.`];
 }
 
-export const RULES_HEADING = 'A breach of one of these rules of the Raft paper could explain it:';
+export const RULES_HEADING =
+  'A breach of one of these rules could explain it (the numbers refer to the Raft paper):';
 
 /** The rules that could explain a failure, as the lines of a list. */
 export function rulesOf({ rules = [] }: AssertionResult): string[] {
@@ -186,7 +188,7 @@ export function triedText({ rows }: GradeResult): string | undefined {
 }
 
 /** The points of all runs, if there were several, and the losses that were proved in those that do not count. */
-export function runsNotes({ seeds, seed: counting }: GradeResult): string[] {
+export function runsNotes({ seeds, seed: counting, points: best }: GradeResult): string[] {
   if (seeds.length < 2) return [];
   const losses = seeds.flatMap(({ seed, loss: [summary, ...calls] = [] }, run) =>
     summary === undefined || seed === counting
@@ -195,6 +197,11 @@ export function runsNotes({ seeds, seed: counting }: GradeResult): string[] {
   );
   return [
     `The best of ${seeds.length} runs counts: ${seeds.map(({ points }) => pointsText(points)).join(', ')} points.`,
+    ...(seeds.some(({ points }) => points > best)
+      ? [
+          'A run with more points does not count, because it skipped the steered scenario in which another run failed.',
+        ]
+      : []),
     ...losses,
   ];
 }

@@ -118,6 +118,12 @@ export class Scorecard {
     return this.results.get(id)?.status;
   }
 
+  /** Whether a proof would change the result of this assertion. */
+  canFail(id: string): boolean {
+    const result = this.results.get(id);
+    return result === undefined || (result.status !== 'fail' && isAsked(result));
+  }
+
   /** Accepts no more results; the remaining assertions earn nothing, for this reason. */
   close(reason: string): void {
     for (const { id } of this.rubric.assignment.assertions)

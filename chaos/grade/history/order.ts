@@ -13,8 +13,11 @@ interface Disorder {
 export function findDisorder(calls: readonly Call[]): Disorder | undefined {
   const all = updatesIn(calls);
   // A server that stores its state may have the other files from an earlier run.
-  const created = all.filter(({ version, outcome }) => version === 1 && outcome === 'applied');
-  const updates = all.filter(({ file }) => created.some((first) => first.file === file));
+  const maps = calls.filter(isAnsweredMap);
+  const isNew = ({ file, version, outcome }: Update): boolean =>
+    (version === 1 && outcome === 'applied') || maps.some((map) => versionIn(map, file) === 0);
+  const created = [...new Set(all.filter(isNew).map(({ file }) => file))];
+  const updates = all.filter(({ file }) => created.includes(file));
   const intervalOf = (call: Call): Pick<FileOperation, 'id' | 'client' | 'invokedAt' | 'returnedAt'> => ({
     id: calls.indexOf(call),
     client: `at server ${call.server}`,
@@ -25,15 +28,13 @@ export function findDisorder(calls: readonly Call[]): Disorder | undefined {
     ...{ ...intervalOf(call), ...update, kind: 'update' },
     outcome: outcome === 'unclear' ? { status: 'unknown' } : { status: 'ok', applied: outcome === 'applied' },
   }));
-  const reads = calls.filter(isAnsweredMap).flatMap((call): FileOperation[] => {
+  const reads = maps.flatMap((call): FileOperation[] => {
     const files = filesIn(call, updates);
     return files ? [{ ...intervalOf(call), kind: 'readMap', outcome: { status: 'ok', files } }] : [];
   });
   const verdict = checkFiles([...writes, ...reads]);
   if (verdict.ok !== false) return undefined;
-  const files = created
-    .map(({ file }) => file)
-    .filter((file) => verdict.reason.includes(JSON.stringify(file)));
+  const files = created.filter((file) => verdict.reason.includes(JSON.stringify(file)));
   // A read of a version that nothing can have written is wrong because of the refusal of that version.
   const isReadAlone = verdict.operations.every(({ kind }) => kind === 'readMap');
   const refused = updates.filter(

@@ -1,6 +1,7 @@
 import { sentence } from '../../format.js';
 import type { Finding, Proof } from '../scorecard.js';
 import { updateSays } from '../subject/reply.js';
+import { updatesIn } from './answers.js';
 import type { Call } from './callHistory.js';
 import { describeProof, wasCrashedDuring } from './evidence.js';
 import { findLosses, findReplacement, type Loss } from './losses.js';
@@ -53,8 +54,11 @@ function proveLoss(loss: Loss, history: readonly Call[]): Finding {
 
 function rulesFor({ lost, isAtLeader }: Loss, history: readonly Call[]): readonly string[] {
   if (!isAtLeader) return divergenceRules;
+  const wasAcknowledged = updatesIn(history).some(
+    ({ file, version, outcome }) => file === lost.file && version === lost.version && outcome === 'applied',
+  );
   if (wasCrashedDuring(lost.call, history)) return [rules.waitingCalls, ...lossRules];
-  return lost.call.method === 'updatefile' ? lossRules : [...new Set([...divergenceRules, ...lossRules])];
+  return wasAcknowledged ? lossRules : [...new Set([...divergenceRules, ...lossRules])];
 }
 
 function proveReplacement(history: readonly Call[]): Finding | undefined {

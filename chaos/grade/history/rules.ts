@@ -12,9 +12,8 @@ export const rules = {
     'Apply every committed entry in order, and commit only up to the last entry that an accepted append has checked (figure 2).',
   oldTerms: 'Commit an entry of an earlier term only together with an entry of the current term (5.4.2).',
   waitingCalls:
-    'Answer a waiting update only when its own entry, with the same index and term, is applied. If the server is crashed or deposed first, end the call in a fault, neither True nor False.',
-  checkVersion:
-    'Check the version when the entry is applied, and change nothing if the version is refused (the assignment).',
+    'Answer a waiting update only when its own entry, with the same index and term, is applied. A call that ends before then must end in a fault, neither True nor False.',
+  checkVersion: 'Check the version when the entry is applied, and change nothing if the version is refused.',
   readOwnTerm: 'A new leader answers a read only after it has committed an entry of its own term (8).',
   readMajority: 'Only the leader answers a read, and only after a majority has confirmed that it leads (8).',
 } as const;

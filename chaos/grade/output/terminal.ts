@@ -24,6 +24,8 @@ const CALLS_MAX = 6;
 /** Prints the result of each assertion on stdout as soon as it is known. */
 export class Terminal implements GradingListener {
   private reason: string | undefined;
+  /** The failures whose rules were printed. A failure that may follow from one of them does not repeat the rules. */
+  private readonly explained = new Set<string>();
 
   constructor(private readonly write: (text: string) => void) {}
 
@@ -57,7 +59,7 @@ export class Terminal implements GradingListener {
 
   onScenario(reason: string | undefined): void {
     const status = reason === undefined ? 'pass' : 'notMeasured';
-    const text = reason === undefined ? 'no answer was wrong' : cut(`not measured: ${reason}`);
+    const text = reason === undefined ? 'no new failure' : cut(`not measured: ${reason}`);
     this.line(`  ${coloured(colours[status], signs[status])} ${text}`);
   }
 
@@ -74,8 +76,8 @@ export class Terminal implements GradingListener {
       for (const line of calls) this.line(coloured('gray', `      ${cut(line)}`));
     }
     this.reason = status === 'notReached' ? summary : undefined;
-    // The rules stand with the earlier failure.
-    const rules = result.mayFollowFrom === undefined ? rulesOf(result) : [];
+    const rules = this.explained.has(result.mayFollowFrom ?? '') ? [] : rulesOf(result);
+    if (rules.length > 0) this.explained.add(id);
     for (const remark of [...remarksOf(result), ...rules]) this.indented(remark);
     if (status === 'fail') this.indented(`To check only this assertion: --only ${id}`);
   }

@@ -3,9 +3,10 @@ import { Prng } from '../../../lab/sim/prng.js';
 import { ClusterError } from '../../cluster/cluster.js';
 import type { GradingRun, SteeringOutcome } from '../gradingRun.js';
 import { provableIds } from '../history/proofs.js';
+import type { Proof } from '../scorecard.js';
 import { RpcHarness, StepEnded } from '../steps/rpcHarness.js';
 import { randomElections, scenarios, type Scenario } from './scenarios.js';
-import { Steering } from './steering.js';
+import { OUT_OF_TIME, Steering } from './steering.js';
 
 /** The part of the budget that is left for stopping the servers. */
 const MARGIN_MS = 3_000;
@@ -21,6 +22,8 @@ export class SteeredPart {
   private readonly endsAt: number;
   private readonly unmeasured: string[] = [];
   private hasProvedFailure = false;
+  private isOutOfTime = false;
+  private cannotStart = false;
 
   constructor(private readonly run: GradingRun) {
     this.endsAt = performance.now() + run.timeLeftMs - MARGIN_MS - this.computeReserveMs();
@@ -34,50 +37,61 @@ export class SteeredPart {
       run.elapsedMs < RANDOM_MS.until && run.elapsedMs - (randomSince ??= run.elapsedMs) < RANDOM_MS.most;
     await this.playOn(3, scenarios[3]);
     await this.playOn(5, [...scenarios[5], randomElections(new Prng(run.options.seed), goesOn)]);
-    return { durationMs: performance.now() - since, hasProvedFailure: this.hasProvedFailure, unmeasured };
+    const { hasProvedFailure, isOutOfTime } = this;
+    return { durationMs: performance.now() - since, hasProvedFailure, isOutOfTime, unmeasured };
   }
 
-  /** Whether there is nothing more to learn: a loss is proved, or all that `--only` asks for has failed. */
+  /** Whether there is nothing more to learn: a loss is proved, or no assertion is left that a proof could fail. */
   private get isDecided(): boolean {
-    const { card, options, hasEnded } = this.run;
-    const asked = provableIds.filter((id) => options.only?.includes(id) ?? id === 'nothing-lost');
-    return hasEnded || asked.every((id) => card.statusOf(id) === 'fail');
+    const { card, hasEnded } = this.run;
+    if (hasEnded || this.cannotStart || card.statusOf('nothing-lost') === 'fail') return true;
+    return !provableIds.some((id) => card.canFail(id));
   }
 
   private async playOn(size: number, list: readonly Scenario[]): Promise<void> {
     if (this.isDecided) return;
     const { run } = this;
     const options = run.clusterOptions(size, `steered-${size}`);
-    await run.withHarness(
-      RpcHarness.prepare(options, run.allowance, { isSteered: true }),
-      async (harness) => {
-        const steering = new Steering(harness, () => run.hasEnded || performance.now() > this.endsAt);
-        for (const scenario of list) {
-          if (this.isDecided) return;
-          run.listener.onStep(scenario.title);
-          const reason = await this.attempt(scenario, steering);
-          if (run.card.recordProofs(harness.findProofs())) this.hasProvedFailure = true;
-          else run.listener.onScenario(reason);
-          if (reason !== undefined) this.unmeasured.push(`${scenario.title}: ${reason}.`);
-        }
-      },
-    );
+    const preparing = RpcHarness.prepare(options, run.allowance, { isSteered: true });
+    await run.withHarness(preparing, async (harness) => {
+      const steering = new Steering(harness, () => run.hasEnded || performance.now() > this.endsAt);
+      for (const scenario of list) {
+        if (this.isDecided) return;
+        run.listener.onStep(scenario.title);
+        this.judge(scenario, harness, await this.attempt(scenario, steering));
+      }
+    });
+  }
+
+  /** @param reason why the scenario was not played to its end, if so */
+  private judge({ title }: Scenario, harness: RpcHarness, reason: string | undefined): void {
+    const setting = `${harness.subjects.length} servers, in the scenario "${title}"`;
+    const proofs = harness
+      .findProofs()
+      .map(([id, finding]): Proof => [id, { ...finding, details: [setting, ...finding.details] }]);
+    if (reason === OUT_OF_TIME) this.isOutOfTime = true;
+    if (this.run.card.recordProofs(proofs)) this.hasProvedFailure = true;
+    else {
+      this.run.listener.onScenario(reason);
+      if (reason !== undefined) this.unmeasured.push(`"${title}" was not measured, because ${reason}.`);
+    }
   }
 
   /** @returns why the scenario was not played to its end */
   private async attempt(scenario: Scenario, steering: Steering): Promise<string | undefined> {
-    const [leftMs, noTime] = [this.endsAt - performance.now(), 'the budget was used up'];
-    if (leftMs < SCENARIO_MS) return noTime;
+    const leftMs = this.endsAt - performance.now();
+    if (leftMs < SCENARIO_MS) return OUT_OF_TIME;
     const played = scenario.play(steering).then(
       () => undefined,
       async (error: unknown) => {
         const reason = reasonOf(error);
-        await steering.abandon().catch(reasonOf);
+        if (error instanceof ClusterError) this.cannotStart = true;
+        else await steering.abandon().catch(reasonOf);
         return reason;
       },
     );
     const ended = new AbortController();
-    return Promise.race([played, sleep(leftMs, noTime, { signal: ended.signal })]).finally(() =>
+    return Promise.race([played, sleep(leftMs, OUT_OF_TIME, { signal: ended.signal })]).finally(() =>
       ended.abort(),
     );
   }

@@ -19,6 +19,8 @@ const PERIOD_MS = 300;
 /** Restarting a voter more often than this would take too many calls, so it stays crashed for the rest of the period. */
 const RESTART_MS_MIN = 125;
 
+export const OUT_OF_TIME = 'the budget was used up';
+
 /** A file whose first version was sent. */
 type File = string;
 
@@ -192,6 +194,6 @@ export class Steering {
   }
 
   private requireTime(): void {
-    if (this.isOver()) throw new StepEnded('the budget was used up');
+    if (this.isOver()) throw new StepEnded(OUT_OF_TIME);
   }
 }

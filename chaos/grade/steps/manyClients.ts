@@ -53,7 +53,10 @@ const canFail: Partial<Record<VerdictName, string>> = {
   'blocked calls finish': 'waiting-ends',
 };
 
-/** The failures that rest on wrong answers alone, and not on any deadline. */
+/**
+ * How a failure is recorded if the answers are not linearizable, which no delay can explain. Without that, a loss may only
+ * mean that the servers had no leader at the end, and lagged.
+ */
 const proofs: Partial<Record<VerdictName, Pick<Finding, 'isSafe' | 'rules'>>> = {
   linearizable: { isSafe: false },
   'nothing acknowledged is lost': {
@@ -103,19 +106,23 @@ export function manyClients(run: GradingRun): Step {
         run.concurrent = record;
       }
       const lastWords = harness.cluster.lastWords();
-      results.recordTogether(new Map(record.checks.flatMap((check) => findingsOf(check, lastWords))));
+      const isProved = record.checks.some(isProof);
+      results.recordTogether(
+        new Map(record.checks.flatMap((check) => findingsOf(check, lastWords, isProved))),
+      );
     },
   };
 }
 
 function isProof({ name, verdict }: CheckResult): boolean {
-  return verdict === 'fail' && name in proofs;
+  return verdict === 'fail' && name === 'linearizable';
 }
 
 /** @param lastWords the ends of the servers' logs, which may show why there was no leader */
 function findingsOf(
   { name, verdict, summary, details }: CheckResult,
   lastWords: readonly string[],
+  isProved: boolean,
 ): (readonly [id: string, finding: Finding])[] {
   const evidence = [...details.slice(0, DETAILS_MAX), ...(name === 'a leader within 5 s' ? lastWords : [])];
   const status = verdict === 'unknown' ? 'notReached' : verdict;
@@ -123,7 +130,7 @@ function findingsOf(
     status,
     summary,
     details: verdict === 'pass' ? [] : evidence,
-    ...(verdict === 'fail' && proofs[name]),
+    ...(verdict === 'fail' && isProved && proofs[name]),
   };
   const id = decides[name] ?? (verdict === 'fail' ? canFail[name] : undefined);
   if (id === undefined) return [];

@@ -91,10 +91,12 @@ export class RpcHarness {
     return this.losses;
   }
 
-  /** A name that no step has used in this cluster. */
+  /** A name that no step has used, not even in another cluster, whose files a server may have stored on its disk. */
   newFile(): string {
     this.files += 1;
-    return this.isSteered ? `s${this.subjects.length}-${this.files}.txt` : `file${this.files}.txt`;
+    const { length } = this.subjects;
+    if (this.isSteered) return `s${length}-${this.files}.txt`;
+    return length === 5 ? `file${this.files}.txt` : `file${length}-${this.files}.txt`;
   }
 
   /** Writes a new file and asks for its version. A leader that shows it must show all that was committed before. */

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { replyText, updateSays } from '../subject/reply.js';
+import { until } from '../subject/subject.js';
 import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import { unacknowledgedText, type Step, type StepResults } from './step.js';
@@ -77,6 +78,11 @@ export const oneServer: Step = {
       return;
     }
     await reelected(harness);
+    // A server may apply its log again after a crash.
+    await until(
+      WAIT_MS * harness.allowance,
+      async () => (await first.leader.version(file)) === 1 || undefined,
+    );
     const version = await first.leader.version(file);
     results.check(
       'one-of-one-updates',

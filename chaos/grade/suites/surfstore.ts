@@ -29,21 +29,20 @@ const served: readonly Step[] = [
 
 /** First one client and one assertion after the other, then many clients, and last the steered elections. */
 export async function surfstoreSuite(run: GradingRun): Promise<void> {
-  if (run.options.consistency === 'eventual')
-    run.notMeasured(['linearizable'], 'Not asked for: --consistency eventual.');
-  const steps = [starts, idle(run.options.limits), ...served];
   await run.withHarness(harnessOf(run, 5, 'five'), async (harness) => {
-    for (const step of steps) {
-      if (step !== starts && run.hasFailed('starts')) break;
-      await run.perform(step, harness);
-    }
+    await run.perform(starts, harness);
+    if (run.hasFailed('starts')) return;
+    if (run.options.consistency === 'eventual')
+      run.notMeasured(['linearizable'], 'Not asked for: --consistency eventual.');
+    for (const step of [idle(run.options.limits), ...served]) await run.perform(step, harness);
   });
   if (run.hasFailed('starts')) return;
   await performSeparately(run, 4, 'of-4', fourServers);
   await performSeparately(run, 1, 'of-1', oneServer);
   run.oneClientMs = run.elapsedMs;
-  await concurrently(run);
-  if (!['first-update', 'next-leader'].some((id) => run.hasFailed(id)))
+  const hasTime = run.timeLeftMs >= CONCURRENT_MS;
+  await concurrently(run, hasTime);
+  if (hasTime && !['first-update', 'next-leader'].some((id) => run.hasFailed(id)))
     run.steering = await new SteeredPart(run).play();
 }
 
@@ -57,13 +56,13 @@ async function performSeparately(run: GradingRun, size: number, name: string, st
     await run.withHarness(harnessOf(run, size, name), (harness) => run.perform(step, harness));
 }
 
-async function concurrently(run: GradingRun): Promise<void> {
+async function concurrently(run: GradingRun, hasTime: boolean): Promise<void> {
   const step = manyClients(run);
   if (run.hasFailed('first-update'))
     run.notReached(
       step.assertionIds,
       'This is not tested until a single client can write a file (first-update).',
     );
-  else if (run.timeLeftMs < CONCURRENT_MS) run.notReached(step.assertionIds, NO_TIME_LEFT);
+  else if (!hasTime) run.notReached(step.assertionIds, NO_TIME_LEFT);
   else await performSeparately(run, 3, 'many-clients', step);
 }

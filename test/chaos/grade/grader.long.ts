@@ -151,6 +151,11 @@ describe('grade: the grader', function () {
     );
   });
 
+  it('has sequences of calls that show a mistake without the grader', () => {
+    const args = ['-B', join(servers, 'sequences.py'), 'honest/crashed-leader-answers'];
+    expect(execFileSync('python3', args, { encoding: 'utf8' })).to.match(/^ok .* returned True, and is gone/);
+  });
+
   it('shows and links the log when no leader is elected', async () => {
     const { program, out } = gradeVariant('timer-dies', '--only', 'one-of-one');
     expect(await program.closed, program.stderr).to.equal(1);

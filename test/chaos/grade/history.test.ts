@@ -93,6 +93,11 @@ describe('grade: the history of the calls', () => {
     expect(failedIds(...skipped)).to.deep.equal(['replicas-equal']);
   });
 
+  it('judges a file that was never acknowledged, once a map has shown that it is new', () => {
+    expect(failedIds(map(0), put(0, 'x', false), map(1, 'x'))).to.deep.equal(['linearizable']);
+    expect(failedIds(put(0, 'x', FAULT), map(0, 'x'), map(1))).to.deep.equal(['linearizable']);
+  });
+
   it('proves a loss by two acknowledgements of one version', () => {
     expect(failedIds(put(0, 'f'), [1, 'updatefile', ['f', 1, ['other']], true])).to.include('nothing-lost');
   });

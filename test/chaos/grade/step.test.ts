@@ -1,5 +1,7 @@
 import { expect } from 'chai';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
+import { chooseBest } from '../../../chaos/grade/gradeOne.js';
+import type { GradingOutcome } from '../../../chaos/grade/runGrading.js';
 import { GradingRun, type GradingOptions } from '../../../chaos/grade/gradingRun.js';
 import { StallWatch } from '../../../chaos/grade/machine.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
@@ -151,6 +153,24 @@ describe('grade: a proof', () => {
       expect(summaryAfter(status, 'Before.'), status).to.equal('Proved.');
     expect(summaryAfter('fail', 'Before.')).to.equal('Before.');
     expect(summaryAfter('notMeasured', 'Not asked for.')).to.equal('Not asked for.');
+  });
+});
+
+describe('grade: the best of several runs', () => {
+  const run = (points: number, steering: object) =>
+    ({
+      best: { score: { points }, steering: { hasProvedFailure: false, isOutOfTime: false, ...steering } },
+    }) as { best: GradingOutcome };
+  const [proved, hurried, complete] = [
+    run(9, { hasProvedFailure: true }),
+    run(15, { isOutOfTime: true }),
+    run(14, {}),
+  ];
+
+  it('is never one that lacked the time for a scenario that another run failed', () => {
+    expect(chooseBest([hurried, proved])).to.equal(proved);
+    expect(chooseBest([proved, hurried, complete])).to.equal(complete);
+    expect(chooseBest([complete, hurried])).to.equal(hurried);
   });
 });
 
