@@ -133,7 +133,12 @@ describe('grade: the grader', function () {
       noLog('even-number,even-update-waits,one-of-one'),
     ];
     await Promise.all([five.program.closed, fewer.program.closed]);
-    expect(idsWith('notReached', resultIn(five.out))).to.deep.equal(['others-served', 'old-terms']);
+    expect(idsWith('notReached', resultIn(five.out))).to.include('others-served');
+    // A steered scenario may go on to fail old-terms.
+    expect(five.program.stdout).to.match(
+      /· a version that a server has shown.*\n +This needs an uncommitted/,
+    );
+    expect(idsWith('pass', resultIn(five.out))).to.deep.equal([]);
     expect(idsWith('pass', resultIn(fewer.out))).to.deep.equal(['even-number', 'one-of-one']);
     expect(idsWith('fail', resultIn(fewer.out))).to.deep.equal(['even-update-waits']);
     expect(fewer.program.stdout).to.match(
