@@ -28,7 +28,7 @@ export class Subject {
     private readonly address: ServerAddress,
     private readonly trace: Trace,
     private readonly history: CallHistory,
-    private readonly limit: CallLimit | undefined,
+    private readonly limit?: CallLimit,
   ) {
     this.id = address.id;
   }

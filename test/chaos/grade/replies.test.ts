@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
+import { CallHistory } from '../../../chaos/grade/history/callHistory.js';
 import {
   asTruth,
   asVersion,
@@ -63,7 +64,7 @@ describe('grade: answers', () => {
       const { port } = server.address() as AddressInfo;
       const lines: string[] = [];
       const address = { id: 2, label: 'metadata2', host: '127.0.0.1', port };
-      const subject = new Subject(address, (line) => void lines.push(line));
+      const subject = new Subject(address, (line) => void lines.push(line), new CallHistory(() => 0));
       expect(replyText(await subject.call('isLeader', [], 50))).to.equal('no answer: within 0.05 s');
       expect(lines.join()).to.match(/^server 2: isLeader\(\) -> no answer: within 0\.05 s \(\d+ ms\)$/);
     } finally {
