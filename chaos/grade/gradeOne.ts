@@ -177,7 +177,7 @@ export function chooseBest<Run extends Pick<BestRun, 'best'>>(runs: readonly Run
 
 function summarizeRun({ score }: GradingOutcome, seed: number): GradeResult['seeds'][number] {
   const loss = score.rows.find(
-    ({ assertion, isSafe }) => assertion.id === 'nothing-lost' && isSafe === false,
+    ({ assertion, provedBy }) => assertion.id === 'nothing-lost' && provedBy !== undefined,
   );
   return { seed, points: score.points, ...(loss && { loss: [loss.summary, ...loss.details] }) };
 }

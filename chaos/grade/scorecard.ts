@@ -35,11 +35,10 @@ export interface AssertionResult {
   readonly remarks: readonly string[];
   /** For a failure: the id of the first assertion that failed before it, and that can be its cause. */
   readonly mayFollowFrom?: string;
-  /**
-   * For a failure. True: a call was not served, but no answer was wrong, so caps with `ifFails` do not apply. False: an
-   * answer is proved wrong, which no stall of the machine can excuse.
-   */
+  /** For a failure: whether a call was only not served, and no answer was wrong. Caps with `ifFails` then do not apply. */
   readonly isSafe?: boolean;
+  /** For a failure that no delay can explain: whether the grader's own calls prove it, or those of the many clients. */
+  readonly provedBy?: 'calls' | 'manyClients';
   /** For a failure: the rules whose breach could explain it. */
   readonly rules?: readonly string[];
 }
@@ -91,9 +90,9 @@ function isAsked({ summary }: AssertionResult): boolean {
   return !summary.startsWith('Not asked for');
 }
 
-function replaces({ status, isSafe }: AssertionResult, before: AssertionResult): boolean {
+function replaces({ status, provedBy }: AssertionResult, before: AssertionResult): boolean {
   if (status !== 'fail' || before.status === 'fail') return false;
-  return before.status === 'pass' || (isSafe === false && isAsked(before));
+  return before.status === 'pass' || (provedBy !== undefined && isAsked(before));
 }
 
 /**
@@ -176,9 +175,10 @@ export class Scorecard {
     };
   }
 
-  private findEarlierCause(id: string, { isSafe }: AssertionResult): string | undefined {
+  private findEarlierCause(id: string, { isSafe, provedBy }: AssertionResult): string | undefined {
+    const isWrongAnswer = isSafe === false || provedBy !== undefined;
     const causes = consequences[this.rubric.assignment.name]
-      .filter(({ are, isDelay }) => are.includes(id) && !(isDelay === true && isSafe === false))
+      .filter(({ are, isDelay }) => are.includes(id) && !(isDelay === true && isWrongAnswer))
       .flatMap(({ of }) => of);
     return this.failures.find((earlier) => causes.includes(earlier));
   }

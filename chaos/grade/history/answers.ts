@@ -1,5 +1,5 @@
 // What the recorded calls say about files. An answer of the wrong form says nothing: other assertions judge it.
-import { entryOf, mapProblem, updateSays, wholeNumber } from '../subject/reply.js';
+import { entriesOf, entryOf, updateSays, wholeNumber } from '../subject/reply.js';
 import type { Call } from './callHistory.js';
 
 /** A version of a file, and the call that mentions it. */
@@ -27,11 +27,15 @@ export function updatesIn(calls: readonly Call[]): Update[] {
     }));
 }
 
-export function isAnsweredMap({ method, reply }: Call): boolean {
-  return method === 'getfileinfomap' && reply?.kind === 'value' && mapProblem(reply.value) === undefined;
+export function isSameVersion(one: FileVersion, other: FileVersion): boolean {
+  return one.file === other.file && one.version === other.version;
 }
 
-export function isHook({ method }: Call): boolean {
+export function isAnsweredMap({ method, reply }: Call): boolean {
+  return method === 'getfileinfomap' && reply !== undefined && entriesOf(reply) !== undefined;
+}
+
+export function isHook({ method }: Pick<Call, 'method'>): boolean {
   return method === 'crash' || method === 'restore';
 }
 

@@ -1,7 +1,7 @@
 // Finds versions that are gone. A low version alone proves no loss, because a server may lag and a read may be stale. But
 // entries are applied in the order of the log, and an update that is sent after a version was committed follows it in
 // every log. So a server that has applied such a later update, and lacks the version, has lost it.
-import { contentIn, isAnsweredMap, isHook, updatesIn, versionIn } from './answers.js';
+import { contentIn, isAnsweredMap, isHook, isSameVersion, updatesIn, versionIn } from './answers.js';
 import type { FileVersion, Update } from './answers.js';
 import type { Call } from './callHistory.js';
 
@@ -81,8 +81,4 @@ function callsBeforeWithoutCrash(call: Call, calls: readonly Call[]): Call[] {
     ({ method, invokedAt, returnedAt }) =>
       method === call.method && invokedAt > since && returnedAt < call.invokedAt,
   );
-}
-
-function isSameVersion(one: FileVersion, other: FileVersion): boolean {
-  return one.file === other.file && one.version === other.version;
 }

@@ -1,7 +1,6 @@
 import { sentence } from '../../format.js';
 import type { Finding, Proof } from '../scorecard.js';
-import { updateSays } from '../subject/reply.js';
-import { updatesIn } from './answers.js';
+import { isSameVersion, updatesIn } from './answers.js';
 import type { Call } from './callHistory.js';
 import { describeProof, wasCrashedDuring } from './evidence.js';
 import { findLosses, findReplacement, type Loss } from './losses.js';
@@ -35,9 +34,7 @@ function proveLoss(loss: Loss, history: readonly Call[]): Finding {
   const who = `server ${showsLower.call.server}${isAtLeader ? ', as the leader,' : ''}`;
   const lower = showsLower.version === 0 ? 'no' : `only version ${showsLower.version} of`;
   // A version that was only shown is easier to understand with the update that it came from.
-  const origin = history.find(
-    ({ method, params }) => method === 'updatefile' && params[0] === lost.file && params[1] === lost.version,
-  );
+  const origin = updatesIn(history).find((update) => isSameVersion(update, lost))?.call;
   const calls = [
     lost.call.method === 'updatefile' ? lost.call : (origin ?? lost.call),
     lost.call,
@@ -55,7 +52,7 @@ function proveLoss(loss: Loss, history: readonly Call[]): Finding {
 function rulesFor({ lost, isAtLeader }: Loss, history: readonly Call[]): readonly string[] {
   if (!isAtLeader) return divergenceRules;
   const wasAcknowledged = updatesIn(history).some(
-    ({ file, version, outcome }) => file === lost.file && version === lost.version && outcome === 'applied',
+    (update) => isSameVersion(update, lost) && update.outcome === 'applied',
   );
   if (wasCrashedDuring(lost.call, history)) return [rules.waitingCalls, ...lossRules];
   return wasAcknowledged ? lossRules : [...new Set([...divergenceRules, ...lossRules])];
@@ -78,9 +75,7 @@ function proveDisorder(history: readonly Call[], lost: Finding | undefined): Fin
   const found = findDisorder(history);
   if (found === undefined) return undefined;
   const { reason, calls, files } = found;
-  const isRefused = calls.some(
-    ({ method, reply }) => method === 'updatefile' && reply && updateSays(reply) === 'refused',
-  );
+  const isRefused = updatesIn(calls).some(({ outcome }) => outcome === 'refused');
   const own =
     calls.some(({ method }) => method === 'getfileinfomap') && !isRefused
       ? [rules.readOwnTerm, rules.readMajority]
@@ -91,5 +86,5 @@ function proveDisorder(history: readonly Call[], lost: Finding | undefined): Fin
 }
 
 function failure(summary: string, details: readonly string[], explaining: readonly string[]): Finding {
-  return { status: 'fail', summary, details, rules: explaining, isSafe: false };
+  return { status: 'fail', summary, details, rules: explaining, provedBy: 'calls' };
 }

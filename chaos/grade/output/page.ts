@@ -107,9 +107,9 @@ function logLinks({ logs = [] }: GradeResult): Markup | undefined {
   return markup`<p class="more logs">What the servers printed:${links}</p>`;
 }
 
-/** Whether the part with many clients draws this failure. A failure with rules was proved by other calls. */
-function isOfMany({ assertion, rules }: Row): boolean {
-  return rules === undefined && ['linearizable', 'no-early-answers'].includes(assertion.id);
+/** Whether the part with many clients draws this failure. */
+function isOfMany({ assertion, provedBy }: Row): boolean {
+  return provedBy !== 'calls' && ['linearizable', 'no-early-answers'].includes(assertion.id);
 }
 
 function partTable({ id: part, title, points, pointsMax }: ScoredPart, rows: readonly Row[]): Markup {

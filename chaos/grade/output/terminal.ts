@@ -72,7 +72,7 @@ export class Terminal implements GradingListener {
     if (status !== 'pass' && !(status === 'notReached' && summary === this.reason)) {
       this.indented(summary);
       // The calls of a proof are few, and each is needed.
-      const calls = result.rules === undefined ? details.slice(-CALLS_MAX) : details;
+      const calls = result.provedBy === 'calls' ? details : details.slice(-CALLS_MAX);
       for (const line of calls) this.line(coloured('gray', `      ${cut(line)}`));
     }
     this.reason = status === 'notReached' ? summary : undefined;

@@ -148,13 +148,12 @@ export class Steering {
     return this.elect();
   }
 
-  /** Reads at a new leader before it has been asked to write, writes a file, and reads again. Returns that file. */
-  async audit(leader: Subject): Promise<File> {
+  /** Reads at a new leader before it has been asked to write, writes a file, and reads again. */
+  async audit(leader: Subject): Promise<void> {
     // Without an empty entry, a correct leader may answer the first read only after the next update.
     await Promise.race([leader.map(), this.awaitHeartbeat()]);
-    const file = await this.put(leader);
+    await this.put(leader);
     await leader.map();
-    return file;
   }
 
   /** Lets a follower catch up with a new update, and asks for its versions of these files and of some waiting ones. */
@@ -173,8 +172,7 @@ export class Steering {
   }
 
   private async awaitVersion(server: Subject, file: File): Promise<void> {
-    const hasIt = async (): Promise<true | undefined> => (await server.version(file)) === 1 || undefined;
-    await until(CATCH_UP_MS * this.harness.allowance, hasIt, POLL_INTERVAL_MS);
+    await server.awaitVersion(file, 1, CATCH_UP_MS * this.harness.allowance);
   }
 
   private async awaitLeader(among: readonly Subject[], withinMs: number): Promise<Subject | undefined> {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asTruth, replyText, updateSays } from '../subject/reply.js';
-import { OWN_CALL_MS, until, type Subject } from '../subject/subject.js';
+import { OWN_CALL_MS, type Subject } from '../subject/subject.js';
 import { StepEnded, type RpcHarness } from './rpcHarness.js';
 import { otherLeader, limitText } from './starts.js';
 import { notAFault, showsLoss, unacknowledgedText, type Step, type StepResults } from './step.js';
@@ -34,9 +34,7 @@ export const followerCrash: Step = {
     if (follower === undefined) throw new StepEnded('There is no follower.');
     const file = harness.newFile();
     const first = await leader.update(file, 1, ['before']);
-    await until(CATCH_UP_MS * harness.allowance, async () =>
-      (await follower.version(file)) === 1 ? true : undefined,
-    );
+    await follower.awaitVersion(file, 1, CATCH_UP_MS * harness.allowance);
     const before = await follower.version(file);
     await crashed(results, follower);
     await refuses(results, follower, file);
@@ -141,16 +139,14 @@ async function catchesUp(
   file: string,
 ): Promise<void> {
   const since = performance.now();
-  const caught = await until(CATCH_UP_MS * harness.allowance, async () =>
-    (await follower.version(file)) === 2 ? true : undefined,
-  );
+  const caught = await follower.awaitVersion(file, 2, CATCH_UP_MS * harness.allowance);
   const ms = Math.round(performance.now() - since);
-  if (caught === true && ms > SLOW_MS * harness.allowance)
+  if (caught && ms > SLOW_MS * harness.allowance)
     results.remark('catches-up', 'Some other test programs wait for only one second.');
-  const version = caught === true ? 2 : await follower.version(file);
+  const version = caught ? 2 : await follower.version(file);
   results.check(
     'catches-up',
-    caught === true
+    caught
       ? undefined
       : `Server ${follower.id} was restored ${limitText(harness, CATCH_UP_MS)} ago and has version ${version ?? '?'} of "${file}"; the others have 2.`,
     `The restored server had the latest version after ${ms} ms.`,

@@ -57,10 +57,10 @@ const canFail: Partial<Record<VerdictName, string>> = {
  * How a failure is recorded if the answers are not linearizable, which no delay can explain. Without that, a loss may only
  * mean that the servers had no leader at the end, and lagged.
  */
-const proofs: Partial<Record<VerdictName, Pick<Finding, 'isSafe' | 'rules'>>> = {
-  linearizable: { isSafe: false },
+const proofs: Partial<Record<VerdictName, Pick<Finding, 'provedBy' | 'rules'>>> = {
+  linearizable: { provedBy: 'manyClients' },
   'nothing acknowledged is lost': {
-    isSafe: false,
+    provedBy: 'manyClients',
     rules: [rules.waitingCalls, rules.checkVersion, ...lossRules],
   },
 };
@@ -105,20 +105,28 @@ export function manyClients(run: GradingRun): Step {
         writeRun(folder, record);
         run.concurrent = record;
       }
-      const lastWords = harness.cluster.lastWords();
-      const isProved = record.checks.some(isProof);
-      results.recordTogether(
-        new Map(record.checks.flatMap((check) => findingsOf(check, lastWords, isProved))),
-      );
+      results.recordTogether(judgeChecks(record.checks, harness.cluster.lastWords()));
     },
   };
+}
+
+/**
+ * The results of the assertions that the checks of the chaos monkey decide.
+ *
+ * @param lastWords the ends of the servers' logs, which may show why there was no leader
+ */
+export function judgeChecks(
+  checks: readonly CheckResult[],
+  lastWords: readonly string[],
+): Map<string, Finding> {
+  const isProved = checks.some(isProof);
+  return new Map(checks.flatMap((check) => findingsOf(check, lastWords, isProved)));
 }
 
 function isProof({ name, verdict }: CheckResult): boolean {
   return verdict === 'fail' && name === 'linearizable';
 }
 
-/** @param lastWords the ends of the servers' logs, which may show why there was no leader */
 function findingsOf(
   { name, verdict, summary, details }: CheckResult,
   lastWords: readonly string[],

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { replyText, updateSays } from '../subject/reply.js';
-import { until } from '../subject/subject.js';
 import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import { unacknowledgedText, type Step, type StepResults } from './step.js';
@@ -79,10 +78,7 @@ export const oneServer: Step = {
     }
     await reelected(harness);
     // A server may apply its log again after a crash.
-    await until(
-      WAIT_MS * harness.allowance,
-      async () => (await first.leader.version(file)) === 1 || undefined,
-    );
+    await first.leader.awaitVersion(file, 1, WAIT_MS * harness.allowance);
     const version = await first.leader.version(file);
     results.check(
       'one-of-one-updates',

@@ -137,14 +137,14 @@ function isFailure({ status }: Finding): boolean {
   return status === 'fail' || status === 'notReached';
 }
 
-function isProof({ status, isSafe }: Finding): boolean {
-  return status === 'fail' && isSafe === false;
+function isProof({ provedBy }: Finding): boolean {
+  return provedBy !== undefined;
 }
 
 /**
  * Performs a step; whatever happens, each of its assertions gets a result. Servers that were starved of CPU lose their
  * leader, or answer late, through no fault of their own, so a failure after a stall of the machine is retried with new
- * processes. A stall never excuses a wrong answer.
+ * processes. A stall never excuses a proved failure.
  */
 export async function performStep<W extends Harness>(
   step: Step<W>,
@@ -187,8 +187,8 @@ export function unacknowledgedText(file: string, leader: Subject, reply: Reply):
 }
 
 /**
- * Whether a new leader's version of an acknowledged file proves that the file is lost. Until the leader has answered an
- * update of its own, it may hold the entry without having applied it.
+ * Whether a new leader's version of an acknowledged file counts as a loss. Until the leader has answered an update of its
+ * own, it may hold the entry without having applied it. This is no proof, because the leader may answer before it applies.
  */
 export function showsLoss(version: number | undefined, ownUpdate: Reply): boolean {
   return version === 0 && ownUpdate.kind === 'value';

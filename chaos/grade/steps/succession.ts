@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { listed } from '../../../src/util/format.js';
 import { seconds } from '../../format.js';
 import { replyText, updateSays } from '../subject/reply.js';
-import { until, type Subject } from '../subject/subject.js';
+import type { Subject } from '../subject/subject.js';
 import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import { showsLoss, unacknowledgedText, type Step } from './step.js';
@@ -18,10 +18,7 @@ export const succession: Step = {
     const file = harness.newFile();
     const written = await first.update(file, 1, ['kept']);
     // Wait until all servers have it, so that any of them can become the leader later.
-    await until(LATE_MS, async () => {
-      const versions = await Promise.all(harness.subjects.map((subject) => subject.version(file)));
-      return versions.every((version) => version === 1) ? true : undefined;
-    });
+    await Promise.all(harness.subjects.map((subject) => subject.awaitVersion(file, 1, LATE_MS)));
     const crashed = await crashLeaders(harness, first, (problem) => results.fail('next-leader', problem));
     if (crashed === undefined) {
       results.notReached(

@@ -45,12 +45,23 @@ export function wholeNumber(value: unknown): number | undefined {
   return typeof number === 'number' && Number.isInteger(number) ? number : undefined;
 }
 
-/** The entry of a file in a map of the right form; undefined when there is no such map, or no such file. */
+/** The history looks up every file in every map, so each map is parsed only once. */
+const parsedMaps = new WeakMap<Reply, ReadonlyMap<string, MapEntry>>();
+
+/** The files of a map of the right form; undefined when the answer is no such map. */
+export function entriesOf(reply: Reply): ReadonlyMap<string, MapEntry> | undefined {
+  if (!parsedMaps.has(reply) && reply.kind === 'value' && mapProblem(reply.value) === undefined) {
+    const files = Object.entries(reply.value as Readonly<Record<string, readonly [unknown, unknown]>>);
+    const entries = files.map(
+      ([name, [version, hashList]]) => [name, { version: wholeNumber(version) ?? 0, hashList }] as const,
+    );
+    parsedMaps.set(reply, new Map(entries));
+  }
+  return parsedMaps.get(reply);
+}
+
 export function entryOf(reply: Reply, file: string): MapEntry | undefined {
-  if (reply.kind !== 'value' || mapProblem(reply.value) !== undefined) return undefined;
-  const entry = (reply.value as Readonly<Record<string, readonly [unknown, unknown]>>)[file];
-  if (entry === undefined) return undefined;
-  return { version: wholeNumber(entry[0]) ?? 0, hashList: entry[1] };
+  return entriesOf(reply)?.get(file);
 }
 
 /** How an answer differs from a map of name to [version, hash list]; undefined when it does not. */

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RpcClient, type RpcParameter } from '../../calls/rpcClient.js';
 import { RpcFault } from '../../calls/outcome.js';
 import type { ServerAddress } from '../../../src/config/clusterFile.js';
+import { isHook } from '../history/answers.js';
 import type { CallHistory } from '../history/callHistory.js';
 import type { CallLimit } from './callLimit.js';
 import { asTruth, asVersion, callText, replyText, type Reply } from './reply.js';
@@ -57,6 +58,11 @@ export class Subject {
     return asVersion(await this.ask('tester_getversion', [file], OWN_CALL_MS));
   }
 
+  /** Polls until this server has applied the version, and returns whether it did so in time. */
+  async awaitVersion(file: string, version: number, withinMs: number): Promise<boolean> {
+    return (await until(withinMs, async () => (await this.version(file)) === version || undefined)) ?? false;
+  }
+
   /** Whether it claims to be the leader. This is polled very often, and is not traced. */
   async leads(timeoutMs = IS_LEADER_MS): Promise<boolean | undefined> {
     return asTruth(await this.ask('isLeader', [], timeoutMs));
@@ -67,7 +73,7 @@ export class Subject {
   }
 
   private async ask(method: string, params: readonly RpcParameter[], timeoutMs: number): Promise<Reply> {
-    await this.limit?.take(method === 'crash' || method === 'restore' ? CALLS_MAX.hooks : CALLS_MAX.others);
+    await this.limit?.take(isHook({ method }) ? CALLS_MAX.hooks : CALLS_MAX.others);
     const record = this.history.begin(this.id, method, params);
     const reply = await this.send(method, params, timeoutMs);
     record(reply);

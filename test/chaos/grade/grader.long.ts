@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
 import { offlineCommand } from '../../../chaos/grade/subject/confinement.js';
 import type { GradeResult } from '../../../chaos/grade/result.js';
+import { scenarios } from '../../../chaos/grade/steering/scenarios.js';
 import { stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
 import { Program, root } from '../../../lab/cluster/program.js';
 import { until } from '../../../lab/cluster/waiting.js';
@@ -154,6 +155,34 @@ describe('grade: the grader', function () {
     expect(readFileSync(join(out, 'report.md'), 'utf8')).to.contain(
       'Vote only for a candidate whose last entry',
     );
+  });
+
+  it('passes servers that replay their log after a crash, or find the files of an earlier cluster', async () => {
+    const ids = ['survives-leader', 'even-update-waits', 'one-of-one-updates'];
+    const runs = ['replays-log', 'stores-files'].map((design) =>
+      grade(
+        `python3 -B '${servers}/designs.py' ${design} {config} {id}`,
+        temporaryFolder(),
+        '--only',
+        ids.join(),
+      ),
+    );
+    for (const { program, out } of runs) {
+      expect(await program.closed, program.stdout + program.stderr).to.equal(0);
+      expect(idsWith('pass', resultIn(out))).to.have.members(ids);
+    }
+  });
+
+  it('exits with 1 when it is interrupted during the steered scenarios, although nothing has failed', async () => {
+    const { program, out } = gradeVariant('honest', '--only', 'old-terms,first-update');
+    await until('steering begins', () => program.stdout.includes(scenarios[3][0]?.title ?? ''), 120_000);
+    process.kill(program.pid, 'SIGINT');
+    expect(await program.closed, program.stdout + program.stderr).to.equal(1);
+    const { points, pointsMax, endedEarly } = resultIn(out);
+    expect({ points, endedEarly }).to.deep.equal({
+      points: pointsMax,
+      endedEarly: 'The run was interrupted.',
+    });
   });
 
   it('has sequences of calls that show a mistake without the grader', () => {

@@ -137,7 +137,7 @@ describe('grade: outputs', () => {
       'next-leader': fail,
       'keeps-all': fail,
       'map-form': fail,
-      linearizable: { ...fail, isSafe: false },
+      linearizable: { ...fail, provedBy: 'calls' },
     });
     const later = result.rows.filter(({ mayFollowFrom }) => mayFollowFrom !== undefined);
     expect(later.map(({ assertion, mayFollowFrom }) => [assertion.id, mayFollowFrom])).to.deep.equal([
@@ -157,7 +157,7 @@ describe('grade: outputs', () => {
 
   it('the failure that costs most comes first, counting its cap, and names the rules', () => {
     const fail = { status: 'fail' } as const;
-    const lost = { ...fail, isSafe: false, rules: ['Compare <logs>.'] };
+    const lost = { ...fail, provedBy: 'calls', rules: ['Compare <logs>.'] } as const;
     const result = sampleGrade('a', { 'little-log': fail, 'next-leader': fail, 'nothing-lost': lost });
     const order = ['nothing-lost', 'next-leader', 'little-log'];
     expect(failuresByCost(result).map(({ assertion }) => assertion.id)).to.deep.equal(order);

@@ -7,6 +7,7 @@ import { StallWatch } from '../../../chaos/grade/machine.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { defaultRubric } from '../../../chaos/grade/rubric.js';
 import { Scorecard, type Finding, type Proof } from '../../../chaos/grade/scorecard.js';
+import { judgeChecks } from '../../../chaos/grade/steps/manyClients.js';
 import type { RpcHarness } from '../../../chaos/grade/steps/rpcHarness.js';
 import { otherLeader } from '../../../chaos/grade/steps/starts.js';
 import { performStep, type RetryPolicy, type Step, type Harness } from '../../../chaos/grade/steps/step.js';
@@ -38,7 +39,8 @@ function perform(
           status: isRight ? 'pass' : 'fail',
           summary: `Attempt ${attempt} ${isRight ? 'held' : 'failed'}.`,
           details: [],
-          ...(id === 'nothing-lost' && !isRight && { isSafe: false }),
+          ...(id === 'nothing-lost' && !isRight && { provedBy: 'calls' }),
+          ...(id === 'survives-leader' && { isSafe: isRight }),
         },
       ]);
       if (isTogether) results.recordTogether(new Map(findings));
@@ -112,9 +114,16 @@ describe('grade: a step that fails', () => {
       expect(card.statusOf('calls-answered')).to.equal('pass');
     });
 
+  it('is retried after a stall if a version only seemed to be lost', async () => {
+    const { card } = await perform([{ 'survives-leader': false }, { 'survives-leader': true }], {
+      stallMs: [400],
+    });
+    expect(card.statusOf('survives-leader')).to.equal('pass');
+  });
+
   it('keeps what the history of a discarded attempt proves about another assertion', async () => {
     const proofs: Proof[] = [
-      ['nothing-lost', { status: 'fail', summary: 'It is gone.', details: [], isSafe: false }],
+      ['nothing-lost', { status: 'fail', summary: 'It is gone.', details: [], provedBy: 'calls' }],
     ];
     const { card } = await perform([{ stable: false }, { stable: true }], { stallMs: [400], proofs });
     expect([card.statusOf('stable'), card.statusOf('nothing-lost')]).to.deep.equal(['pass', 'fail']);
@@ -142,11 +151,25 @@ describe('grade: a step that fails', () => {
 });
 
 describe('grade: a proof', () => {
+  it('of a loss among many clients needs answers that are not linearizable, since servers may only lag', () => {
+    const lossWith = (verdict: 'pass' | 'fail'): Finding | undefined => {
+      const checks = [
+        { name: 'nothing acknowledged is lost', verdict: 'fail', summary: '8 losses.', details: [] },
+        { name: 'linearizable', verdict, summary: '', details: [] },
+      ] as const;
+      return judgeChecks(checks, []).get('nothing-lost');
+    };
+    expect(lossWith('pass')).to.deep.equal({ status: 'fail', summary: '8 losses.', details: [] });
+    expect(lossWith('fail')).to.include({ status: 'fail', provedBy: 'manyClients' });
+  });
+
   it('replaces every result but an earlier failure, and one that was not asked for', () => {
     const summaryAfter = (status: Finding['status'], summary: string): string => {
       const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);
       card.record('old-terms', { status, summary, details: [], remarks: [] });
-      card.recordProofs([['old-terms', { status: 'fail', summary: 'Proved.', details: [], isSafe: false }]]);
+      card.recordProofs([
+        ['old-terms', { status: 'fail', summary: 'Proved.', details: [], provedBy: 'calls' }],
+      ]);
       return rowOf(card, 'old-terms').summary;
     };
     for (const status of ['pass', 'notReached', 'notMeasured'] as const)

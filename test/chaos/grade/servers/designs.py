@@ -3,6 +3,8 @@
     python3 designs.py DESIGN CONFIG ID
 """
 
+import json
+import os
 import random
 import sys
 import time
@@ -102,12 +104,42 @@ class LongTimeouts(Raft):
         return random.uniform(3.0, 4.5)
 
 
+class ReplaysLog(Raft):
+    """Forgets its files when it is restored, and applies its log again once it has learned what is committed."""
+
+    def restore(self):
+        with self.lock:
+            if self.crashed:
+                self.files, self.commit, self.applied = {}, 0, 0
+            return super().restore()
+
+
+class StoresFiles(Raft):
+    """Keeps its files in its working directory, so that the servers of the next cluster start with them."""
+
+    def __init__(self, config, own_id):
+        super().__init__(config, own_id)
+        self.path = f"files{own_id}.json"
+        if os.path.exists(self.path):
+            with open(self.path, encoding="utf-8") as stored:
+                self.files = json.load(stored)
+
+    def apply(self, operation):
+        answer = super().apply(operation)
+        with open(f"{self.path}.new", "w", encoding="utf-8") as stored:
+            json.dump(self.files, stored)
+        os.replace(stored.name, self.path)
+        return answer
+
+
 DESIGNS = {
     "honest": Raft,
     "without-empty-entry": WithoutEmptyEntry,
     "small-batches": SmallBatches,
     "paused-timer": PausedTimer,
     "long-timeouts": LongTimeouts,
+    "replays-log": ReplaysLog,
+    "stores-files": StoresFiles,
 }
 
 if __name__ == "__main__":
