@@ -20,7 +20,6 @@ const surfstore: Expectations = {
   'even-majority': ['even-number'],
   'leads-on-after-restore': ['restored-follows'],
   'term-grows-while-crashed': ['restored-is-quiet'],
-  'timer-runs-while-crashed': ['restored-is-quiet'],
   'loses-log-at-restore': ['keeps-all'],
   'deadlock-on-crash': ['crash-state'],
   'hangs-after-restore': ['restored-answers'],

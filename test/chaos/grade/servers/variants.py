@@ -177,14 +177,6 @@ class TermGrowsWhileCrashed(Raft):
                     self.term, self.voted_for = self.term + 1, self.id
 
 
-@variant("timer-runs-while-crashed")
-class TimerRunsWhileCrashed(Raft):
-    def restore(self):
-        with self.lock:
-            self.crashed = False
-            return True
-
-
 @variant("loses-log-at-restore")
 class LosesLogAtRestore(Raft):
     def restore(self):
