@@ -5,7 +5,7 @@ import type { TransactionOutcome } from '../../../src/protocol/records.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import type { Prng } from '../../sim/prng.js';
 import { Operator } from '../operator.js';
-import { HEAP_MIB, type Testbed } from '../testbed.js';
+import type { Testbed } from '../testbed.js';
 import { clientOf } from '../workloads/libraryClients.js';
 import { OPERATION_MS, type Counts, type Load } from '../workloads/workload.js';
 import { ABSENT, Batch } from './batch.js';
@@ -17,9 +17,6 @@ const ROOM_BATCHES = 12;
 const OVERWRITES_PER_FILL = 100;
 /** Overwrites of this share of the store, with the fills between them, almost make the next snapshot due. */
 const LONG_LOG_SHARE = 0.75;
-/** Enough to write twice as much as the heap holds. */
-const WRITES_PER_HEAP_MIB = 20;
-const WRITES_PER_CHECK = 5;
 const ANSWER_MS = 10_000;
 const PAUSE_MS = 25;
 /** These statuses blame the request, which is within the documented limits. */
@@ -68,26 +65,13 @@ export class Ballast implements Load {
     const taken = (): Promise<number> => operator.metric(id, 'raft_snapshots_taken_total');
     const before = await taken();
     this.isPaced = false;
-    await this.writeUntil(`server ${id} takes a snapshot`, async () => (await taken()) > before);
-    const goal = this.counts.overwrites + LONG_LOG_SHARE * this.size;
-    await this.writeUntil(`the log of server ${id} is long`, () => this.counts.overwrites >= goal);
+    await this.runner.until(
+      `server ${id} takes a snapshot`,
+      async () => (await taken()) > before,
+      OPERATION_MS,
+    );
+    await this.runner.progress(LONG_LOG_SHARE * this.size, OPERATION_MS);
     this.isPaced = true;
-  }
-
-  /** Waits for the effect of many writes. Their speed depends on the data and the machine, so their number is limited. */
-  async writeUntil(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    const { counts, runner } = this;
-    const before = counts.acknowledged;
-    const writesMax = WRITES_PER_HEAP_MIB * (this.bed.plan.heap ?? HEAP_MIB.full);
-    while (!(await holds())) {
-      assert.ok(counts.acknowledged - before < writesMax, `not within ${writesMax} writes: ${what}`);
-      const goal = counts.acknowledged + WRITES_PER_CHECK;
-      await runner.until(
-        `writes are acknowledged until ${what}`,
-        () => counts.acknowledged >= goal,
-        OPERATION_MS,
-      );
-    }
   }
 
   private async advance(): Promise<void> {
