@@ -35,7 +35,7 @@ export interface AssertionResult {
   readonly remarks: readonly string[];
   /** For a failure: the id of the first assertion that failed before it, and that can be its cause. */
   readonly mayFollowFrom?: string;
-  /** For a failure: whether a call was only not served, and no answer was wrong. Caps with `ifFails` then do not apply. */
+  /** For a failure: true if the server failed to answer but gave no wrong answer. Caps with `ifFails` then do not apply. */
   readonly isSafe?: boolean;
   /** For a failure that no delay can explain: whether the grader's own calls prove it, or those of the many clients. */
   readonly provedBy?: 'calls' | 'manyClients';
