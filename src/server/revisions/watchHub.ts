@@ -80,10 +80,12 @@ export class WatchHub {
         'overloaded',
         `this server has ${WATCHERS_MAX} watchers already; use another server`,
       );
-    this.seen = this.state.keys.history.lastRevision;
+    const { history } = this.state.keys;
+    this.seen = history.lastRevision;
     const watcher = { group: this.index.join(boundsOf(range)), sink, next: from };
     this.all.add(watcher);
-    if (from > this.seen) watcher.group.idle.add(watcher);
+    // Without a history no change would wake the watcher, so it is served at once, which cancels it.
+    if (from > this.seen && history.isKept) watcher.group.idle.add(watcher);
     else this.resume(watcher);
     return watcher;
   }

@@ -209,6 +209,14 @@ describe('watchers of ranges', () => {
     expect(watchers.map(({ seen }) => seen)).to.deep.equal([['compacted'], ['quiet@23']]);
   });
 
+  it('are canceled if the history was turned off before they began, instead of missing events', () => {
+    apply(state, { type: 'keepHistory', keys_bytes: 0 });
+    const { seen, watcher } = watch({ key: 'a' });
+    apply(state, put('a', 1));
+    settle();
+    expect([seen, hub.progressOf(watcher)]).to.deep.equal([['compacted'], undefined]);
+  });
+
   it('continue across a snapshot that has their events, and are canceled by one that has not', () => {
     const { seen } = watch({ key: 'a' });
     const leader = copyOf(state);
