@@ -109,6 +109,8 @@ describe('the state of a server, in the etcd API', function () {
       writeFileSync(tokens, `peer ${peer}\nwrite ${token}\n`);
       expect((await writing).failed).to.equal('14 etcdserver: request timed out');
       await hook(1 - leader, 'restore');
+      // A read need not wait for an uncommitted entry, but a later write commits that entry too.
+      await put(client, 'later');
       expect(await client.call('KV/Range', { key: 'k' })).to.include({ count: '1' });
     });
   });
