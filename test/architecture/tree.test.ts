@@ -99,6 +99,39 @@ describe('the source tree', () => {
     ]);
   });
 
+  it('opens connections, chooses servers and classifies HTTP statuses only in src/client/cluster', () => {
+    expect(clientFilesMatching(/\b(?:HttpClient|XmlRpcClient|requestWithIdleTimeout)\b/)).to.deep.equal([
+      'src/client/cluster/pool.ts',
+    ]);
+    expect(clientFilesMatching(/% (?:this\.)?servers\.length|\.round\(\)/)).to.deep.equal([
+      'src/client/cluster/leaderFinder.ts',
+      'src/client/cluster/rounds.ts',
+    ]);
+    expect(clientFilesMatching(/status [<>]=? [45]\d\d|\b(?:429|502|504)\b/)).to.deep.equal([
+      'src/client/cluster/failures.ts',
+    ]);
+  });
+
+  it("reads the text of the cluster's errors in one file of the client", () => {
+    const text = String.raw`(?:[mM]essage|faultString|reasonIn\(\w+\)|page\.text)`;
+    const reading = new RegExp(
+      String.raw`${text}\??\.(?:includes|startsWith|endsWith|match)\(|\.(?:test|exec)\((?:\w+\.)*${text}`,
+    );
+    expect(clientFilesMatching(reading)).to.deep.equal([
+      'src/client/cluster/errorText.ts',
+      // It reads an error of the local file system.
+      'src/sync/folder/folder.ts',
+    ]);
+  });
+
+  it('compares a feature level with a number only where any level is meant', () => {
+    const comparing = pathsMatching(/(?:evel|\.current) (?:[<>]=?|===) [1-9]\b|needsLevel: \d/);
+    expect(comparing.filter((path) => path.startsWith('src/'))).to.have.members([
+      'src/server/stateMachine/level.ts',
+      'src/server/upgrade/entryKinds.ts',
+    ]);
+  });
+
   it('has no import cycle, including imports of types', () => {
     expect(importCircles(modules)).to.deep.equal([]);
   });
