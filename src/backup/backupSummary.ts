@@ -7,7 +7,7 @@ import type { FileView } from '../server/stateMachine/fileMetadata.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
 import { recordsOf } from '../server/stateMachine/stateMachine.js';
 import type { HashList } from '../protocol/command.js';
-import { completed } from '../wire/slices/sliced.js';
+import { completed } from '../util/slices/sliced.js';
 import { type BackupFrame, linesOf, readChunks } from './backupFile.js';
 
 /** What an intact backup file holds, without its names and values. */

@@ -1,6 +1,6 @@
 // What the taking and the receiving of snapshots share.
 import type { SnapshotChunks } from '../raft/types.js';
-import type { Sliced } from '../wire/slices/sliced.js';
+import type { Sliced } from '../util/slices/sliced.js';
 
 /** The number of slices of a long chunk that are processed per event-loop iteration: a few milliseconds of work. */
 export const SLICES_PER_TURN = 4;

@@ -1,7 +1,7 @@
 import type { ReceivedChunk } from '../raft/output.js';
 import type { Snapshot } from '../raft/types.js';
 import { errorOf } from '../util/errors.js';
-import type { Sliced } from '../wire/slices/sliced.js';
+import type { Sliced } from '../util/slices/sliced.js';
 import { type Defer, inPieces } from './clock.js';
 import { advance, ReencodedChunks } from './snapshotChunks.js';
 import type { SnapshotLoader, StateMachine } from './stateMachine.js';

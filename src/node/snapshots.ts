@@ -1,7 +1,7 @@
 import { entryBytes } from '../raft/log.js';
 import type { Output } from '../raft/output.js';
 import type { Entry, Snapshot, EntryId, SnapshotChunks } from '../raft/types.js';
-import type { Sliced } from '../wire/slices/sliced.js';
+import type { Sliced } from '../util/slices/sliced.js';
 import type { StateMachine, SnapshotReader } from './stateMachine.js';
 import type { Storage, StoredState, StreamedSnapshot } from './storage.js';
 import { type Defer, inPieces } from './clock.js';

@@ -1,5 +1,5 @@
 import type { Entry } from '../raft/types.js';
-import type { Sliced } from '../wire/slices/sliced.js';
+import type { Sliced } from '../util/slices/sliced.js';
 
 /** A snapshot that is being loaded. The state machine does not change until `install` is called. */
 export interface SnapshotLoader {

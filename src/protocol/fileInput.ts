@@ -1,6 +1,6 @@
 // Validates file names and hash lists. Whatever is stored must be representable in every later XML-RPC reply.
 import type { HashList } from './command.js';
-import type { Sliced } from '../wire/slices/sliced.js';
+import type { Sliced } from '../util/slices/sliced.js';
 import { CALL_LIMITS, readDouble } from '../wire/xmlrpc/parser.js';
 import { indexOfForbidden } from '../wire/xml/text.js';
 import { InputError } from './inputError.js';

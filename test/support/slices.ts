@@ -1,4 +1,4 @@
-import type { Sliced } from '../../src/wire/slices/sliced.js';
+import type { Sliced } from '../../src/util/slices/sliced.js';
 
 /** The result of some work, and how often it yielded. */
 export function counted<Result>(work: Sliced<Result>): { result: Result; pauses: number } {

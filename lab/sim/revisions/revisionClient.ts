@@ -13,7 +13,7 @@ import {
 import { ChangeReader, type ReadLimits } from '../../../src/server/revisions/changeReader.js';
 import type { Command, KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
-import { completed } from '../../../src/wire/slices/sliced.js';
+import { completed } from '../../../src/util/slices/sliced.js';
 import type { RevisionsPlan } from '../plan.js';
 import type { Prng } from '../prng.js';
 import { SafetyViolation } from '../safety.js';

@@ -7,7 +7,7 @@ import { type RequestId, TIMEOUT_MS, TIMEOUT_MS_MAX } from '../../protocol/comma
 import { HISTORY_BYTES_MAX, RENEWED_LEASES_MAX } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { TTL_MS_MIN, TTL_MS_MAX } from '../../protocol/records.js';
-import { inSlices } from '../../wire/slices/inSlices.js';
+import { inSlices } from '../../util/slices/inSlices.js';
 import {
   checkTimeout,
   requestIdFrom,

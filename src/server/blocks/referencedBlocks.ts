@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { HashList } from '../../protocol/command.js';
-import { SLICE_CHARS } from '../../wire/slices/sliced.js';
+import { SLICE_CHARS } from '../../util/slices/sliced.js';
 import type { FileView } from '../stateMachine/fileMetadata.js';
 
 /** How long marking runs before yielding to the event loop. */

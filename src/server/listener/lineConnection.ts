@@ -4,7 +4,7 @@ import { ClientCall, noCallEvents, writeInSlices, type CallEvents } from '../../
 import { heapTooSmall } from '../../wire/http/requestMemory.js';
 import { openReplies, receivingBytes, type Share } from '../../wire/http/limits.js';
 import { tooMuchUnread } from '../../wire/http/message.js';
-import { sliceQueue } from '../../wire/slices/sliceQueue.js';
+import { sliceQueue } from '../../util/slices/sliceQueue.js';
 import type { LineApi } from '../api/apis.js';
 
 /** The timeouts of a JSON lines connection, in milliseconds. */

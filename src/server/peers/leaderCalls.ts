@@ -1,9 +1,9 @@
 import { InputError } from '../../protocol/inputError.js';
-import { inSlices } from '../../wire/slices/inSlices.js';
+import { inSlices } from '../../util/slices/inSlices.js';
 import { errorKindOf, errorTable, ServiceError } from '../../protocol/errors.js';
 import type { LeaderCalls } from '../../node/leaderRouter.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
-import { partsOfText, SLICE_CHARS } from '../../wire/slices/sliced.js';
+import { partsOfText, SLICE_CHARS } from '../../util/slices/sliced.js';
 import { isCommandResult, type CommandResult } from '../../protocol/command.js';
 import {
   carriedByXml,

@@ -20,8 +20,8 @@ import type {
 } from '../../raft/types.js';
 import type { RecentElection, ResultChecksum } from '../../protocol/sample.js';
 import { receivedKind } from '../upgrade/entryKinds.js';
-import { parseJson } from '../../wire/slices/parseJson.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import { parseJson } from '../../util/slices/parseJson.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import { carriedByXml } from '../../wire/xmlrpc/index.js';
 
 /** The appends of a busy cluster are this long. They consist of strings, which take about a millisecond to parse. */

@@ -1,7 +1,7 @@
-import { inSlices, whenReady } from '../../wire/slices/inSlices.js';
+import { inSlices, whenReady } from '../../util/slices/inSlices.js';
 import type { AppendEntries, Entry, Message } from '../../raft/types.js';
-import { SLICE_CHARS } from '../../wire/slices/sliced.js';
-import { jsonPieces } from '../../wire/slices/writeJson.js';
+import { SLICE_CHARS } from '../../util/slices/sliced.js';
+import { jsonPieces } from '../../util/slices/writeJson.js';
 import {
   carriedByXml,
   escapeText,

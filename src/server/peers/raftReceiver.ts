@@ -1,8 +1,8 @@
 import type { RaftNode } from '../../node/raftNode.js';
 import type { RaftConfig } from '../../raft/config.js';
 import type { NodeId, RequestMessage, ResponseMessage } from '../../raft/types.js';
-import { inSlices } from '../../wire/slices/inSlices.js';
-import { SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
+import { inSlices } from '../../util/slices/inSlices.js';
+import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { FAULT_CODES, XmlRpcFault, type Connection } from '../../wire/xmlrpc/index.js';
 import { decodeLongRequest, decodeRequest, encodeMessage, MessageError } from './messageCodec.js';
 import type { Members } from './members.js';

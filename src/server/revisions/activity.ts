@@ -5,7 +5,7 @@ import { isTombstone } from '../../protocol/hashLists.js';
 import type { Moment } from '../../protocol/history.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { isAttributesEntry, folderOf } from '../../protocol/treeNames.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { Revised } from '../stateMachine/changeIndex.js';
 import type { Change, History } from '../stateMachine/history.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';

@@ -6,7 +6,7 @@ import { type CommandResult, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { HISTORY_LEVEL, RETENTION_LEVEL } from '../../protocol/history.js';
 import { REVISIONS_LEVEL, type ChangePage, type NameSpace } from '../../protocol/records.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import { InputError } from '../../protocol/inputError.js';
 import { changePage, needOf, readsHistory, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { IndexNeed } from '../stateMachine/changeIndex.js';

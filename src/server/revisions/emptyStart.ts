@@ -1,6 +1,6 @@
 // A history begins at the entry that turns it on, and earlier revisions count as compacted. Clients of etcd expect a new
 // store to have every revision from 1 on. They can have them if there was nothing to record.
-import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { KeyRange } from '../stateMachine/keyRange.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { KeyView } from './keyView.js';

@@ -1,7 +1,7 @@
 import { bytesOfName } from '../../protocol/binaryNames.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { TooLargeError } from '../../protocol/inputError.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { History } from '../stateMachine/history.js';
 import { type KeyRange, boundsOf, isWithin } from '../stateMachine/keyRange.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';

@@ -2,8 +2,8 @@
 import type { Caller } from '../../node/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { TooLargeError } from '../../protocol/inputError.js';
-import { alwaysInSlices, whenReady } from '../../wire/slices/inSlices.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import { alwaysInSlices, whenReady } from '../../util/slices/inSlices.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { Reserve } from '../revisions/keyView.js';
 
 /** A caller with its transport's share of that memory. Streams have none, and their answers have only a few keys. */

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { isBinaryName, bytesOfName } from '../../protocol/binaryNames.js';
 import { type JsonValue, type RequestId, SINGLE, TIMEOUT_MS_MAX } from '../../protocol/command.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
-import { namesOf } from '../../wire/slices/values.js';
+import { namesOf } from '../../util/slices/values.js';
 import { InputError } from '../../protocol/inputError.js';
 
 /** Longest key, in bytes of UTF-8. */

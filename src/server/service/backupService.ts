@@ -3,7 +3,7 @@ import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '..
 import { ServiceError } from '../../protocol/errors.js';
 import { HISTORY_LEVEL } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
-import { partsOfText } from '../../wire/slices/sliced.js';
+import { partsOfText } from '../../util/slices/sliced.js';
 import type { StatusSource } from '../replica/statusSource.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { RequestContext } from './context.js';

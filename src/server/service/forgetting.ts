@@ -1,6 +1,6 @@
 import type { Caller } from '../../node/pendingRequests.js';
-import { inSlices } from '../../wire/slices/inSlices.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import { inSlices } from '../../util/slices/inSlices.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import type { FileMetadata } from '../stateMachine/fileMetadata.js';

@@ -10,8 +10,8 @@ import type {
 import { TooLargeError } from '../../protocol/inputError.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
-import { inSlices } from '../../wire/slices/inSlices.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import { inSlices } from '../../util/slices/inSlices.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
 import { type ActivityQuery, activityOf } from '../revisions/activity.js';
 import { type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';

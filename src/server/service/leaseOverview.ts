@@ -1,6 +1,6 @@
 // The leases and locks that the dashboard shows. A lock is not a stored kind of record, but a convention about keys.
 import type { Principal } from '../../config/tokensFile.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { Contender, LeaseEntry, LeaseOverview, LockEntry } from './browseTypes.js';
 import { permits, permitsAll } from './permissions.js';

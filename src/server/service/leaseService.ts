@@ -2,7 +2,7 @@ import { hash, randomBytes } from 'node:crypto';
 import type { RequestId } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { type GrantedLease, HISTORY_LEVEL, type LeaseInfo, type LeasePage } from '../../protocol/history.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
 import { KEY_OBJECT_BYTES, type Reserve } from '../revisions/keyView.js';
 import type { LeaseTimer } from '../revisions/leaseTimer.js';

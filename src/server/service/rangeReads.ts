@@ -1,5 +1,5 @@
 // The calls on ranges of keys that only read. Each chooses its revision when it begins, which may be after a wait.
-import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import { equivalentRevision, precedesHistory } from '../revisions/emptyStart.js';
 import { KeyView, type RangeQuery, type Reserve } from '../revisions/keyView.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';

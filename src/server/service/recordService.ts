@@ -9,7 +9,7 @@ import { ServiceError } from '../../protocol/errors.js';
 import { type Moment, REMOVED_KEYS_MAX, HISTORY_LEVEL, RETENTION_LEVEL } from '../../protocol/history.js';
 import { TooLargeError } from '../../protocol/inputError.js';
 import type { ChangePage, Records, Step, TransactionOutcome, NameSpace } from '../../protocol/records.js';
-import { inSlices } from '../../wire/slices/inSlices.js';
+import { inSlices } from '../../util/slices/inSlices.js';
 import type { Replica } from '../replica/replica.js';
 import { ChangeReader } from '../revisions/changeReader.js';
 import { ChangeWaiters } from '../revisions/changeWaiters.js';

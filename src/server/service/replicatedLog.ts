@@ -9,7 +9,7 @@ import { ServiceError } from '../../protocol/errors.js';
 import { InputError } from '../../protocol/inputError.js';
 import type { ReplyAfter } from '../../raft/output.js';
 import type { NodeId } from '../../raft/types.js';
-import { whenReady } from '../../wire/slices/inSlices.js';
+import { whenReady } from '../../util/slices/inSlices.js';
 import type { Command, KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../stateMachine/commandText.js';
 import { requireKnown } from './commandResults.js';

@@ -5,7 +5,7 @@ import { BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { type Moment, isLeaseId } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { STEPS_MAX, TTL_MS_MAX, TTL_MS_MIN, type Step, type NameSpace } from '../../protocol/records.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { ActivityQuery } from '../revisions/activity.js';
 import type { ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { VersionQuery } from '../stateMachine/pastReads.js';

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Moment } from '../../protocol/history.js';
 import type { NameSpace } from '../../protocol/records.js';
-import { inSlices } from '../../wire/slices/inSlices.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import { inSlices } from '../../util/slices/inSlices.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import { DATE_EVERY_MS, doubtfulRanges } from '../stateMachine/historyDates.js';
 import { CHANGES_PER_SLICE } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';

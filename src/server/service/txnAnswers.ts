@@ -1,6 +1,6 @@
 // The answers to the operations of a transaction. The log has only its outcome, so the server that has the client
 // reads them from its own history.
-import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import { type RangeQuery, type RangeResult, type Reserve, KeyView } from '../revisions/keyView.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { TxnPut, TxnDelete, Txn, TxnOutcome } from '../stateMachine/etcdTxn.js';

@@ -2,7 +2,7 @@ import { systemClock, systemDefer } from '../../node/clock.js';
 import { Deadline } from '../../node/deadline.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { alwaysInSlices } from '../../wire/slices/inSlices.js';
+import { alwaysInSlices } from '../../util/slices/inSlices.js';
 import type { Replica } from '../replica/replica.js';
 import { errorOf } from '../../util/errors.js';
 import { equivalentRevision } from '../revisions/emptyStart.js';

@@ -1,4 +1,4 @@
-import { completed, type Sliced } from '../../wire/slices/sliced.js';
+import { completed, type Sliced } from '../../util/slices/sliced.js';
 import type { NamedChange, NameSpace } from '../../protocol/records.js';
 import { changeOrder, RemovedNames } from './removedNames.js';
 import { isRevision, type Revisions } from './revisions.js';

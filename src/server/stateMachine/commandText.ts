@@ -1,7 +1,7 @@
 // Encodes commands for the log, decodes them, and summarizes them for display.
 import type { Entry } from '../../raft/types.js';
-import { parseJson } from '../../wire/slices/parseJson.js';
-import { completed, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
+import { parseJson } from '../../util/slices/parseJson.js';
+import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import {
   isRequestId,
   LEVEL,

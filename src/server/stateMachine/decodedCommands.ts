@@ -1,5 +1,5 @@
-import { completed, partsOfText, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
-import { jsonPieces } from '../../wire/slices/writeJson.js';
+import { completed, partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
+import { jsonPieces } from '../../util/slices/writeJson.js';
 import { OPENING_CHARS_MAX, withoutOpening, type RequestId } from '../../protocol/command.js';
 import { definitionOf, type Command } from './commandTable.js';
 import { decodeCommand, decodeLongCommand } from './commandText.js';

@@ -1,7 +1,7 @@
 // Keys and their past versions as records of a snapshot.
 import type { JsonValue } from '../../protocol/command.js';
 import { isLeaseId } from '../../protocol/history.js';
-import { isShort } from '../../wire/slices/values.js';
+import { isShort } from '../../util/slices/values.js';
 import type { VersionCodec } from './historyRecords.js';
 import { isRevision } from './revisions.js';
 import { charsOfItem, type SizedMap } from './sizes.js';

@@ -1,7 +1,7 @@
 // From feature level 5 on, any command may be in the log as `{"type":"kvPut","packed":"..."}`, with the packed JSON of
 // the whole command. The type stays readable, for the limits that look only at the beginning of a command.
-import { packJson, unpackJson } from '../../wire/slices/packedJson.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import { packJson, unpackJson } from '../../util/slices/packedJson.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 
 const HEAD = /^\{"type":"\w+","packed":"/;
 const TAIL = '"}';

@@ -4,7 +4,7 @@ import { isTombstone } from '../../protocol/hashLists.js';
 import type { HistoryStatus, HistoryUsage, Moment, VersionPage } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import type { NameSpace, NamedRecord, NamedChange, FileRecord } from '../../protocol/records.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { Revised } from './changeIndex.js';
 import type { History } from './history.js';
 import { revisionAt } from './historyDates.js';

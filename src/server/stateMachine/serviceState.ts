@@ -2,7 +2,7 @@ import { loadingSnapshot } from '../../protocol/errors.js';
 import { HISTORY_LEVEL } from '../../protocol/history.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
-import { completed, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
+import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import type { HistoryRecord } from './historyRecords.js';
 import { Leases, type LeaseRecord } from './leases.js';
 import { ChunkReader, recordsOf, chained, NewerVersionError } from './stateMachine.js';

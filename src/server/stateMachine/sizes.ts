@@ -1,6 +1,6 @@
-import type { Sliced } from '../../wire/slices/sliced.js';
-import { isShort, membersOf, runsOf } from '../../wire/slices/values.js';
-import { jsonPieces } from '../../wire/slices/writeJson.js';
+import type { Sliced } from '../../util/slices/sliced.js';
+import { isShort, membersOf, runsOf } from '../../util/slices/values.js';
+import { jsonPieces } from '../../util/slices/writeJson.js';
 import type { JsonValue } from '../../protocol/command.js';
 import { CopyOnWriteMap } from './copyOnWriteMap.js';
 import { estimatePadding, type Footprint } from './footprint.js';

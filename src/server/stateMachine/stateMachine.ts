@@ -1,7 +1,7 @@
-import { packJson, unpackJson, writeUnlessEscaped } from '../../wire/slices/packedJson.js';
-import { parseJson } from '../../wire/slices/parseJson.js';
-import { completed, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
-import { writeJson } from '../../wire/slices/writeJson.js';
+import { packJson, unpackJson, writeUnlessEscaped } from '../../util/slices/packedJson.js';
+import { parseJson } from '../../util/slices/parseJson.js';
+import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
+import { writeJson } from '../../util/slices/writeJson.js';
 import type { FrozenView } from './copyOnWriteMap.js';
 import type { SnapshotReader } from '../../node/stateMachine.js';
 

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { STATUS_CODES, type IncomingHttpHeaders, type OutgoingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
-import { sliceQueue } from '../slices/sliceQueue.js';
+import { sliceQueue } from '../../util/slices/sliceQueue.js';
 import { NO_HEADERS, type ServerReply, type ServerRequest, readHead, type RequestHead } from './message.js';
 import { closeLingering } from './pace.js';
 import { UnusualRequests, type UnusualOptions, type UnusualRequest } from './unusualRequest.js';

@@ -1,6 +1,6 @@
 import { STATUS_CODES, type OutgoingHttpHeaders } from 'node:http';
 import { ignore } from '../net/connections.js';
-import { sliceQueue } from '../slices/sliceQueue.js';
+import { sliceQueue } from '../../util/slices/sliceQueue.js';
 import { bytesOf, codingOf, readRequestBody, gzipped } from './body.js';
 import {
   type AnswerMemory,

@@ -1,4 +1,4 @@
-import { sliceQueue } from '../slices/sliceQueue.js';
+import { sliceQueue } from '../../util/slices/sliceQueue.js';
 import { bytesOf } from './body.js';
 import type { HttpCall, Caller } from './httpCall.js';
 import { UnfinishedReply } from './limits.js';

@@ -1,4 +1,4 @@
-import { SLICE_CHARS, type Sliced } from '../slices/sliced.js';
+import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 
 /** Decodes valid UTF-8 in slices: 8 MiB of non-ASCII characters take 60 ms. */
 export function* textOfUtf8(bytes: Buffer): Sliced<string> {

@@ -1,6 +1,6 @@
 import { isAscii, isUtf8 } from 'node:buffer';
 import { textOfUtf8 } from '../http/utf8.js';
-import { completed, type Sliced } from '../slices/sliced.js';
+import { completed, type Sliced } from '../../util/slices/sliced.js';
 import type { MethodCall } from './parser.js';
 import { expandReferences, indexOfForbidden } from '../xml/text.js';
 import { FAULT_CODES, XmlRpcParseError } from './types.js';

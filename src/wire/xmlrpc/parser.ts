@@ -1,4 +1,4 @@
-import { completed, SLICE_CHARS, type Sliced } from '../slices/sliced.js';
+import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { XmlRpcFault, XmlRpcDateTime, XmlRpcDouble, type ParsedValue } from './types.js';
 import { XmlScanner } from './scanner.js';
 import { isBlank, trimSpace } from '../xml/text.js';

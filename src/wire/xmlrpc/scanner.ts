@@ -1,4 +1,4 @@
-import { SLICE_CHARS } from '../slices/sliced.js';
+import { SLICE_CHARS } from '../../util/slices/sliced.js';
 import { FAULT_CODES, XmlRpcParseError } from './types.js';
 import {
   APOSTROPHE,

@@ -1,10 +1,10 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { inSlices } from '../slices/inSlices.js';
+import { inSlices } from '../../util/slices/inSlices.js';
 import type { ByteBudget } from '../http/limits.js';
 import { replyInSlices } from '../http/longReply.js';
 import type { ClientCall, HttpCall } from '../http/httpCall.js';
 import { tooMuchUnread } from '../http/message.js';
-import { SLICE_CHARS, type Sliced } from '../slices/sliced.js';
+import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { decodeLongBody, readStringCall } from './encoding.js';
 import { FAULT_CODES, XmlRpcFault, XmlRpcParseError, type ParsedValue, type XmlRpcValue } from './types.js';
 import { readMethodCall, type MethodCall, type ParserLimits } from './parser.js';

@@ -1,4 +1,4 @@
-import { partsOfText, SLICE_CHARS, type Sliced } from '../slices/sliced.js';
+import { partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { carriedByXml, escapeText } from '../xml/text.js';
 import { PrebuiltXml, XmlRpcDouble, type XmlRpcStruct, type XmlRpcValue } from './types.js';
 

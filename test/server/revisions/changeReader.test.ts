@@ -7,7 +7,7 @@ import { ChangeReader } from '../../../src/server/revisions/changeReader.js';
 import { ChangeWaiters } from '../../../src/server/revisions/changeWaiters.js';
 import type { ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { completed } from '../../../src/wire/slices/sliced.js';
+import { completed } from '../../../src/util/slices/sliced.js';
 import { ManualClock } from '../../support/manualParts.js';
 import { turn } from '../api/service.js';
 import { enableRevisions, keepingRemoved, newState, transact } from '../stateMachine/revisedStates.js';

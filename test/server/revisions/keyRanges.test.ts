@@ -15,7 +15,7 @@ import {
 } from '../../../src/server/stateMachine/keyRange.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { RELATIONS, TARGETS, type Txn } from '../../../src/server/stateMachine/etcdTxn.js';
-import { completed } from '../../../src/wire/slices/sliced.js';
+import { completed } from '../../../src/util/slices/sliced.js';
 import { copyOf, stateWithHistory, transact } from '../stateMachine/revisedStates.js';
 import { allOf, apply, install, put, remove } from '../stateMachine/serviceStates.js';
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { completed } from '../../../src/wire/slices/sliced.js';
+import { completed } from '../../../src/util/slices/sliced.js';
 import fc from 'fast-check';
 import { ChunkReader, recordsOf, SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
 

@@ -3,7 +3,7 @@ import { REMOVED_KEYS_MAX } from '../../../src/protocol/history.js';
 import { changePage } from '../../../src/server/stateMachine/changeFeed.js';
 import { versionAt, versionPage } from '../../../src/server/stateMachine/pastReads.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { completed } from '../../../src/wire/slices/sliced.js';
+import { completed } from '../../../src/util/slices/sliced.js';
 import {
   allPages,
   copyOf,

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { SLICE_CHARS } from '../../../src/wire/slices/sliced.js';
+import { SLICE_CHARS } from '../../../src/util/slices/sliced.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import {
   encodeAppend,

@@ -5,8 +5,8 @@ import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { commandOf, decodeCommand, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { isPacked, packCommand } from '../../../src/server/stateMachine/packedCommands.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { packJson, unpackJson } from '../../../src/wire/slices/packedJson.js';
-import { completed, SLICE_CHARS } from '../../../src/wire/slices/sliced.js';
+import { packJson, unpackJson } from '../../../src/util/slices/packedJson.js';
+import { completed, SLICE_CHARS } from '../../../src/util/slices/sliced.js';
 
 const MIB = 1024 * 1024;
 const EVERY_UNIT = Array.from({ length: 0x10000 }, (_, unit) => String.fromCharCode(unit));

@@ -14,7 +14,7 @@ import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import { LevelledNode } from '../../../src/server/upgrade/levelledNode.js';
 import { Levels } from '../../../src/server/upgrade/levels.js';
 import { messageOf } from '../../../src/util/errors.js';
-import { completed } from '../../../src/wire/slices/sliced.js';
+import { completed } from '../../../src/util/slices/sliced.js';
 import { ManualTicker } from '../../support/manualParts.js';
 import { eventually, PuppetPeers } from '../api/service.js';
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { SliceQueue } from '../../../src/wire/slices/sliceQueue.js';
+import { SliceQueue } from '../../../src/util/slices/sliceQueue.js';
 
 describe('http: long work in slices', () => {
   let nowMs: number;

@@ -1,5 +1,5 @@
-import { alwaysInSlices } from '../../../wire/slices/inSlices.js';
-import type { Sliced } from '../../../wire/slices/sliced.js';
+import { alwaysInSlices } from '../../../util/slices/inSlices.js';
+import type { Sliced } from '../../../util/slices/sliced.js';
 import { answerBytesOf, type KeyVersion } from '../../revisions/keyView.js';
 import { ObstacleError } from '../../service/keyRangeService.js';
 import type { RangeAction, ActionAnswer, TxnAnswer } from '../../service/txnAnswers.js';

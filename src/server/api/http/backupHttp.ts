@@ -3,7 +3,7 @@ import { Deadline } from '../../../node/deadline.js';
 import { TIMEOUT_MS } from '../../../protocol/command.js';
 import { ServiceError } from '../../../protocol/errors.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
-import { sliceQueue } from '../../../wire/slices/sliceQueue.js';
+import { sliceQueue } from '../../../util/slices/sliceQueue.js';
 import type { BackupService, BackupPieces } from '../../service/backupService.js';
 import { checkRange, checkTimeout } from '../../service/argumentChecks.js';
 import type { Route } from '../apis.js';

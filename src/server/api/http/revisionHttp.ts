@@ -1,7 +1,7 @@
 import type { Principal } from '../../../config/tokensFile.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
-import { inSlices } from '../../../wire/slices/inSlices.js';
+import { inSlices } from '../../../util/slices/inSlices.js';
 import type { Route, RequestLevels } from '../apis.js';
 import { type JsonOperation, runOperation } from '../jsonOperations.js';
 import { answerFailure, jsonObjectOf, readJson, requestIdOf, sendLongJson } from './jsonCall.js';

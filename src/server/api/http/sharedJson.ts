@@ -1,8 +1,8 @@
 import { UnfinishedReply } from '../../../wire/http/limits.js';
 import { tooMuchUnread } from '../../../wire/http/message.js';
-import { sliceQueue } from '../../../wire/slices/sliceQueue.js';
-import { isShort } from '../../../wire/slices/values.js';
-import { jsonPieces } from '../../../wire/slices/writeJson.js';
+import { sliceQueue } from '../../../util/slices/sliceQueue.js';
+import { isShort } from '../../../util/slices/values.js';
+import { jsonPieces } from '../../../util/slices/writeJson.js';
 import type { JsonValue } from '../../../protocol/command.js';
 import { ServiceError } from '../../../protocol/errors.js';
 

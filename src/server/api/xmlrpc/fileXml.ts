@@ -1,5 +1,5 @@
 import type { Principal } from '../../../config/tokensFile.js';
-import { SLICE_CHARS } from '../../../wire/slices/sliced.js';
+import { SLICE_CHARS } from '../../../util/slices/sliced.js';
 import type { HashList } from '../../../protocol/command.js';
 import type { FileList, FileRecord } from '../../stateMachine/fileMetadata.js';
 import {

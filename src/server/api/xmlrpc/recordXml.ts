@@ -2,8 +2,8 @@
 import { bytesOfName } from '../../../protocol/binaryNames.js';
 import type { HashList, JsonValue } from '../../../protocol/command.js';
 import type { NamedRecord } from '../../../protocol/records.js';
-import { isShort } from '../../../wire/slices/values.js';
-import { jsonPieces } from '../../../wire/slices/writeJson.js';
+import { isShort } from '../../../util/slices/values.js';
+import { jsonPieces } from '../../../util/slices/writeJson.js';
 import {
   carriedByXml,
   escapeText,

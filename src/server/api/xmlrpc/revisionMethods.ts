@@ -2,9 +2,9 @@
 import { nameOfBytes } from '../../../protocol/binaryNames.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { STEPS_MAX, type NamedRecord } from '../../../protocol/records.js';
-import { inSlices } from '../../../wire/slices/inSlices.js';
-import { parseJson } from '../../../wire/slices/parseJson.js';
-import type { Sliced } from '../../../wire/slices/sliced.js';
+import { inSlices } from '../../../util/slices/inSlices.js';
+import { parseJson } from '../../../util/slices/parseJson.js';
+import type { Sliced } from '../../../util/slices/sliced.js';
 import type { ParsedValue, XmlRpcValue } from '../../../wire/xmlrpc/index.js';
 import { notJson, KEY_BYTES_MAX } from '../../service/argumentChecks.js';
 import { type JsonOperation, runOperation } from '../jsonOperations.js';

@@ -1,10 +1,10 @@
 import { isAtLeast, UNRESTRICTED } from '../../../config/tokensFile.js';
-import { inSlices } from '../../../wire/slices/inSlices.js';
+import { inSlices } from '../../../util/slices/inSlices.js';
 import { UnfinishedReply } from '../../../wire/http/limits.js';
 import { UNCOUNTED_BYTES } from '../../../wire/http/longReply.js';
 import { tooMuchUnread } from '../../../wire/http/message.js';
 import { errorKindOf, errorTable, ServiceError } from '../../../protocol/errors.js';
-import type { Sliced } from '../../../wire/slices/sliced.js';
+import type { Sliced } from '../../../util/slices/sliced.js';
 import {
   type CallContext,
   type Dispatch,

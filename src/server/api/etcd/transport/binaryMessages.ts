@@ -2,7 +2,7 @@ import protobuf, { type Type } from 'protobufjs';
 import { errorOf } from '../../../../util/errors.js';
 import { PREFIX_BYTES } from '../../../../wire/grpc/frames.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
-import type { Sliced } from '../../../../wire/slices/sliced.js';
+import type { Sliced } from '../../../../util/slices/sliced.js';
 import { TXN_PARTS_MAX } from '../../../stateMachine/etcdTxn.js';
 import { etcdError } from '../errors.js';
 import { LongList } from '../method.js';

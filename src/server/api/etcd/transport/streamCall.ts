@@ -1,7 +1,7 @@
 import { ServiceError } from '../../../../protocol/errors.js';
 import type { GrpcError } from '../../../../wire/grpc/status.js';
 import { OpenReplies } from '../../../../wire/http/limits.js';
-import { sliceQueue } from '../../../../wire/slices/sliceQueue.js';
+import { sliceQueue } from '../../../../util/slices/sliceQueue.js';
 import type { EtcdContext, Inlet, Outlet } from '../method.js';
 import { pushAll } from '../../../../util/arrays.js';
 import { EtcdCall } from './call.js';

@@ -1,9 +1,9 @@
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
 import { type AnswerMemory, UnfinishedReply } from '../../../../wire/http/limits.js';
 import { UNCOUNTED_BYTES } from '../../../../wire/http/longReply.js';
-import { alwaysInSlices } from '../../../../wire/slices/inSlices.js';
-import type { Sliced } from '../../../../wire/slices/sliced.js';
-import { sliceQueue } from '../../../../wire/slices/sliceQueue.js';
+import { alwaysInSlices } from '../../../../util/slices/inSlices.js';
+import type { Sliced } from '../../../../util/slices/sliced.js';
+import { sliceQueue } from '../../../../util/slices/sliceQueue.js';
 import { etcdError } from '../errors.js';
 import { EtcdCall } from './call.js';
 import { lengthOf, type PieceStream } from './pieces.js';

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { parseJson } from '../../../src/wire/slices/parseJson.js';
-import { completed, SLICE_CHARS } from '../../../src/wire/slices/sliced.js';
-import { writeJson } from '../../../src/wire/slices/writeJson.js';
+import { parseJson } from '../../../src/util/slices/parseJson.js';
+import { completed, SLICE_CHARS } from '../../../src/util/slices/sliced.js';
+import { writeJson } from '../../../src/util/slices/writeJson.js';
 import { counted } from '../../support/slices.js';
 
 const LONG = 4 * SLICE_CHARS;

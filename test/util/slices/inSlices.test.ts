@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { inSlices } from '../../../src/wire/slices/inSlices.js';
-import type { Sliced } from '../../../src/wire/slices/sliced.js';
+import { inSlices } from '../../../src/util/slices/inSlices.js';
+import type { Sliced } from '../../../src/util/slices/sliced.js';
 
 /** Work that pauses for as long as the condition holds. */
 function* pausing(goesOn: () => boolean, end: () => string = () => 'done'): Sliced<string> {
