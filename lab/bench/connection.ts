@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import { credentialsOf } from '../../src/client/credentials.js';
+import { credentialsOf } from '../../src/client/cluster/credentials.js';
 import { connectSecurely } from '../../src/wire/net/tlsClient.js';
 import type { Conversation } from './protocols/conversation.js';
 import type { Secrets } from './secrets.js';

@@ -1,4 +1,4 @@
-import { credentialsOf } from '../../src/client/credentials.js';
+import { credentialsOf } from '../../src/client/cluster/credentials.js';
 import { HttpClient, HttpError } from '../../src/wire/http/client.js';
 import { questionTo, requestWithIdleTimeout } from '../../src/wire/http/idleTimeoutRequest.js';
 import type { Endpoint } from './connection.js';

@@ -76,7 +76,7 @@ const health = mochaSuite('verdict', 'src/server/health/', [
 /** TLS on clients and servers, and the issuing of certificates. */
 const tls = mochaSuite(
   'tls',
-  ['src/certs/', 'src/config/tls', 'src/server/listener/tls', 'src/wire/net/tls', 'src/client/denials'],
+  ['src/certs/', 'src/config/tls', 'src/server/listener/tls', 'src/wire/net/tls', 'src/client/cluster/denials'],
   ['test/server/listener/tls'],
 );
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FileContents } from '../../src/cli/fileContents.js';
 import { MetadataClient, SurfStoreClient } from '../../src/client/index.js';
-import { revertStore } from '../../src/client/revertStore.js';
+import { revertStore } from '../../src/client/api/revertStore.js';
 import { type ClusterConfig, readClusterFile } from '../../src/config/clusterFile.js';
 import { SYNC_BLOCK_BYTES } from '../../src/protocol/blocks.js';
 import { HISTORY_BYTES } from '../../src/protocol/history.js';

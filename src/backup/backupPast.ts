@@ -1,5 +1,5 @@
 // A backup as the source of a revert into a running cluster.
-import { storedAmong } from '../client/contents.js';
+import { storedAmong } from '../client/api/contents.js';
 import { keysIn } from '../protocol/blocks.js';
 import { EMPTY_BLOCK } from '../protocol/hashLists.js';
 import { covers, type Scope } from '../revert/plan.js';

@@ -1,8 +1,8 @@
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { credentialsOf } from '../client/credentials.js';
-import { denialOf } from '../client/denials.js';
-import { readyServer } from '../client/readyServer.js';
+import { credentialsOf } from '../client/cluster/credentials.js';
+import { denialOf } from '../client/cluster/denials.js';
+import { readyServer } from '../client/cluster/readyServer.js';
 import type { ServerAddress } from '../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
 import { LEVEL } from '../protocol/command.js';

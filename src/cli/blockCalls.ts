@@ -1,6 +1,6 @@
 import type { SweepResult } from '../server/blocks/blockStore.js';
 import { keyOf } from '../protocol/blocks.js';
-import { credentialsOf } from '../client/credentials.js';
+import { credentialsOf } from '../client/cluster/credentials.js';
 import type { ServerAddress } from '../config/clusterFile.js';
 import type { ReplacedVersions, HistoryOutcome } from '../server/service/garbageCollectionService.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { type FileInfo, type Moment, SurfStoreClient } from '../client/index.js';
-import { requireCarried } from '../client/values.js';
+import { requireCarried } from '../client/cluster/values.js';
 import { serverOf } from '../config/clusterFile.js';
 import { isTombstone } from '../protocol/hashLists.js';
 import { XmlRpcDouble } from '../wire/xmlrpc/index.js';

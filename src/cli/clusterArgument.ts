@@ -2,11 +2,11 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import type { Command } from 'commander';
-import { parseServerAddresses } from '../client/addresses.js';
-import { credentialsOf } from '../client/credentials.js';
-import { discoverServers } from '../client/discovery.js';
+import { parseServerAddresses } from '../client/cluster/addresses.js';
+import { credentialsOf } from '../client/cluster/credentials.js';
+import { discoverServers } from '../client/cluster/discovery.js';
 import type { ServerInfo } from '../client/index.js';
-import { MemberSurvey, type MembersAnswer } from '../client/memberSurvey.js';
+import { MemberSurvey, type MembersAnswer } from '../client/cluster/memberSurvey.js';
 import { ConfigError, readClusterFile, type ClusterConfig } from '../config/clusterFile.js';
 import { shellWord } from '../config/ownCommand.js';
 import { withoutPlaceholders } from '../config/placeholder.js';

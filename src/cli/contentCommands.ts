@@ -2,7 +2,7 @@
 import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { InvalidArgumentError, type Command } from 'commander';
-import { FILE_BYTES_MAX, splitContent } from '../client/contents.js';
+import { FILE_BYTES_MAX, splitContent } from '../client/api/contents.js';
 import { type Moment, SurfStoreClient } from '../client/index.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';

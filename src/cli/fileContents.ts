@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { type BlockStore, ContentError, readContent, writeContent } from '../client/contents.js';
-import { StoreRefusal } from '../client/httpBlocks.js';
+import { type BlockStore, ContentError, readContent, writeContent } from '../client/api/contents.js';
+import { StoreRefusal } from '../client/cluster/httpBlocks.js';
 import type { Moment, SurfStoreClient } from '../client/index.js';
 import type { ClusterConfig } from '../config/clusterFile.js';
 import { isTombstone } from '../protocol/hashLists.js';

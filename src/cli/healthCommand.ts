@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Connections } from '../client/connections.js';
-import { credentialsOf } from '../client/credentials.js';
-import { Denials } from '../client/denials.js';
-import { ClientError } from '../client/errors.js';
+import { Connections } from '../client/cluster/connections.js';
+import { credentialsOf } from '../client/cluster/credentials.js';
+import { Denials } from '../client/cluster/denials.js';
+import { ClientError } from '../client/cluster/errors.js';
 import { serverOf, type ServerAddress } from '../config/clusterFile.js';
 import type { ClusterReport } from '../server/peers/clusterReport.js';
 import { ANSWER_MS, readSample, reasonOf, RESTART_CHECK_MS } from '../server/peers/dashboardCalls.js';

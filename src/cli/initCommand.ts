@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { Connections } from '../client/connections.js';
-import { credentialsOf } from '../client/credentials.js';
+import { Connections } from '../client/cluster/connections.js';
+import { credentialsOf } from '../client/cluster/credentials.js';
 import type { ServerInfo } from '../client/index.js';
 import { clusterReportIn, type ClusterReport } from '../server/peers/clusterReport.js';
 import { HttpClient } from '../wire/http/client.js';

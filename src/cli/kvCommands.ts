@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { revisionMismatch } from '../client/errors.js';
+import { revisionMismatch } from '../client/cluster/errors.js';
 import { type KeyPage, type KeyStep, KeyValueClient, MetadataClient, type Moment } from '../client/index.js';
 import { shown } from '../config/savedText.js';
 import { listRecords } from '../protocol/pagedReads.js';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError } from 'commander';
 import { isLeaseNotFound, type LeaseInfo, type MetadataClient } from '../client/index.js';
-import { RENEWAL_SHARE } from '../client/keepAlive.js';
+import { RENEWAL_SHARE } from '../client/api/keepAlive.js';
 import { isLeaseId } from '../protocol/history.js';
 import { messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';

@@ -1,7 +1,7 @@
 // Which clusters the servers of a cluster file belong to. A majority of the file proves nothing: two empty servers
 // outnumber the one that has the data.
-import { Connections } from '../client/connections.js';
-import { credentialsOf } from '../client/credentials.js';
+import { Connections } from '../client/cluster/connections.js';
+import { credentialsOf } from '../client/cluster/credentials.js';
 import type { ServerInfo } from '../client/index.js';
 import { shellWord } from '../config/ownCommand.js';
 import { serverNames } from '../server/health/clusterSummary.js';

@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
 import { Option, type Command } from 'commander';
-import { acquireFairLock } from '../client/fairLock.js';
+import { acquireFairLock } from '../client/api/fairLock.js';
 import type { KeyRecord, Lock, MetadataClient } from '../client/index.js';
-import { isTimeout } from '../client/lock.js';
+import { isTimeout } from '../client/api/lock.js';
 import { shown } from '../config/savedText.js';
 import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
 import { messageOf } from '../util/errors.js';

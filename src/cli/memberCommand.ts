@@ -8,9 +8,9 @@ import {
   type ClusterMembers,
   type ServerInfo,
 } from '../client/index.js';
-import { credentialsOf } from '../client/credentials.js';
-import { MemberSurvey } from '../client/memberSurvey.js';
-import { isNotChanged, memberIn } from '../client/memberChanges.js';
+import { credentialsOf } from '../client/cluster/credentials.js';
+import { MemberSurvey } from '../client/cluster/memberSurvey.js';
+import { isNotChanged, memberIn } from '../client/released/memberChanges.js';
 import { parseAddress } from '../config/address.js';
 import { areSameServers, clusterSizeMax, serverOf } from '../config/clusterFile.js';
 import { shellWord } from '../config/ownCommand.js';

@@ -1,6 +1,6 @@
 // The formats of `member list`.
 import type { ClusterMembers } from '../client/index.js';
-import { memberIn } from '../client/memberChanges.js';
+import { memberIn } from '../client/released/memberChanges.js';
 import { placeholderFor } from '../config/placeholder.js';
 import { CommandError, terminalText } from './command.js';
 import { coloured, table } from './table.js';

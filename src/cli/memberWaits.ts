@@ -6,7 +6,7 @@ import {
   type ServerStatus,
   type SurfStoreClient,
 } from '../client/index.js';
-import { memberIn } from '../client/memberChanges.js';
+import { memberIn } from '../client/released/memberChanges.js';
 import { SLOW_LEARNER_FIX } from '../node/peerProblems.js';
 import { LOST_MS, serverNames } from '../server/health/clusterSummary.js';
 import { CommandError, warn } from './command.js';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { moveFile } from '../client/move.js';
+import { moveFile } from '../client/api/move.js';
 import {
   MetadataClient,
   type JsonValue,

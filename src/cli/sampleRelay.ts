@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
-import { parseServerAddress, parseServerAddresses } from '../client/addresses.js';
-import type { Connections, RpcCall } from '../client/connections.js';
-import { credentialsOf } from '../client/credentials.js';
-import { lostCall, type Attempt, type AttemptLimits } from '../client/errors.js';
+import { parseServerAddress, parseServerAddresses } from '../client/cluster/addresses.js';
+import type { Connections, RpcCall } from '../client/cluster/connections.js';
+import { credentialsOf } from '../client/cluster/credentials.js';
+import { lostCall, type Attempt, type AttemptLimits } from '../client/cluster/errors.js';
 import type { ServerInfo } from '../client/index.js';
-import { isSameAddress, MemberSurvey } from '../client/memberSurvey.js';
+import { isSameAddress, MemberSurvey } from '../client/cluster/memberSurvey.js';
 import { FAULT_CODES, XmlRpcFault, type ParsedValue } from '../wire/xmlrpc/index.js';
 import { findCluster, labelled, resolveNames, type FoundMembers } from './clusterArgument.js';
 

@@ -27,27 +27,44 @@
  *
  * @module surfstore
  */
-export { connect, type Client, type RevertOptions } from './connect.js';
-export type { KeyEntry, Keys, SetOptions } from './keys.js';
-export type { FileContent, Files } from './files.js';
-export type { Change, Collection, Progress, ReadOptions, WatchOptions, WriteOptions } from './collection.js';
+export { connect, type Client, type RevertOptions } from './api/connect.js';
+export type { KeyEntry, Keys, SetOptions } from './api/keys.js';
+export type { FileContent, Files } from './api/files.js';
+export type {
+  Change,
+  Collection,
+  Progress,
+  ReadOptions,
+  WatchOptions,
+  WriteOptions,
+} from './api/collection.js';
 export type { RevertFlags } from '../revert/request.js';
 export type { RevertResult } from '../revert/result.js';
-export type { Addresses, ClientSettings, ClusterLocation, SurfStoreClientOptions } from './options.js';
-export { SurfStoreClient, type NamedUpdate } from './client.js';
-export { KeyValueClient, type DeleteOptions, type KeyValueClientOptions, type PutOptions } from './client.js';
-export { hashesOf } from './values.js';
-export type { OperationOptions } from './operation.js';
+export type {
+  Addresses,
+  ClientSettings,
+  ClusterLocation,
+  SurfStoreClientOptions,
+} from './cluster/options.js';
+export { SurfStoreClient, type NamedUpdate } from './released/client.js';
+export {
+  KeyValueClient,
+  type DeleteOptions,
+  type KeyValueClientOptions,
+  type PutOptions,
+} from './released/client.js';
+export { hashesOf } from './cluster/values.js';
+export type { OperationOptions } from './cluster/operation.js';
 export {
   MetadataClient,
   type ChangeQuery,
   type HistoryQuery,
   type MetadataClientOptions,
   type TransactionOptions,
-} from './metadataClient.js';
-export type { WatchBatch } from './feed.js';
-export type { Lease } from './lease.js';
-export type { FairLock, Lock, LockOptions } from './lock.js';
+} from './released/metadataClient.js';
+export type { WatchBatch } from './api/feed.js';
+export type { Lease } from './api/lease.js';
+export type { FairLock, Lock, LockOptions } from './api/lock.js';
 export {
   ClientError,
   isCompacted,
@@ -57,10 +74,10 @@ export {
   isNotFound,
   isUnsupported,
   type ClientErrorCode,
-} from './errors.js';
-export type { MemberChangeOptions } from './operation.js';
+} from './cluster/errors.js';
+export type { MemberChangeOptions } from './cluster/operation.js';
 export type { ClusterMember, ClusterMembers } from '../protocol/members.js';
-export type { ServerInfo } from './leaderFinder.js';
+export type { ServerInfo } from './cluster/leaderFinder.js';
 export type {
   FileInfo,
   ForgottenNames,
@@ -69,7 +86,7 @@ export type {
   PeerInfo,
   ServerStatus,
   TracedStep,
-} from './values.js';
+} from './cluster/values.js';
 export type { HashList, JsonValue, KeyPage } from '../protocol/command.js';
 export type {
   ChangePage,

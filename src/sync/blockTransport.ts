@@ -1,5 +1,5 @@
-import type { StoredBlocks } from '../client/contents.js';
-import { Rounds, SILENCE_MS, StoreRefusal } from '../client/httpBlocks.js';
+import type { StoredBlocks } from '../client/api/contents.js';
+import { Rounds, SILENCE_MS, StoreRefusal } from '../client/cluster/httpBlocks.js';
 import { BLOCK_BYTES_MAX } from '../protocol/blocks.js';
 import { ClientError, type ServerInfo, type SurfStoreClient } from '../client/index.js';
 import { transferMsOf } from '../wire/net/silence.js';

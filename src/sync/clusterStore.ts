@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StoredBlocks } from '../client/contents.js';
-import { HttpBlocks } from '../client/httpBlocks.js';
+import type { StoredBlocks } from '../client/api/contents.js';
+import { HttpBlocks } from '../client/cluster/httpBlocks.js';
 import { hashListOf } from '../protocol/hashLists.js';
 import { Batches } from '../util/batches.js';
 import { codeOf } from '../util/errors.js';
 import { REVISIONS_LEVEL, CLUSTER_KEY } from '../protocol/records.js';
-import { parseServerAddress, parseServerAddresses } from '../client/addresses.js';
-import { credentialsOf } from '../client/credentials.js';
-import { Denials } from '../client/denials.js';
-import { discoverServers } from '../client/discovery.js';
+import { parseServerAddress, parseServerAddresses } from '../client/cluster/addresses.js';
+import { credentialsOf } from '../client/cluster/credentials.js';
+import { Denials } from '../client/cluster/denials.js';
+import { discoverServers } from '../client/cluster/discovery.js';
 import {
   ClientError,
   type ForgottenNames,
@@ -18,7 +18,7 @@ import {
   type ServerInfo,
   SurfStoreClient,
 } from '../client/index.js';
-import { MemberTracker } from '../client/memberTracker.js';
+import { MemberTracker } from '../client/cluster/memberTracker.js';
 import { addressOf } from '../wire/net/connections.js';
 import { type BlockTransport, CourseBlocks, type Limiter } from './blockTransport.js';
 import type { MapCache } from './mapCache.js';

@@ -1,4 +1,4 @@
-import { StoreRefusal } from '../client/httpBlocks.js';
+import { StoreRefusal } from '../client/cluster/httpBlocks.js';
 import { foldedName } from '../protocol/treeNames.js';
 import { FILE_MODE_MIN } from './attributeEntries.js';
 import type { KnownAttributes } from './attributeMerge.js';

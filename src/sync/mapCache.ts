@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { followPages } from '../client/feed.js';
+import { followPages } from '../client/api/feed.js';
 import { ClientError, isUnsupported, type ChangePage, type RecordOf } from '../client/index.js';
 import { hashListOf } from '../protocol/hashLists.js';
 import { OWN_FOLDER } from '../protocol/treeNames.js';

@@ -1,4 +1,4 @@
-import { StoreRefusal } from '../client/httpBlocks.js';
+import { StoreRefusal } from '../client/cluster/httpBlocks.js';
 import { forEachOf } from '../util/concurrency.js';
 import { Downloads } from './download.js';
 import { systemCodeOf, reasonOf } from './fileSystem.js';

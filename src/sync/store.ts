@@ -1,4 +1,4 @@
-import type { BlockStore } from '../client/contents.js';
+import type { BlockStore } from '../client/api/contents.js';
 import type { ForgottenNames } from '../client/index.js';
 import { contentIn } from '../protocol/hashLists.js';
 import type { Content, RemoteFile } from './plan.js';

@@ -1,4 +1,4 @@
-import { HASHES_PER_QUESTION, storedAmong, type StoredBlocks } from '../client/contents.js';
+import { HASHES_PER_QUESTION, storedAmong, type StoredBlocks } from '../client/api/contents.js';
 import { hashListOf } from '../protocol/hashLists.js';
 import { isSameStat, hashOf } from './fileSystem.js';
 import { forEachOf } from '../util/concurrency.js';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { credentialsOf } from '../client/credentials.js';
+import { credentialsOf } from '../client/cluster/credentials.js';
 import { MetadataClient, type ServerInfo } from '../client/index.js';
-import { MemberTracker } from '../client/memberTracker.js';
+import { MemberTracker } from '../client/cluster/memberTracker.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import { membersOf, questionTo, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 import type { MapCache } from './mapCache.js';

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { parseServerAddress } from '../../src/client/addresses.js';
+import { parseServerAddress } from '../../src/client/cluster/addresses.js';
 import { hashesOf, KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
-import { resolveOptions } from '../../src/client/options.js';
+import { resolveOptions } from '../../src/client/cluster/options.js';
 import { addressOf } from '../../src/wire/net/connections.js';
 
 describe('client: an address', () => {

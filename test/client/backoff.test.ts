@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { Backoff } from '../../src/client/operation.js';
+import { Backoff } from '../../src/client/cluster/operation.js';
 
 function delays(
   count: number,

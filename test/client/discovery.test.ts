@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { createServer } from 'node:http';
-import { discoverServers } from '../../src/client/discovery.js';
-import { isNothingListening } from '../../src/client/errors.js';
+import { discoverServers } from '../../src/client/cluster/discovery.js';
+import { isNothingListening } from '../../src/client/cluster/errors.js';
 import { KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { ConfigError } from '../../src/config/clusterFile.js';
 import type { Endpoint } from '../../src/wire/net/connections.js';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { LeaderFinder, type ServerInfo } from '../../src/client/leaderFinder.js';
+import { LeaderFinder, type ServerInfo } from '../../src/client/cluster/leaderFinder.js';
 
 const serversOf = (count: number): ServerInfo[] =>
   Array.from({ length: count }, (_, id) => ({ id, host: 'localhost', port: 9000 + id }));

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import type { Attempt } from '../../src/client/errors.js';
-import { LeaderWatch } from '../../src/client/leaderWatch.js';
+import type { Attempt } from '../../src/client/cluster/errors.js';
+import { LeaderWatch } from '../../src/client/cluster/leaderWatch.js';
 import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { leading, ScriptedCluster, type Reply, type Script } from './cluster.js';
 

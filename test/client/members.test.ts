@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { createServer } from 'node:http';
-import { discoverServers } from '../../src/client/discovery.js';
+import { discoverServers } from '../../src/client/cluster/discovery.js';
 import { isUnsupported, SurfStoreClient, type ServerInfo } from '../../src/client/index.js';
-import { MemberTracker } from '../../src/client/memberTracker.js';
+import { MemberTracker } from '../../src/client/cluster/memberTracker.js';
 import { currentMembers } from '../../src/cli/clusterArgument.js';
 import { changeRefusals, leaderHint } from '../../src/protocol/errors.js';
 import { MEMBERS_HEADER } from '../../src/protocol/members.js';

@@ -5,8 +5,8 @@ import {
   lostCall,
   serviceFailure,
   type Failure,
-} from '../../src/client/errors.js';
-import { ClientOperation } from '../../src/client/operation.js';
+} from '../../src/client/cluster/errors.js';
+import { ClientOperation } from '../../src/client/cluster/operation.js';
 import { ServiceError, type ErrorKind } from '../../src/protocol/errors.js';
 import { clientErrorOf } from './cluster.js';
 

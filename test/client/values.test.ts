@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { expect } from 'chai';
-import { asBoolean, asFileMap, asInt, asStatus, requireCarried } from '../../src/client/values.js';
+import { asBoolean, asFileMap, asInt, asStatus, requireCarried } from '../../src/client/cluster/values.js';
 import { XmlRpcDouble, type ParsedValue } from '../../src/wire/xmlrpc/index.js';
 
 const foreign: readonly ParsedValue[] = [null, 'text', [], new XmlRpcDouble(1), Buffer.from('')];

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { credentialsOf } from '../../src/client/credentials.js';
+import { credentialsOf } from '../../src/client/cluster/credentials.js';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 import {

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { describeTree } from '../../lab/system/rescue.js';
-import { ClientBlocks } from '../../src/client/clientBlocks.js';
-import { ContentError } from '../../src/client/contents.js';
-import { moveFile, type MoveStore, tryMove } from '../../src/client/move.js';
+import { ClientBlocks } from '../../src/client/api/clientBlocks.js';
+import { ContentError } from '../../src/client/api/contents.js';
+import { moveFile, type MoveStore, tryMove } from '../../src/client/api/move.js';
 import { HistoryServer } from './historyServer.js';
 
 describe('what is private', function () {

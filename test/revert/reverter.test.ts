@@ -1,6 +1,6 @@
 import { mock } from 'node:test';
 import { expect } from 'chai';
-import { revertStore } from '../../src/client/revertStore.js';
+import { revertStore } from '../../src/client/api/revertStore.js';
 import { Reverter } from '../../src/revert/reverter.js';
 import type { MetadataClient } from '../../src/client/index.js';
 

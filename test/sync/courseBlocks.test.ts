@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { StoreRefusal } from '../../src/client/httpBlocks.js';
+import { StoreRefusal } from '../../src/client/cluster/httpBlocks.js';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { CourseBlocks, Limiter } from '../../src/sync/blockTransport.js';
 import { hashOf } from '../../src/sync/fileSystem.js';

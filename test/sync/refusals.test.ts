@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { StoreRefusal } from '../../src/client/httpBlocks.js';
+import { StoreRefusal } from '../../src/client/cluster/httpBlocks.js';
 import { systemError } from '../../src/sync/fileSystem.js';
 import { manyFiles, twoMachines } from './machines.js';
 import { kindsOf } from './syncedFolder.js';

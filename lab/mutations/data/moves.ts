@@ -65,7 +65,7 @@ export const moveMutations: readonly Mutation[] = [
   mutation(
     'mv12',
     'a client calls any address that a server names',
-    'src/client/serverList.ts',
+    'src/client/cluster/serverList.ts',
     ' || !isMove(this.servers.map(addressOf), theirs.map(addressOf))',
     '',
   ),

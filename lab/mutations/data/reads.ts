@@ -122,7 +122,7 @@ export const readsAndClients: readonly Mutation[] = [
     source: 'ra#145, curvine#676',
     edits: [
       {
-        file: 'src/client/clusterCaller.ts',
+        file: 'src/client/cluster/clusterCaller.ts',
         find: 'const attempt = await this.attempt(server, callFor(request), operation);',
         replace:
           "if (operation.outcome === 'unknown') request = { clientId: 'another', sequence: 1 };\n      const attempt = await this.attempt(server, callFor(request), operation);",
@@ -147,7 +147,7 @@ export const readsAndClients: readonly Mutation[] = [
     source: 'hashicorp PR#561, Jepsen Redis-Raft',
     edits: [
       {
-        file: 'src/client/errors.ts',
+        file: 'src/client/cluster/errors.ts',
         find: "outcome: sent ? 'unknown' : 'notDone'",
         replace: "outcome: 'notDone'",
       },
@@ -159,7 +159,7 @@ export const readsAndClients: readonly Mutation[] = [
     source: 'hashicorp PR#561, Jepsen Redis-Raft',
     edits: [
       {
-        file: 'src/client/leaderWatch.ts',
+        file: 'src/client/cluster/leaderWatch.ts',
         find: "outcome: 'unknown'",
         replace: "outcome: 'notDone'",
       },

@@ -52,13 +52,13 @@ const bugs: readonly (readonly [string, string, string, string])[] = [
   ],
   [
     'one server that denies ends a call',
-    'src/client/denials.ts',
+    'src/client/cluster/denials.ts',
     ' || 2 * this.errors.length <= this.servers',
     '',
   ],
   [
     'a denied token makes a client give up its sessions',
-    'src/client/denials.ts',
+    'src/client/cluster/denials.ts',
     "remedy: 'retry'",
     "remedy: 'none'",
   ],

@@ -7,7 +7,7 @@ import {
   type NameSpace,
   type Step,
 } from '../../../src/client/index.js';
-import { revertStore } from '../../../src/client/revertStore.js';
+import { revertStore } from '../../../src/client/api/revertStore.js';
 import { HISTORY_BYTES } from '../../../src/protocol/history.js';
 import { liveRecord } from '../../../src/protocol/records.js';
 import { Reverter } from '../../../src/revert/reverter.js';

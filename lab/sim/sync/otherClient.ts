@@ -1,7 +1,7 @@
-import { writeContent } from '../../../src/client/contents.js';
-import { StoreRefusal } from '../../../src/client/httpBlocks.js';
+import { writeContent } from '../../../src/client/api/contents.js';
+import { StoreRefusal } from '../../../src/client/cluster/httpBlocks.js';
 import { ClientError } from '../../../src/client/index.js';
-import { type MoveStore, tryMove } from '../../../src/client/move.js';
+import { type MoveStore, tryMove } from '../../../src/client/api/move.js';
 import { contentIn } from '../../../src/protocol/hashLists.js';
 import { IGNORE_FILE } from '../../../src/protocol/treeNames.js';
 import { MapCache } from '../../../src/sync/mapCache.js';

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { buffer } from 'node:stream/consumers';
 import { mock } from 'node:test';
 import { expect } from 'chai';
-import { HttpBlocks, StoreRefusal } from '../../../src/client/httpBlocks.js';
+import { HttpBlocks, StoreRefusal } from '../../../src/client/cluster/httpBlocks.js';
 import { HttpBlockPeer } from '../../../src/server/peers/blockPeer.js';
 import { closePeerClients, peerClient } from '../../support/peerClients.js';
 import { keyOf } from '../../../src/protocol/blocks.js';

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { levelNotes } from '../../../src/cli/levelNotes.js';
 import type { ServerStatus } from '../../../src/client/index.js';
-import { asStatus } from '../../../src/client/values.js';
+import { asStatus } from '../../../src/client/cluster/values.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import type { ParsedValue } from '../../../src/wire/xmlrpc/index.js';

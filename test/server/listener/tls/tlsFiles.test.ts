@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { serverCertificate } from '../../../../src/certs/issuing.js';
-import { credentialsOf } from '../../../../src/client/credentials.js';
+import { credentialsOf } from '../../../../src/client/cluster/credentials.js';
 import { ConfigError } from '../../../../src/config/clusterFile.js';
 import { defaultOptions, validateOptions } from '../../../../src/config/options.js';
 import { endOf, flawOf, watchTlsFiles } from '../../../../src/config/tlsFiles.js';

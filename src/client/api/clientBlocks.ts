@@ -1,0 +1,61 @@
+import { setMaxListeners } from 'node:events';
+import { type BlockStore, ContentError } from './contents.js';
+import { ClientError } from '../cluster/errors.js';
+import { HttpBlocks, StoreRefusal } from '../cluster/httpBlocks.js';
+import { CALLER } from '../cluster/internals.js';
+import type { MetadataClient } from '../released/metadataClient.js';
+import { type OperationOptions, Semaphore } from '../cluster/operation.js';
+
+const REQUESTS_AT_ONCE = 256;
+/** Well below the default deadline, so that a server that hangs leaves time for the others. */
+const SILENCE_MS = 5_000;
+
+/** Transfers blocks over the connections of a client. Each request is an operation with its own deadline. */
+export class ClientBlocks {
+  private readonly closed = new AbortController();
+  /** Not the client's semaphore, so that transfers do not delay its other calls. */
+  private readonly semaphore = new Semaphore(REQUESTS_AT_ONCE);
+  private readonly http: HttpBlocks;
+
+  constructor(private readonly client: MetadataClient) {
+    const { servers, http } = client[CALLER];
+    setMaxListeners(0, this.closed.signal);
+    this.http = new HttpBlocks(servers, this.closed.signal, undefined, SILENCE_MS, http);
+  }
+
+  with(limits: OperationOptions): BlockStore {
+    const { http } = this;
+    return {
+      storedBlocks: (hashes) => this.request(limits, (signal) => http.stored(hashes, signal)),
+      putBlock: (hash, block) => this.request(limits, (signal) => http.put(hash, block, signal)),
+      getBlock: (hash) => this.request(limits, (signal) => http.get(hash, signal)),
+    };
+  }
+
+  close(): void {
+    if (!this.closed.signal.aborted) this.http.close();
+    this.closed.abort();
+  }
+
+  private request<T>(limits: OperationOptions, send: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.client[CALLER].operate('read', limits, async (operation) => {
+      const transfer = this.semaphore.pass(operation, async () => {
+        await this.http.preferReady();
+        return { value: await send(operation.signal) };
+      });
+      const done = await operation.within(transfer).catch((error: unknown) => {
+        operation.checkAborted();
+        throw error instanceof StoreRefusal ? new ContentError(error.message) : error;
+      });
+      if (done !== undefined) return done.value;
+      operation.checkAborted();
+      operation.abort();
+      const reason = this.http.trouble ?? 'on a slow link, raise deadlineMs';
+      throw new ClientError(
+        'deadline',
+        `a block was not transferred within the deadline: ${reason}`,
+        'notDone',
+      );
+    });
+  }
+}

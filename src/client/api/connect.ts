@@ -1,0 +1,147 @@
+import { isDate } from 'node:util/types';
+import type { Moment } from '../../protocol/history.js';
+import { type Step, type TransactionOutcome, type NameSpace, NOUNS } from '../../protocol/records.js';
+import { isAttributesEntry } from '../../protocol/treeNames.js';
+import { NOT_REVERTIBLE, requestFor, REVERT_FLAGS, type RevertFlags } from '../../revert/request.js';
+import { collectRevert, type RevertResult } from '../../revert/result.js';
+import { messageOf } from '../../util/errors.js';
+import { disposable } from './cancellation.js';
+import { ClientBlocks } from './clientBlocks.js';
+import { transactUnder, type WriteOptions, withLimits } from './collection.js';
+import { ClientError } from '../cluster/errors.js';
+import { acquireFairLock } from './fairLock.js';
+import { Files } from './files.js';
+import { Keys } from './keys.js';
+import type { Lease } from './lease.js';
+import type { FairLock, LockOptions } from './lock.js';
+import { MetadataClient, type TransactionOptions } from '../released/metadataClient.js';
+import type { Disposal } from './nodeTypes.js';
+import type { OperationOptions } from '../cluster/operation.js';
+import type { ClientSettings, ClusterLocation } from '../cluster/options.js';
+import { revertStore } from './revertStore.js';
+import { requireOptions } from './strictOptions.js';
+
+const LOCK_TTL_MS = 10_000;
+
+/** The options of {@link Client.revert}. */
+export interface RevertOptions extends RevertFlags, OperationOptions {
+  readonly of: NameSpace;
+  readonly to: Moment;
+  /** Reverts all names that begin with the given text. */
+  readonly prefix?: boolean;
+}
+
+/**
+ * Returns a client of the cluster at these addresses. The client connects at its first call, and
+ * `await using` closes it.
+ * [Getting started](../../../docs/teams/start.md#from-javascript-or-typescript) has an example.
+ *
+ * @throws TypeError for a malformed address
+ * @group The client
+ */
+export function connect(addresses: ClusterLocation, options?: ClientSettings): Client & Disposal;
+/** @hidden The released signature. */
+export function connect(addresses: ClusterLocation, options?: ClientSettings): Client;
+export function connect(addresses: ClusterLocation, options?: ClientSettings): Client {
+  const client = new Client(new MetadataClient(addresses, options));
+  return disposable(client, () => {
+    client.close();
+    return Promise.resolve();
+  });
+}
+
+/**
+ * The result of {@link connect}. Its methods refuse an unknown option with a TypeError.
+ *
+ * @group The client
+ */
+export class Client {
+  readonly keys: Keys;
+  readonly files: Files;
+  private readonly blocks: ClientBlocks;
+
+  /** @internal */
+  constructor(private readonly client: MetadataClient) {
+    this.blocks = new ClientBlocks(client);
+    this.keys = new Keys(client, 'keys');
+    this.files = new Files(client, this.blocks);
+  }
+
+  /** Applies up to 1,000 steps under one revision, or none of them if the condition of a step fails. */
+  async transact(
+    steps: readonly Step[],
+    options: TransactionOptions & Pick<WriteOptions, 'lock'> = {},
+  ): Promise<TransactionOutcome> {
+    const limits = requireOptions(options, ['lock', 'request', 'epoch']);
+    return transactUnder(this.client, options, steps, {
+      ...limits,
+      request: options.request,
+      epoch: options.epoch,
+    });
+  }
+
+  /** Grants a lease that renews itself. Its keys are deleted together when the lease expires or is revoked. */
+  lease(ttlMs: number, options?: OperationOptions): Promise<Lease & Disposal>;
+  /** @hidden The released signature. */
+  lease(ttlMs: number, options?: OperationOptions): Promise<Lease>;
+  async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease> {
+    return this.client.lease(ttlMs, requireOptions(options));
+  }
+
+  /**
+   * Acquires a [fair lock](../../../docs/teams/locks.md), which serves waiters in order, and also excludes etcd's
+   * clients and plain locks. `ttlMs` is 10,000 by default. Without `deadlineMs`, the call waits for other holders
+   * and through outages. A lock is not re-entrant: a second call for the same name waits for the first holder.
+   *
+   * @throws {@link ClientError} for which {@link isConflict} is true if the lock is still held after `deadlineMs`
+   */
+  lock(name: string, options?: Partial<LockOptions>): Promise<FairLock & Disposal>;
+  /** @hidden The released signature. */
+  lock(name: string, options?: Partial<LockOptions>): Promise<FairLock>;
+  async lock(name: string, options: Partial<LockOptions> = {}): Promise<FairLock> {
+    requireOptions(options, ['ttlMs', 'value', 'onWait', 'onRenewal']);
+    if (typeof name !== 'string' || name === '')
+      throw new TypeError("a lock needs a name, such as 'locks/deploy'");
+    return acquireFairLock(this.client, name, { ...options, ttlMs: options.ttlMs ?? LOCK_TTL_MS });
+  }
+
+  /**
+   * [Reverts](../../../docs/teams/undo.md) files or keys to a past moment, by writing new versions. A revert is
+   * not atomic: check `isComplete`, and repeat a revert that has failed. `deadlineMs` applies to each request.
+   */
+  revert(
+    name: string,
+    options: Omit<RevertOptions, 'to'> & { readonly to: Moment | Date },
+  ): Promise<RevertResult>;
+  /** @hidden The released signature. */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  revert(name: string, options: RevertOptions): Promise<RevertResult>;
+  async revert(
+    name: string,
+    options: Omit<RevertOptions, 'to'> & { readonly to: Moment | Date },
+  ): Promise<RevertResult> {
+    const limits = requireOptions(options, ['of', 'to', 'prefix', ...REVERT_FLAGS]);
+    const { of, prefix: isPrefix = false } = options;
+    // An invalid Date becomes null.
+    const to = isDate(options.to) ? options.to.toJSON() : options.to;
+    if (
+      typeof name !== 'string' ||
+      !Object.keys(NOUNS).includes(of) ||
+      !['number', 'string'].includes(typeof to)
+    )
+      throw new TypeError("give a name, of and to, as in revert('app/port', { of: 'keys', to: 120 })");
+    if (of === 'files' && isAttributesEntry(name)) throw new TypeError(NOT_REVERTIBLE);
+    const store = revertStore(withLimits(this.client, limits), this.blocks.with(limits));
+    const request = requestFor({ of, name, isPrefix }, options);
+    const { result, isPlanned, error } = await collectRevert(store, request, to);
+    if (error === undefined) return result;
+    const code = error instanceof ClientError ? error.code : 'refused';
+    throw new ClientError(code, messageOf(error), isPlanned ? 'unknown' : 'notDone', error);
+  }
+
+  /** Ends all calls and watches, and closes the connections. Locks and leases that are still held then expire. */
+  close(): void {
+    this.client.close();
+    this.blocks.close();
+  }
+}

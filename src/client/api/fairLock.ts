@@ -1,0 +1,187 @@
+// A fair lock queues by etcd's protocol: each contender writes the key NAME/LEASE, and the oldest key wins. The winner
+// then also takes the key NAME, as a plain lock does. Both keys share one lease, so they expire together.
+import { listRecords } from '../../protocol/pagedReads.js';
+import type { KeyRecord, KeyStep } from '../../protocol/records.js';
+import { performance } from '../../util/realTime.js';
+import { disposable } from './cancellation.js';
+import { withLimits } from './collection.js';
+import { ClientError, isLeaseNotFound } from '../cluster/errors.js';
+import { CALLER, HELD, RENEWALS } from '../cluster/internals.js';
+import { KeepAlive, USABLE_SHARE } from './keepAlive.js';
+import {
+  type FairLock,
+  type Lock,
+  type LockOptions,
+  LockWait,
+  queueKeyOf,
+  requireTimeToLive,
+  stillHeld,
+  tooSlow,
+  waitBriefly,
+  warnIfPermanent,
+} from './lock.js';
+import type { MetadataClient } from '../released/metadataClient.js';
+import type { OperationOptions } from '../cluster/operation.js';
+
+/** Waits until the lock is acquired. A waiter that loses its lease, as in an outage, queues again. @throws ClientError */
+export async function acquireFairLock(
+  client: MetadataClient,
+  name: string,
+  options: LockOptions,
+): Promise<FairLock> {
+  const [ttlMs, wait] = [requireTimeToLive(options.ttlMs), new LockWait(options.deadlineMs)];
+  for (let attempts = 1; ; attempts += 1) {
+    const sentAt = performance.now();
+    const { id } = await client.grantLease(ttlMs, wait.limits(options.signal));
+    const lock = await new Contender(client, name, id, options, wait, sentAt).acquire();
+    if (lock !== undefined) return lock;
+    // The first attempt may have been delayed by an election.
+    if (attempts > 1 && wait.leftMs <= 0) throw tooSlow(ttlMs);
+  }
+}
+
+/** One place in the queue. */
+class Contender {
+  private readonly keepAlive: KeepAlive;
+  /** A condition for each key that has been written. */
+  private fence: readonly KeyStep[] = [];
+  private isHolder = false;
+  private revocation: Promise<void> | undefined;
+
+  constructor(
+    private readonly client: MetadataClient,
+    private readonly name: string,
+    private readonly lease: string,
+    private readonly options: LockOptions,
+    private readonly wait: LockWait,
+    sentAt: number,
+  ) {
+    const target = {
+      name: `the lock ${JSON.stringify(name)}`,
+      ttlMs: options.ttlMs,
+      renew: (limits: OperationOptions) => this.renew(limits),
+      onRenewal: (leftMs: number) => {
+        if (this.isHolder) options.onRenewal?.(leftMs);
+      },
+    };
+    this.keepAlive = new KeepAlive(target, client[HELD], sentAt);
+    // The lease of a holder that has lost the lock is left to expire, which gives the holder time to stop its work.
+    this.keepAlive.signal.addEventListener('abort', () => void (this.isHolder || this.revoke()));
+  }
+
+  /** Undefined if the place was lost, or the caller has given up. */
+  async acquire(): Promise<FairLock | undefined> {
+    const { keepAlive } = this;
+    const { signal, ttlMs } = this.options;
+    const leave = (): void => keepAlive.end('was not acquired');
+    signal?.addEventListener('abort', leave);
+    if (signal?.aborted === true) leave();
+    try {
+      const revision = await this.contend();
+      // After a pause of the process, an answer may arrive before the timer that ends the lease.
+      const isUsable = !keepAlive.signal.aborted && keepAlive.leftMs > ttlMs * (1 - USABLE_SHARE);
+      if (revision !== undefined && isUsable) return this.hold(revision);
+    } catch (error) {
+      if (!keepAlive.signal.aborted && !isLeaseNotFound(error)) throw error;
+    } finally {
+      signal?.removeEventListener('abort', leave);
+      if (!this.isHolder) {
+        leave();
+        await waitBriefly(this.revoke());
+      }
+    }
+    return undefined;
+  }
+
+  private get limits(): OperationOptions {
+    return this.wait.limits(this.keepAlive.signal);
+  }
+
+  /** Returns the revision of the key NAME, or undefined if the queue key is gone. */
+  private async contend(): Promise<number | undefined> {
+    const { client, name, lease } = this;
+    const { value = null, onWait = warnIfPermanent } = this.options;
+    const key = queueKeyOf(name, lease);
+    // A plain lock recognizes etcd's own contenders by their empty value.
+    const step = { key, ifRevision: 0, value: value === '' ? null : value, lease };
+    const queued = await client.transact([step], this.limits);
+    if (!queued.applied) return undefined;
+    this.fence = [{ key, ifRevision: queued.revision }];
+    for (;;) {
+      const ahead = await this.keysBefore(queued.revision);
+      const [first, predecessor] = [ahead[0], ahead.at(-1)];
+      if (first === undefined || predecessor === undefined) break;
+      onWait(first);
+      // Each waiter follows only its predecessor, so a release wakes only the next waiter.
+      await this.untilFree(predecessor.name, ({ revision }) => revision === predecessor.revision);
+    }
+    for (;;) {
+      const outcome = await client.transact([...this.fence, { ...step, key: name, value }], this.limits);
+      if (outcome.applied) return outcome.revision;
+      if (outcome.failed === 0) return undefined;
+      await this.untilFree(name, (holder) => {
+        onWait(holder);
+        return true;
+      });
+    }
+  }
+
+  /** The keys of the queue that were created before a revision, oldest first. */
+  private async keysBefore(revision: number): Promise<KeyRecord[]> {
+    const { client, name, limits } = this;
+    const query = { of: 'keys', prefix: `${name}/`, at: undefined } as const;
+    const { records } = await listRecords(withLimits(client, limits), query);
+    const createdOf = (key: KeyRecord): number => key.created ?? key.revision;
+    const ahead = [...records.values()]
+      .filter((key) => 'value' in key)
+      .filter((key) => createdOf(key) < revision);
+    const foreign = ahead.find(({ lease }) => lease === undefined);
+    if (foreign === undefined) return ahead.sort((a, b) => createdOf(a) - createdOf(b));
+    throw new ClientError(
+      'refused',
+      `the lock ${JSON.stringify(name)} would wait for the key ${JSON.stringify(foreign.name)}, which has no lease; choose a name that has no other keys below it`,
+      'notDone',
+    );
+  }
+
+  private async untilFree(key: string, blocks: (record: KeyRecord) => boolean): Promise<void> {
+    const { client, wait, keepAlive } = this;
+    const pages = wait.follow(
+      (query, limits) => client.getChanges({ of: 'keys', name: key, binaryNames: true, ...query }, limits),
+      keepAlive.signal,
+    );
+    if (!(await wait.untilFree(pages, key, blocks))) throw stillHeld(this.name);
+  }
+
+  private hold(revision: number): FairLock {
+    const { client, name, keepAlive, options } = this;
+    const { signal } = keepAlive;
+    const fence = (this.fence = [{ key: name, ifRevision: revision }, ...this.fence]);
+    options.onRenewal?.(keepAlive.leftMs);
+    this.isHolder = true;
+    const release: Lock['release'] = async (limits) => {
+      keepAlive.end('was released');
+      const deletions = fence.map((step): KeyStep => ({ ...step, delete: true }));
+      const { applied } = await client.transact(deletions, limits);
+      await waitBriefly(this.revoke());
+      return applied;
+    };
+    return disposable({ revision, fence, signal, release }, async () => signal.aborted || release());
+  }
+
+  private async renew(limits: OperationOptions): Promise<string | undefined> {
+    const { client, lease, fence } = this;
+    const [hasLease, records] = await Promise.all([
+      client[RENEWALS].add(lease),
+      this.isHolder ? client.getRecords({ keys: fence.map(({ key }) => key) }, limits) : undefined,
+    ]);
+    const hasKeys = records?.keys.every(({ revision }, at) => revision === fence[at]?.ifRevision) ?? true;
+    return hasLease && hasKeys ? undefined : 'its key has expired, or was changed';
+  }
+
+  /** Also removes a key whose write is still in flight, because that write then fails. */
+  private revoke(): Promise<void> {
+    const members = `"id":${JSON.stringify(this.lease)}`;
+    return (this.revocation ??= this.client[CALLER].cleanUp({ path: '/leases/revoke', members }));
+  }
+}

@@ -1,0 +1,169 @@
+import {
+  type Attributes,
+  encodeEntry,
+  isPrivate,
+  type ParsedLines,
+  parseLines,
+  TEXT_BYTES_MAX,
+} from '../../protocol/attributeLines.js';
+import { keyOf } from '../../protocol/blocks.js';
+import { contentIn, hashListOf, isTombstone } from '../../protocol/hashLists.js';
+import {
+  type FileRecord,
+  type FileStep,
+  type Records,
+  type TransactionOutcome,
+  versionOf,
+} from '../../protocol/records.js';
+import {
+  attributesEntryOf,
+  directoryOf,
+  isAttributesEntry,
+  isOutside,
+  problemOfName,
+} from '../../protocol/treeNames.js';
+import { bytesOf, RevertError } from '../../revert/store.js';
+import { ClientBlocks } from './clientBlocks.js';
+import { transactUnder, type WriteOptions } from './collection.js';
+import { type BlockStore, ContentError, readContent, writeContent } from './contents.js';
+import { ClientError, conflict, fileNotFound } from '../cluster/errors.js';
+import { warnOnce } from '../cluster/ignoredArguments.js';
+import { CALLER } from '../cluster/internals.js';
+import type { MetadataClient } from '../released/metadataClient.js';
+import { Semaphore } from '../cluster/operation.js';
+import { requireOptions } from './strictOptions.js';
+
+/** What a move needs of the cluster. */
+export interface MoveStore extends BlockStore {
+  getFiles(names: readonly string[]): Promise<Records['files']>;
+  transact(steps: readonly FileStep[], epoch?: number): Promise<TransactionOutcome>;
+}
+
+/** The attributes that `sync --tree` has recorded for the content of one folder. */
+interface Entry extends ParsedLines {
+  readonly name: string;
+  readonly version: number;
+}
+
+/** Moves in one folder compete for its entry. Those of a client that have lost once take turns. */
+const turns = new WeakMap<MetadataClient, Semaphore>();
+
+/** Renames a file, and moves its permissions and time in the same transaction, so that it is never without them. */
+export async function moveFile(
+  client: MetadataClient,
+  from: string,
+  to: string,
+  options: WriteOptions,
+): Promise<number> {
+  const limits = requireOptions(options, ['ifRevision', 'lock']);
+  const blocks = new ClientBlocks(client);
+  const store: MoveStore = {
+    ...blocks.with(limits),
+    getFiles: async (files) => (await client.getRecords({ files }, limits)).files,
+    transact: (steps, epoch) => transactUnder(client, options, steps, { ...limits, epoch }),
+  };
+  const turn = turns.get(client) ?? new Semaphore(1);
+  turns.set(client, turn);
+  const repeat = async (): Promise<number> =>
+    (await tryMove(store, from, to, options.ifRevision)) ?? repeat();
+  try {
+    return (
+      (await tryMove(store, from, to, options.ifRevision)) ??
+      (await client[CALLER].operate('read', { ...limits, deadlineMs: Infinity }, (operation) =>
+        turn.pass(operation, repeat),
+      ))
+    );
+  } finally {
+    blocks.close();
+  }
+}
+
+/**
+ * The condition on the old name also keeps the blocks safe from garbage collection.
+ *
+ * @returns the new revision; undefined if nothing was renamed because another client has changed the attributes
+ */
+export async function tryMove(
+  store: MoveStore,
+  from: string,
+  to: string,
+  ifRevision?: number,
+): Promise<number | undefined> {
+  const [file, target] = await store.getFiles([from, to]);
+  if (file === undefined || 'removed' in file || isTombstone(file.hashlist)) throw fileNotFound(from);
+  const steps = [
+    { file: from, ifRevision: file.revision, delete: true },
+    { file: to, ifRevision: 0, hashlist: file.hashlist },
+  ] as const;
+  const moveAlone = (): Promise<TransactionOutcome> => store.transact(steps);
+  let mayBePrivate = true;
+  const move = async (): Promise<TransactionOutcome> => {
+    const version = versionOf(target) + 1;
+    const entries = await movedAttributes(store, file, to, version);
+    if (entries.length === 0) return moveAlone();
+    mayBePrivate = isPrivate(to, entries[0]?.lines.get(to)?.mode);
+    const contents = entries.map(encodeEntry);
+    const updates = entries.map(({ name, version: last }, at) => {
+      const hashes = contents[at]?.map(keyOf) ?? [];
+      return { file: name, version: last + 1, hashlist: hashListOf(hashes.length === 0 ? null : hashes) };
+    });
+    return writeContent(store, contents.flat(), (_hashes, epoch) =>
+      store.transact([...steps, ...updates], epoch),
+    );
+  };
+  const isExpected = (ifRevision ?? file.revision) === file.revision;
+  const moveWithoutAttributes = (error: unknown): Promise<TransactionOutcome> => {
+    if (error instanceof ClientError && error.code === 'denied' && error.outcome === 'notDone')
+      return moveAlone();
+    if (!(error instanceof ContentError)) throw error;
+    if (mayBePrivate)
+      throw new ContentError(
+        `${JSON.stringify(from)} was not renamed, because it may be private, and the permissions in .surfattributes cannot move with it: ${error.message}`,
+      );
+    warnOnce('a file is renamed without its permissions and time, because their block cannot be stored');
+    return moveAlone();
+  };
+  const outcome = isExpected ? await move().catch(moveWithoutAttributes) : undefined;
+  if (outcome?.applied === true) return outcome.revision;
+  if (outcome !== undefined && outcome.failed >= steps.length) return undefined;
+  const reason =
+    outcome?.failed === 1 ? `${JSON.stringify(to)} exists` : `${JSON.stringify(from)} has just changed`;
+  throw conflict('refused', `${reason}; nothing was renamed`);
+}
+
+/** The entries of the old and the new folder after the move; none if there are no attributes to move. */
+async function movedAttributes(
+  store: MoveStore,
+  { name: from, version: fromVersion }: FileRecord,
+  to: string,
+  version: number,
+): Promise<Entry[]> {
+  if (isAttributesEntry(from) || isOutside(to, 'tree') || problemOfName(to, 'tree') !== undefined) return [];
+  const source = await readEntry(store, directoryOf(from));
+  const line = source?.lines.get(from);
+  if (source === undefined || line === undefined) return [];
+  const rest = { ...source, lines: new Map([...source.lines].filter(([path]) => path !== from)) };
+  const isSameFolder = directoryOf(from) === directoryOf(to);
+  const target = isSameFolder ? rest : await readEntry(store, directoryOf(to));
+  if (target === undefined) return [];
+  const moved: Attributes = {
+    mode: line.mode,
+    time: line.time?.version === fromVersion ? { ms: line.time.ms, version } : undefined,
+  };
+  return [{ ...target, lines: new Map([...target.lines, [to, moved]]) }, ...(isSameFolder ? [] : [rest])];
+}
+
+/** Undefined if sync cannot use the entry either. @throws ContentError if a block is missing, which may be temporary */
+async function readEntry(store: MoveStore, directory: string): Promise<Entry | undefined> {
+  const name = attributesEntryOf(directory);
+  const [record] = await store.getFiles([name]);
+  const hashes = record !== undefined && 'hashlist' in record ? (contentIn(record.hashlist) ?? []) : [];
+  if ('reason' in hashes) return undefined;
+  try {
+    const text = new TextDecoder().decode(await bytesOf(readContent(store, name, hashes), TEXT_BYTES_MAX));
+    return { name, version: versionOf(record), ...parseLines(text, directory) };
+  } catch (error) {
+    if (error instanceof RevertError) return undefined;
+    throw error;
+  }
+}

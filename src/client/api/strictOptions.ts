@@ -1,0 +1,67 @@
+import type { NameSpace } from '../../protocol/records.js';
+import { LIMITS } from '../cluster/ignoredArguments.js';
+import type { OperationOptions } from '../cluster/operation.js';
+import { described, isPlainObject } from '../cluster/values.js';
+
+interface OptionType {
+  readonly accepts: (value: unknown) => boolean;
+  readonly expected: string;
+}
+
+const FLAG: OptionType = {
+  accepts: (value) => !value || value === true || value === 1,
+  expected: 'true or false',
+};
+
+/** The options whose type no later step checks. As a flag, the text `'false'` would widen a revert. */
+const TYPES: Readonly<Record<string, OptionType>> = {
+  ...Object.fromEntries(
+    ['prefix', 'deleteNewer', 'overwriteExpiring', 'partial'].map((name) => [name, FLAG]),
+  ),
+  ifRevision: {
+    accepts: (value) => typeof value === 'number',
+    expected: 'a revision, or 0 for a name that must not exist',
+  },
+  lock: { accepts: (value) => 'fence' in Object(value), expected: 'the result of await client.lock(name)' },
+  lease: {
+    accepts: (value) => value === undefined || typeof value === 'string' || 'id' in Object(value),
+    expected: 'the result of await client.lease(ttlMs), or its id',
+  },
+  signal: {
+    accepts: (value) => value === undefined || 'aborted' in Object(value),
+    expected: 'an AbortSignal',
+  },
+};
+
+/**
+ * Checks the options of a method of `Client`, so that a typo never drops a condition or a time to live.
+ *
+ * @returns the deadline and the signal
+ * @throws TypeError
+ */
+export function requireOptions(
+  options: unknown,
+  own: readonly string[] = [],
+  limits = LIMITS,
+): OperationOptions {
+  const known = [...own, ...limits];
+  if (!isPlainObject(options))
+    throw new TypeError(
+      `the options must be an object such as { ${known.join(', ')} }, not ${described(options)}`,
+    );
+  for (const [name, value] of Object.entries(options)) {
+    if (!known.includes(name))
+      throw new TypeError(`there is no option ${JSON.stringify(name)}; the options are ${known.join(', ')}`);
+    const type = TYPES[name];
+    if (type?.accepts(value) === false)
+      throw new TypeError(`${name} must be ${type.expected}, not ${described(value)}`);
+  }
+  const { deadlineMs, signal } = options as OperationOptions;
+  return { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
+}
+
+/** @throws TypeError */
+export function requireName(name: unknown, of: NameSpace): string {
+  if (typeof name === 'string') return name;
+  throw new TypeError(`${of === 'keys' ? 'a key' : "a file's name"} must be text, not ${described(name)}`);
+}

@@ -1,0 +1,479 @@
+import { codeOf } from '../../util/errors.js';
+import { HttpClient, HttpError } from '../../wire/http/client.js';
+import { lineOf } from '../../wire/http/idleTimeoutRequest.js';
+import { addressOf, endpointOf, type Endpoint } from '../../wire/net/connections.js';
+import { errorKindOf, errorTable, ServiceError, type FailureOutcome } from '../../protocol/errors.js';
+import { HISTORY_LEVEL, RETENTION_LEVEL } from '../../protocol/history.js';
+import { REVISIONS_LEVEL, type Step } from '../../protocol/records.js';
+import type { RequestId, JsonValue, KeyPage } from '../../protocol/command.js';
+import {
+  FAULT_CODES,
+  PrebuiltXml,
+  XmlRpcClient,
+  XmlRpcFault,
+  XmlRpcTransportError,
+  type ParsedValue,
+  type XmlRpcValue,
+} from '../../wire/xmlrpc/index.js';
+import { denialOf } from './denials.js';
+import {
+  errorPage,
+  lostCall,
+  refusal,
+  serviceFailure,
+  type Attempt,
+  type AttemptLimits,
+  type Carrier,
+  type Failure,
+  kindOfWord,
+} from './errors.js';
+import { warnOnce } from './ignoredArguments.js';
+import type { ServerInfo } from './leaderFinder.js';
+import { timerMs } from './operation.js';
+import { jsonOf, type KeyPageQuery } from './values.js';
+
+/** A call of a method of the service. */
+export interface RpcCall {
+  readonly methodName: string;
+  readonly params: readonly XmlRpcValue[];
+}
+
+/** The XML-RPC connections to all servers of a cluster. */
+export class Connections implements Carrier<RpcCall, ParsedValue> {
+  /** Keyed by object identity: a server whose address has changed is a new object, and gets a new client. */
+  private readonly clients = new WeakMap<ServerInfo, XmlRpcClient>();
+
+  constructor(private readonly http = new HttpClient()) {}
+
+  async attempt(
+    server: ServerInfo,
+    { methodName, params }: RpcCall,
+    limits: AttemptLimits,
+  ): Promise<Attempt<ParsedValue>> {
+    const { timeoutMs, headMs, signal } = limitsFor(charsOf(params), limits);
+    const client = this.clients.get(server) ?? this.connect(server);
+    try {
+      const timed = {
+        ...(Number.isFinite(timeoutMs) ? { timeoutMs: timerMs(timeoutMs) } : {}),
+        ...(Number.isFinite(headMs) ? { headMs: timerMs(headMs) } : {}),
+      };
+      const value = await client.call(
+        methodName,
+        params,
+        signal === undefined ? timed : { ...timed, signal },
+      );
+      return { value };
+    } catch (error) {
+      return { failure: failureOf(error instanceof Error ? error : new Error(String(error))) };
+    }
+  }
+
+  close(): void {
+    this.http.close();
+  }
+
+  private connect(server: ServerInfo): XmlRpcClient {
+    const client = new XmlRpcClient({ ...endpointOf(server), http: this.http });
+    this.clients.set(server, client);
+    return client;
+  }
+}
+
+/** A call up to this length gets the usual time; a longer one gets a millisecond more per `CHARS_PER_MS`. */
+const USUAL_CHARS = 64 * 1024;
+const CHARS_PER_MS = 256;
+
+/**
+ * Extends the timeout of a large call. Resending it while a busy leader is still processing it would double the work,
+ * and the call would never succeed.
+ */
+function limitsFor(chars: number, limits: AttemptLimits): AttemptLimits {
+  if (chars <= USUAL_CHARS) return limits;
+  return { ...limits, headMs: Math.min(limits.timeoutMs, limits.headMs + chars / CHARS_PER_MS) };
+}
+
+/** The approximate total length of the strings in a value. */
+function charsOf(value: XmlRpcValue): number {
+  if (typeof value === 'string') return value.length;
+  if (value instanceof PrebuiltXml) return value.bytes;
+  return Array.isArray(value) ? value.reduce<number>((sum, item: XmlRpcValue) => sum + charsOf(item), 0) : 0;
+}
+
+function failureOf(error: Error): Failure {
+  if (error instanceof XmlRpcFault)
+    return denialOf(new Error(error.faultString, { cause: error }), 200) ?? failureOfFault(error);
+  if (codeOf(error) === 'EMSGSIZE') return tooLarge(error, 'delete files, or store them in larger blocks');
+  const status = error instanceof XmlRpcTransportError ? error.status : undefined;
+  return denialOf(error, status) ?? (status === undefined ? lostCall(error) : errorPage(error, status));
+}
+
+/** Every server would give the same answer, so another attempt would only download it again. */
+function tooLarge(error: Error, advice: string): Failure {
+  const message = `${error.message}, which is the limit of this client: ${advice}`;
+  return refusal(new Error(message, { cause: error }), 'unknown');
+}
+
+function failureOfFault(fault: XmlRpcFault): Failure {
+  const kind = errorKindOf(fault.faultCode);
+  // Other implementations use small codes for all sorts of errors.
+  if (kind !== undefined && fault.faultString.startsWith(errorTable[kind].word))
+    return serviceFailure(kind, fault, errorTable[kind].outcome);
+  // An internal error may occur at any stage of a call; the other faults outside the table refuse the call itself.
+  return refusal(fault, fault.faultCode === FAULT_CODES.INTERNAL_ERROR ? 'unknown' : 'notDone');
+}
+
+/** The longest that a server lets a message wait. */
+const SERVER_TIMEOUT_MS_MAX = 600_000;
+
+/** A message to the key/value service. */
+export type KeyValueMessage =
+  | { readonly type: 'openSession' }
+  | { readonly type: 'list'; readonly query: KeyPageQuery }
+  | { readonly type: 'get'; readonly key: string }
+  | { readonly type: 'delete'; readonly key: string; readonly request: RequestId | undefined }
+  | {
+      readonly type: 'put' | 'append';
+      readonly key: string;
+      /** The value as JSON, so that every attempt sends the same value even if the caller changes it in between. */
+      readonly json: string;
+      /** Undefined for servers that offer no sessions. */
+      readonly request: RequestId | undefined;
+    };
+
+/** The HTTP connections over which messages go to the servers of a cluster. */
+class MessageConnections implements Carrier<KeyValueMessage, MessageAnswer> {
+  constructor(private readonly http: HttpClient) {}
+
+  async attempt(
+    server: ServerInfo,
+    message: KeyValueMessage,
+    usual: AttemptLimits,
+  ): Promise<Attempt<MessageAnswer>> {
+    const limits = limitsFor('json' in message ? message.json.length : 0, usual);
+    let page: Page;
+    try {
+      page = await postJson(
+        this.http,
+        { ...server, path: '/messages' },
+        textOf(message, limits.headMs),
+        limits,
+      );
+    } catch (error) {
+      if (!(error instanceof HttpError)) throw error;
+      if (error.code === 'EMSGSIZE')
+        return { failure: tooLarge(error, 'read the key over HTTP, and split its value') };
+      return { failure: denialOf(error) ?? lostCall(error) };
+    }
+    return readReply(page, message.type);
+  }
+
+  close(): void {
+    this.http.close();
+  }
+}
+
+function textOf(message: KeyValueMessage, timeoutMs: number): string {
+  const limits = `"timeout_ms":${serverTimeoutMs(timeoutMs)}`;
+  if (message.type === 'openSession') return `{"type":"openSession","payload":{},${limits}}`;
+  if (message.type === 'list') return `{"type":"list","payload":${JSON.stringify(message.query)},${limits}}`;
+  const { type, key } = message;
+  const value = 'json' in message ? `,"value":${message.json}` : '';
+  const id = 'request' in message ? message.request : undefined;
+  const request = id === undefined ? '' : `"request":${JSON.stringify(id)},`;
+  return `{"type":"${type}","payload":{"key":${JSON.stringify(key)}${value}},${request}${limits}}`;
+}
+
+/** A call of a path that every server answers, whether it leads or not. */
+export interface RecordCall {
+  readonly path: keyof typeof RESULT_MEMBERS;
+  /** The members of the body as JSON, without the braces, so that every attempt sends the same values. */
+  readonly members: string;
+  readonly request?: RequestId | string | undefined;
+  /** How long the server may wait for a change, in addition to the time limit of the attempt. */
+  readonly waitMs?: number;
+}
+
+/** The paths that release 0.4 lacks, each with a member of its result. */
+const HISTORY_PATHS = {
+  '/delete-prefix': 'deleted',
+  '/versions': 'versions',
+  '/history': 'revision',
+  '/history/keep': 'revision',
+  '/history/compact': 'revision',
+  '/history/hold': 'revision',
+  '/leases': 'leases',
+  '/leases/grant': 'id',
+  '/leases/renew': 'id',
+  '/leases/renew-many': 'ended',
+  '/leases/revoke': 'deleted',
+} as const;
+
+/** The same for release 0.5. */
+const RETENTION_PATHS = { '/history/activity': 'bursts', '/history/preview-forget': 'versions' } as const;
+const RETENTION_MEMBER = /keephistory has no member "keys_for_ms"|getchanges has no member "partial"/;
+
+/** How release 0.4 refuses the members that later releases have added to its calls. */
+const NEWER_MEMBER =
+  /(?:getrecords has no member "at|getchanges has no member "(?:at|every_change)|on a file has no member "restore|on a key has no member "(?:lease|encoding|binary_name))"/;
+
+/** A member that every result of a path has. */
+const RESULT_MEMBERS = {
+  '/sessions': 'clientId',
+  '/records': 'revision',
+  '/feed': 'cursor',
+  '/transactions': 'applied',
+  ...HISTORY_PATHS,
+  ...RETENTION_PATHS,
+} as const;
+
+/** The HTTP connections for calls that use revisions, and for their sessions. */
+export class RecordConnections implements Carrier<RecordCall, MessageAnswer> {
+  constructor(private readonly http: HttpClient) {}
+
+  async attempt(server: ServerInfo, call: RecordCall, usual: AttemptLimits): Promise<Attempt<MessageAnswer>> {
+    const { path, members, request, waitMs = 0 } = call;
+    const limits = limitsFor(members.length, usual);
+    const timeoutMs = serverTimeoutMs(Math.min(limits.headMs, limits.timeoutMs - waitMs));
+    const others = JSON.stringify({
+      request,
+      wait_ms: waitMs === 0 ? undefined : waitMs,
+      timeout_ms: timeoutMs,
+    });
+    const target = { ...server, path: path === '/sessions' ? `${path}?timeout_ms=${timeoutMs}` : path };
+    const text = members === '' ? others : `{${members},${others.slice(1)}`;
+    const headMs = limits.headMs + waitMs;
+    let page: Page;
+    try {
+      page = await postJson(this.http, target, text, { ...limits, headMs });
+    } catch (error) {
+      if (!(error instanceof HttpError)) throw error;
+      return { failure: denialOf(error) ?? lostCall(error) };
+    }
+    if (page.status === 404 && path in RETENTION_PATHS)
+      return { failure: olderServer(server, path, RETENTION_LEVEL) };
+    if (page.status === 400 && RETENTION_MEMBER.test(page.text))
+      return {
+        failure: olderServer(server, 'retention time for keys or partial reverts', RETENTION_LEVEL),
+      };
+    if (page.status === 404)
+      return { failure: olderServer(server, path, path in HISTORY_PATHS ? HISTORY_LEVEL : REVISIONS_LEVEL) };
+    if (page.status === 400 && NEWER_MEMBER.test(page.text))
+      return { failure: olderServer(server, 'history, leases or binary values', HISTORY_LEVEL) };
+    if (page.status !== 200 && page.status !== 201) return { failure: failedCall(page) };
+    const result = parsed(page.text);
+    if (!isObject(result) || !(RESULT_MEMBERS[path] in result)) throw unexpected(`a result of ${path}`);
+    if ('warning' in result) warnOnce(String(result['warning']));
+    return { value: result as MessageAnswer };
+  }
+
+  close(): void {
+    this.http.close();
+  }
+}
+
+/** Carries messages, and transactions for the writes that a message cannot express. */
+export function keyConnections(http: HttpClient): Carrier<KeyValueMessage | RecordCall, MessageAnswer> {
+  const [messages, records] = [new MessageConnections(http), new RecordConnections(http)];
+  return {
+    attempt: (server, call, limits) =>
+      'path' in call ? records.attempt(server, call, limits) : messages.attempt(server, call, limits),
+    close: () => http.close(),
+  };
+}
+
+/**
+ * Builds the call of a transaction for a request id.
+ * @throws TypeError if JSON cannot represent the steps
+ */
+export function transactionCall(
+  steps: readonly Step[],
+  epoch?: number,
+): (request: RecordCall['request']) => RecordCall {
+  const condition = epoch === undefined ? '' : `,"epoch":${jsonOf(epoch, 'epoch')}`;
+  const members = `"steps":${jsonOf(steps, 'steps')}${condition}`;
+  return (request) => ({ path: '/transactions', members, request });
+}
+
+/** A server of an earlier release. The other servers may support the call, so they are asked too. */
+function olderServer(server: ServerInfo, missing: string, level: number): Failure {
+  const error = new ServiceError(
+    'levelTooLow',
+    `server ${server.id} at ${addressOf(server)} has no ${missing}; upgrade all servers, and wait until the cluster has reached feature level ${level}`,
+  );
+  return { ...serviceFailure(error.kind, error, 'notDone'), remedy: 'retry' };
+}
+
+/** The service's errors are plain text that begins with the error's word. */
+function failedCall(page: Page): Failure {
+  const error = new Error(page.text.trim());
+  const word = /^\w+(?=: )/.exec(error.message)?.[0];
+  const kind = word === undefined ? undefined : kindOfWord(word);
+  if (kind === undefined || kind === 'notAllowed') return failedPage(page);
+  // A word such as `isCrashed` does not say whether the call had been accepted.
+  const mayBeDone = Object.values(errorTable).some(
+    (each) => each.word === word && each.outcome === 'unknown',
+  );
+  return serviceFailure(kind, error, mayBeDone ? 'unknown' : 'notDone');
+}
+
+/** Slightly shorter than the client's timeout, because the server's error is more informative than a timeout. */
+function serverTimeoutMs(timeoutMs: number): number {
+  return Math.min(SERVER_TIMEOUT_MS_MAX, Math.max(1, Math.floor(0.9 * timeoutMs)));
+}
+
+/** The size limit of a response. */
+const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
+
+interface HttpTarget extends Endpoint {
+  readonly path: string;
+}
+
+/** A complete response. */
+interface Page {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** Posts JSON once, and returns the response, whatever its status. @throws HttpError when there is no response */
+function postJson(
+  http: HttpClient,
+  target: HttpTarget,
+  text: string,
+  { timeoutMs, headMs, signal }: AttemptLimits,
+): Promise<Page> {
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => exchange.abort('the call was given up');
+    const exchange = http.request(
+      {
+        ...target,
+        headers: { 'Content-Type': 'application/json' },
+        body: [Buffer.from(text)],
+        bodyBytesMax: () => RESPONSE_BYTES_MAX,
+        timeoutMs: Number.isFinite(timeoutMs) ? timerMs(timeoutMs) : undefined,
+        headMs: Number.isFinite(headMs) ? timerMs(headMs) : undefined,
+      },
+      (outcome) => {
+        signal?.removeEventListener('abort', onAbort);
+        if (outcome instanceof HttpError) reject(outcome);
+        else resolve({ status: outcome.status, text: outcome.body.toString('utf8') });
+      },
+    );
+    if (signal?.aborted === true) onAbort();
+    else signal?.addEventListener('abort', onAbort);
+  });
+}
+
+/** How much of an error page is shown. */
+const ERROR_TEXT_LENGTH = 200;
+
+/**
+ * The content of a reply to a message. For a get, the value, or undefined for a missing key; undefined for a put or an
+ * append; for a delete, whether the key existed; for a list, the page; for an opened session, its id.
+ */
+export type MessageAnswer = JsonValue | undefined;
+
+type MessageType = KeyValueMessage['type'];
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/**
+ * Interprets the response to a message.
+ *
+ * @throws TypeError when it is not a reply of this service
+ */
+function readReply(page: Page, type: MessageType): Attempt<MessageAnswer> {
+  const reply = replyIn(page);
+  if (reply === undefined) return { failure: failedPage(page) };
+  const payload = isObject(reply['payload']) ? reply['payload'] : undefined;
+  switch (reply['code']) {
+    case 'success':
+      return { value: answerIn(payload, type) };
+    case 'fail':
+      if (payload?.['error'] !== 'notFound' || (type !== 'get' && type !== 'delete'))
+        return { failure: failureIn(payload, type) };
+      return { value: type === 'delete' ? false : undefined };
+    case 'redirect':
+      return { failure: redirectIn(payload) };
+    default:
+      throw unexpected('a reply to a message');
+  }
+}
+
+/** The reply of the service, or undefined for any other response. A message that is refused has status 400. */
+function replyIn({ status, text }: Page): Fields | undefined {
+  if (status !== 200 && status !== 400) return undefined;
+  const reply = parsed(text);
+  if (isObject(reply)) return reply;
+  if (status === 200) throw unexpected('a reply to a message');
+  return undefined;
+}
+
+function failedPage({ status, text }: Page): Failure {
+  const reason = lineOf(text, ERROR_TEXT_LENGTH);
+  const error = new Error(reason === '' ? `HTTP status ${status}` : `HTTP status ${status}: ${reason}`);
+  return denialOf(error, status) ?? errorPage(error, status);
+}
+
+/** The id in the answer to the opening of a session. @throws TypeError */
+export function sessionIdIn(answer: MessageAnswer): string {
+  if (typeof answer !== 'string') throw unexpected('a session');
+  return answer;
+}
+
+/** The page in the answer to a list. @throws TypeError */
+export function pageIn(answer: MessageAnswer): KeyPage {
+  const { keys, next } = isObject(answer) ? answer : {};
+  const areKeys = Array.isArray(keys) && keys.every((key): key is string => typeof key === 'string');
+  if (!areKeys || (next !== null && typeof next !== 'string')) throw unexpected('a page of keys');
+  return { keys, next };
+}
+
+function answerIn(payload: Fields | undefined, type: MessageType): MessageAnswer {
+  if (type === 'put' || type === 'append') return undefined;
+  if (type === 'delete') return true;
+  if (type === 'list') return payload as MessageAnswer;
+  const value = payload?.[type === 'get' ? 'value' : 'clientId'];
+  if (value === undefined) throw unexpected(type === 'get' ? 'a value' : 'a session');
+  return value as JsonValue;
+}
+
+function failureIn(payload: Fields | undefined, type: MessageType): Failure {
+  const { message, error, outcome } = payload ?? {};
+  // Another implementation may have its own way of saying that it does not know this message type.
+  if (type === 'openSession' && error === undefined)
+    return refusal(new Error('the server opens no sessions'), 'notDone');
+  if (typeof message !== 'string' || typeof error !== 'string' || !isOutcome(outcome))
+    throw unexpected('a reply that says what failed');
+  const kind = kindOfWord(error);
+  return kind === undefined
+    ? refusal(new Error(message), outcome)
+    : serviceFailure(kind, new Error(message), outcome);
+}
+
+function redirectIn(payload: Fields | undefined): Failure {
+  const { message, leader } = payload ?? {};
+  const id = isObject(leader) ? leader['id'] : undefined;
+  if (typeof message !== 'string' || typeof id !== 'number')
+    throw unexpected('a redirection that names the leader');
+  return { ...serviceFailure('notLeader', new Error(message), 'notDone'), leader: id };
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+function isOutcome(value: unknown): value is FailureOutcome {
+  return value === 'notDone' || value === 'unknown';
+}
+
+function unexpected(what: string): TypeError {
+  return new TypeError(`the server's answer is not ${what}; is it a server of this service?`);
+}

@@ -1,0 +1,113 @@
+import { clearTimeout, performance, setTimeout } from '../../util/realTime.js';
+import type { HttpClient } from '../../wire/http/client.js';
+import { Connections } from './connections.js';
+import type { Attempt } from './errors.js';
+import type { ServerInfo } from './leaderFinder.js';
+
+/**
+ * After this long without an answer a server is suspected, and the others are asked whether one of them is the leader.
+ */
+const SUSPECT_MS = 300;
+
+/** The interval between two checks of the open attempts. */
+const POLL_MS = 100;
+/** After this many polls find no leader, poll slowly: there is no majority, and clients may wait for hours. */
+const QUICK_POLLS = 15;
+const SLOW_POLL_MS = 1_000;
+
+/** The time limits of a status request. */
+const STATUS_LIMITS = { timeoutMs: 1_000, headMs: 1_000 };
+
+/**
+ * A partitioned server may believe for hours that it is the leader; only its status shows whether it has a majority.
+ */
+const STATUS = { methodName: 'surfstore.status', params: [] };
+
+/** An attempt without an answer. */
+interface OpenAttempt {
+  readonly server: number;
+  readonly since: number;
+  readonly giveUp: (leader: ServerInfo) => void;
+}
+
+/**
+ * Abandons attempts at an unresponsive server once another server is the leader. The unresponsive machine may have lost
+ * power or its network, in which case nothing closes the connection. A leader that is merely slow keeps its calls,
+ * because there is no other leader. All attempts of a client share the status requests.
+ */
+export class LeaderWatch {
+  private readonly attempts = new Set<OpenAttempt>();
+  private readonly connections: Connections;
+  private timer: NodeJS.Timeout | undefined;
+  /** The number of consecutive polls that found no leader among the other servers. */
+  private emptyPolls = 0;
+
+  /** @param http the calls' connection pool; with TLS, separate connections would add handshakes at peak load */
+  constructor(
+    private readonly servers: readonly ServerInfo[],
+    http?: HttpClient,
+  ) {
+    this.connections = new Connections(http);
+  }
+
+  /** The result of an attempt, or a failure that names another server as the leader. */
+  over<Answer>({ id }: ServerInfo, attempt: Promise<Attempt<Answer>>): Promise<Attempt<Answer>> {
+    return new Promise((resolve, reject) => {
+      const open: OpenAttempt = {
+        server: id,
+        since: performance.now(),
+        giveUp: (leader) => end(() => resolve(silent(id, leader))),
+      };
+      const end = (settle: () => void): void => {
+        this.attempts.delete(open);
+        settle();
+      };
+      this.attempts.add(open);
+      this.timer ??= setTimeout(this.poll, POLL_MS).unref();
+      attempt.then(
+        (outcome) => {
+          if ('value' in outcome) this.emptyPolls = 0;
+          end(() => resolve(outcome));
+        },
+        (error: unknown) => end(() => reject(error instanceof Error ? error : new Error(String(error)))),
+      );
+    });
+  }
+
+  close(): void {
+    clearTimeout(this.timer);
+    this.connections.close();
+  }
+
+  private readonly poll = (): void => {
+    void this.replaceSilent().finally(() => {
+      const nextMs = this.emptyPolls < QUICK_POLLS ? POLL_MS : SLOW_POLL_MS;
+      this.timer = this.attempts.size === 0 ? undefined : setTimeout(this.poll, nextMs).unref();
+    });
+  };
+
+  private async replaceSilent(): Promise<void> {
+    const suspects = [...this.attempts].filter(({ since }) => performance.now() - since >= SUSPECT_MS);
+    if (suspects.length === 0) return;
+    const leader = await this.leaderExcept(new Set(suspects.map(({ server }) => server)));
+    this.emptyPolls = leader === undefined ? this.emptyPolls + 1 : 0;
+    if (leader !== undefined) for (const { giveUp } of suspects) giveUp(leader);
+  }
+
+  /** The first of the other servers that is a leader with a majority. */
+  private leaderExcept(silentServers: ReadonlySet<number>): Promise<ServerInfo | undefined> {
+    const others = this.servers.filter(({ id }) => !silentServers.has(id));
+    const answers = others.map(async (server) => {
+      const answer = await this.connections.attempt(server, STATUS, STATUS_LIMITS);
+      const status = 'value' in answer ? answer.value : undefined;
+      if (status instanceof Map && status.get('hasQuorum') === true) return server;
+      throw new Error(`server ${server.id} does not lead a majority`);
+    });
+    return Promise.any(answers).catch(() => undefined);
+  }
+}
+
+function silent<Answer>(server: number, leader: ServerInfo): Attempt<Answer> {
+  const error = new Error(`server ${server} does not answer, and server ${leader.id} is now the leader`);
+  return { failure: { error, outcome: 'unknown', remedy: 'retry', timedOut: true, leader: leader.id } };
+}

@@ -1,0 +1,173 @@
+import { addressOf, type Endpoint } from '../../wire/net/connections.js';
+import { redactUrls } from '../../wire/net/credentials.js';
+import { parseServerAddress } from './addresses.js';
+import type { CredentialOptions } from './credentials.js';
+import { warnOfArguments, warnOfOptions } from './ignoredArguments.js';
+import type { ServerInfo } from './leaderFinder.js';
+import type { BackoffOptions } from './operation.js';
+import { described, isPlainObject } from './values.js';
+
+/** The options of all clients, apart from the servers. */
+export interface ClientSettings extends CredentialOptions {
+  /**
+   * How long one operation may take in total, including retries. With `Infinity`, it waits through any outage.
+   *
+   * @default 30000
+   */
+  readonly deadlineMs?: number;
+  /**
+   * How long to wait for a server to begin its answer before trying the next server. A request of more than 64 KiB gets
+   * four more seconds per MiB.
+   *
+   * @default 3000
+   */
+  readonly attemptMs?: number;
+  /**
+   * The delay after all servers have been tried. It doubles from `minMs` to `maxMs`; `random` supplies its jitter.
+   *
+   * @default `{ minMs: 50, maxMs: 1000, random: Math.random }`
+   */
+  readonly backoff?: Partial<BackoffOptions>;
+}
+
+/** {@link ClientSettings} with the complete list of servers. The client needs no discovery. */
+export interface SurfStoreClientOptions extends ClientSettings {
+  /** All servers of the cluster, as {@link "surfstore/cluster-file"!readClusterFile | readClusterFile} returns them. */
+  readonly servers: readonly ServerInfo[];
+  /**
+   * Whether to ask a follower to forward the calls while the leader cannot be reached, as behind a forwarded port.
+   * `MetadataClient` needs no leader anyway.
+   *
+   * @default false
+   */
+  readonly forwarding?: boolean;
+}
+
+/** @inline */
+interface HostAndPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+/**
+ * One or more addresses of a cluster, in any order. A string is `HOST:PORT`, `[::1]:9001`, a URL such as
+ * `http://HOST:PORT/RPC2`, or several of these separated by commas. An `https://` URL turns TLS on for all servers, and
+ * trusts Node's default CAs unless `ca` is set.
+ *
+ * One address is enough, even that of a follower or of a load balancer: the first operation asks it for the other
+ * servers. With more addresses, a program can also start while one of the servers is down. If the servers' own
+ * addresses do not work from the client's machine, as with containers, give a working address for each server.
+ */
+export type Addresses = string | { readonly href: string } | HostAndPort | readonly Addresses[];
+
+/** The first argument of a client's constructor: addresses, alone or together with the settings. */
+export type ClusterLocation =
+  Addresses | (ClientSettings & HostAndPort) | (ClientSettings & { readonly servers: Addresses });
+
+/** The arguments of a constructor, in one form. */
+export interface ResolvedOptions extends SurfStoreClientOptions {
+  /** The ids of `servers` are provisional, and servers may be missing. */
+  readonly needsDiscovery: boolean;
+}
+
+const EXAMPLES =
+  "'localhost:9001', 'a:9001,b:9001', 'https://HOST:PORT' or { host: 'localhost', port: 9001 }";
+
+const SETTINGS = ['token', 'ca', 'deadlineMs', 'attemptMs', 'backoff', 'forwarding'];
+const CONSTRUCTOR = "a client's constructor";
+
+/** @param args all arguments of a constructor @throws TypeError */
+export function resolveOptions(...args: readonly unknown[]): ResolvedOptions {
+  const [location, settings = {}] = args;
+  // Release 0.3 took any value with a complete list in `servers`, and ignored all other members and arguments.
+  const fields = Object(location) as Fields;
+  const listed =
+    fields['servers'] instanceof Set ? [...(fields['servers'] as Set<unknown>)] : fields['servers'];
+  if (!isObject(settings) && !hasIds(listed))
+    throw new TypeError(
+      `the second argument must be an object such as { deadlineMs: 5000 }, not ${described(settings)}`,
+    );
+  const isUrl = typeof fields['href'] === 'string' && parseServerAddress(fields['href']) !== undefined;
+  const isOptions = hasIds(listed) || (isObject(location) && !isUrl);
+  const options: ClientSettings = {
+    ...(isOptions && settingsIn(fields)),
+    ...(isObject(settings) && settings),
+  };
+  const given = isOptions && 'servers' in fields ? listed : location;
+  // `warnings` is part of the result of `readClusterFile`.
+  const placing =
+    given === location ? ['host', 'port'] : ['servers', ...('warnings' in fields ? ['warnings'] : [])];
+  if (isOptions) warnOfOptions(CONSTRUCTOR, location, [...placing, ...SETTINGS]);
+  else if (isPlainObject(location)) warnOfOptions(CONSTRUCTOR, location, ['href']);
+  warnOfArguments(CONSTRUCTOR, args, [2, SETTINGS]);
+  warnOfOptions('backoff', options.backoff, ['minMs', 'maxMs', 'random']);
+  if (hasIds(given)) return { ...options, servers: requireServers(given), needsDiscovery: false };
+  const servers = endpointsOf(given).map((at, id) => ({ ...at, id }));
+  if (servers.length === 0) throw new TypeError(`a cluster has at least one server: write ${EXAMPLES}`);
+  return { ...options, servers, needsDiscovery: true };
+}
+
+function hasIds(servers: unknown): servers is readonly unknown[] {
+  return Array.isArray(servers) && servers.some((server) => isObject(server) && 'id' in server);
+}
+
+/** Not a spread, which would miss the getters and the inherited members of a configuration object. */
+function settingsIn({ token, ca, deadlineMs, attemptMs, backoff, forwarding }: Fields): Fields {
+  return { token, ca, deadlineMs, attemptMs, backoff, forwarding };
+}
+
+function endpointsOf(given: unknown): Endpoint[] {
+  if (Array.isArray(given)) return given.flatMap(endpointsOf);
+  if (typeof given === 'string') return given.split(',').map(endpointIn);
+  if (!isObject(given))
+    throw new TypeError(`the address of a server is ${described(given)}: write ${EXAMPLES}`);
+  const { href, host, port } = given;
+  if (typeof href === 'string') return [endpointIn(href)];
+  const isComplete = typeof host === 'string' && typeof port === 'number';
+  const endpoint = isComplete ? parseServerAddress(addressOf({ host, port })) : undefined;
+  if (endpoint !== undefined) return [endpoint];
+  // The other members may be secret.
+  const found =
+    host === undefined && port === undefined
+      ? `the object { ${Object.keys(given).join(', ')} } has neither servers nor a host and a port`
+      : `${redactUrls(JSON.stringify({ host, port }))} needs a host name and a port number from 1 to 65535`;
+  throw new TypeError(`${found}: write ${EXAMPLES}`);
+}
+
+function endpointIn(text: string): Endpoint {
+  const endpoint = parseServerAddress(text);
+  if (endpoint !== undefined) return endpoint;
+  throw new TypeError(
+    `${redactUrls(JSON.stringify(text))} is not the address of a server: ${adviceFor(text)}`,
+  );
+}
+
+function adviceFor(text: string): string {
+  if (text.includes('@')) return 'remove the user and the password, and pass the option token';
+  if (/\.(?:txt|conf|cfg)$/.test(text))
+    return "for a cluster file, pass readClusterFile(path) from 'surfstore/cluster-file'";
+  return `write ${EXAMPLES}`;
+}
+
+/**
+ * A server without an address would look like one that never answers, and one without an id could never be recognized
+ * as the leader.
+ *
+ * @throws TypeError
+ */
+function requireServers(servers: readonly unknown[]): readonly ServerInfo[] {
+  for (const [at, server] of servers.entries()) {
+    const { id, host, port } = isObject(server) ? server : {};
+    if (Number.isInteger(id) && typeof host === 'string' && Number.isInteger(port)) continue;
+    throw new TypeError(
+      `servers[${at}] is ${redactUrls(isObject(server) || typeof server === 'string' ? JSON.stringify(server) : described(server))}: give an object with an id (its number in the cluster file), a host (text) and a port (a whole number)`,
+    );
+  }
+  return servers as readonly ServerInfo[];
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

@@ -1,0 +1,125 @@
+import { areSameServers } from '../../config/clusterFile.js';
+import { isMove } from '../../config/moves.js';
+import { HttpClient, HttpError } from '../../wire/http/client.js';
+import { questionTo, requestWithIdleTimeout } from '../../wire/http/idleTimeoutRequest.js';
+import { addressOf } from '../../wire/net/connections.js';
+import type { Credentials } from '../../wire/net/credentials.js';
+import { adminStatusIn } from './adminStatus.js';
+import { Discovery } from './discovery.js';
+import type { Failure } from './errors.js';
+import type { ServerInfo } from './leaderFinder.js';
+import { isSameAddress } from './memberSurvey.js';
+import { MemberTracker } from './memberTracker.js';
+import type { ClientOperation } from './operation.js';
+import type { ResolvedOptions } from './options.js';
+
+/** A server that is silent for this long is asked for its list again after the next round of attempts. */
+const SILENCE_MS = 1_000;
+
+/**
+ * A client's server list, which follows the members of the cluster. It is also updated when the leader has moved to a
+ * new address by a change of the cluster files. The address in a leader hint is not enough for that: behind proxies and
+ * in containers it may resolve differently for the client, even to another cluster. So the client fetches the full list
+ * from the server that sent the hint, and adopts it only if most of it matches its own.
+ */
+export class ServerList {
+  /** In the order given. Modified in place, because all parts of a client share it. */
+  readonly servers: readonly ServerInfo[];
+  readonly members: MemberTracker;
+  /** Addresses from leader hints that are ignored, because the fetched list was not that of this cluster. */
+  private readonly foreign = new Set<string>();
+  private readonly http: HttpClient;
+  private isAsking = false;
+  /** Set until the servers have been found, if the client was given only some addresses. */
+  private discovery: Discovery | undefined;
+
+  constructor({ servers, needsDiscovery }: ResolvedOptions, credentials?: Credentials) {
+    this.members = MemberTracker.of(servers, credentials);
+    this.servers = this.members.servers;
+    this.http = new HttpClient({ keepAlive: false, credentials });
+    if (needsDiscovery) this.discovery = new Discovery(servers, credentials);
+  }
+
+  /** Whether `servers` has the real ids. */
+  get isKnown(): boolean {
+    return this.discovery === undefined;
+  }
+
+  /** Replaces the given addresses with the servers of their cluster. @throws ClientError, ConfigError */
+  async discover(operation: ClientOperation): Promise<void> {
+    const found = await this.discovery?.run(operation);
+    if (found === undefined || this.isKnown) return;
+    this.discovery = undefined;
+    this.members.give(found);
+  }
+
+  /**
+   * Called after a round in which all attempts failed. Reads the members in the background, for use in a later round,
+   * and also the list of a server whose leader hint has an unfamiliar address.
+   */
+  followLeader(failures: ReadonlyMap<number, Failure>): void {
+    this.members.suspect();
+    if (this.isAsking || this.members.isFollowing) return;
+    for (const [at, { leader, error }] of failures) {
+      const server = this.servers.find(({ id }) => id === at);
+      const known = this.servers.find(({ id }) => id === leader);
+      const named = namedAddressIn(error);
+      if (server === undefined || known === undefined || named === undefined || this.foreign.has(named))
+        continue;
+      if (areSameServers([addressOf(known)], [named])) continue;
+      this.isAsking = true;
+      void this.adoptListOf(server, named).finally(() => (this.isAsking = false));
+      return;
+    }
+  }
+
+  /**
+   * Whether the client has no other address at which to find the leader after this refusal. The address may be that of
+   * a TCP load balancer, which chooses a server for each connection; then only a new connection can help.
+   *
+   * @param failures the last failure of the operation at each server, this refusal included
+   */
+  isLastResort(server: ServerInfo, failures: ReadonlyMap<number, Failure>): boolean {
+    const { kind, error } = failures.get(server.id) ?? {};
+    if (kind === undefined || kind === 'overloaded' || error === undefined) return false;
+    const named = namedAddressIn(error);
+    if (named !== undefined && !this.servers.some((own) => areSameServers([addressOf(own)], [named])))
+      return true;
+    const isUnreachable = ({ id }: ServerInfo): boolean =>
+      failures.has(id) && failures.get(id)?.kind === undefined;
+    return this.servers.every((other) => other.id === server.id || isUnreachable(other));
+  }
+
+  close(): void {
+    this.discovery?.close();
+    this.members.close();
+    this.http.close();
+  }
+
+  private async adoptListOf(server: ServerInfo, named: string): Promise<void> {
+    const question = questionTo(server, '/admin/status');
+    const answer = await requestWithIdleTimeout(this.http, question, { silenceMs: SILENCE_MS });
+    // A server that is busy or stopping may answer next time.
+    if (answer instanceof HttpError || answer.status >= 500) return;
+    const status = adminStatusIn(answer, server);
+    const theirs = status?.members.map((member) => (member.id === status.id ? server : member)) ?? [];
+    const isInOrder = [this.servers, theirs].every((list) =>
+      list.every(({ id }, position) => id === position),
+    );
+    if (!isInOrder || !isMove(this.servers.map(addressOf), theirs.map(addressOf))) {
+      this.foreign.add(named);
+      return;
+    }
+    this.members.give(
+      this.servers.map((own) => {
+        const { host, port } = theirs[own.id] ?? own;
+        return isSameAddress(own, { host, port }) ? own : { ...own, host, port };
+      }),
+    );
+  }
+}
+
+/** The leader's address in a leader hint. */
+function namedAddressIn({ message }: Error): string | undefined {
+  return /server \d+ at (\S+:\d+)/.exec(message)?.[1];
+}

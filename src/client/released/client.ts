@@ -1,0 +1,578 @@
+import type { RequestId, JsonValue, KeyPage } from '../../protocol/command.js';
+import type { ClusterMembers } from '../../protocol/members.js';
+import type { KeyStep, TransactionOutcome } from '../../protocol/records.js';
+import { PrebuiltXml, serializeValue, type ParsedValue, type XmlRpcValue } from '../../wire/xmlrpc/index.js';
+import { cancellable } from '../api/cancellation.js';
+import { ClusterCaller } from '../cluster/clusterCaller.js';
+import {
+  resolveOptions,
+  type ClientSettings,
+  type ClusterLocation,
+  type SurfStoreClientOptions,
+} from '../cluster/options.js';
+import {
+  Connections,
+  keyConnections,
+  pageIn,
+  sessionIdIn,
+  transactionCall,
+  type RecordCall,
+  type RpcCall,
+  type KeyValueMessage,
+  type MessageAnswer,
+} from '../cluster/connections.js';
+import { credentialsOf } from '../cluster/credentials.js';
+import { abortError, conflict, revisionMismatch } from '../cluster/errors.js';
+import { LIMITS, warnInMethods, warnOfOptions, warnOnce } from '../cluster/ignoredArguments.js';
+import { CALLER } from '../cluster/internals.js';
+import type { ServerInfo } from '../cluster/leaderFinder.js';
+import { requireTimeToLive } from '../api/lock.js';
+import { changeMembers, memberAddress, readMembers } from './memberChanges.js';
+import type { MemberChangeOptions, OperationOptions } from '../cluster/operation.js';
+import {
+  asBoolean,
+  asBytes,
+  asFileMap,
+  asForgotten,
+  asInt,
+  asStatus,
+  asText,
+  asTexts,
+  asTrace,
+  described,
+  isPlainObject,
+  jsonOf,
+  requireCarried,
+  type FileInfo,
+  type ForgottenNames,
+  type HashListInput,
+  type KeyPageQuery,
+  type ServerStatus,
+  type TracedStep,
+} from '../cluster/values.js';
+
+/**
+ * The arguments of {@link SurfStoreClient.updateFileNamed}, as one item of {@link SurfStoreClient.updateFilesNamed}.
+ */
+export interface NamedUpdate {
+  /** The request id. */
+  readonly request: string;
+  readonly name: string;
+  readonly version: number;
+  readonly hashList: HashListInput;
+  /** The epoch of block garbage collection, or undefined for no such condition. */
+  readonly epoch: number | undefined;
+}
+
+/**
+ * A client of the file map, in which each file name has a version and a list of block hashes. The methods that take a
+ * `server` id call only that server, once, and reject with `unreachable` if it does not answer.
+ *
+ * If the servers are of another implementation that has no request ids, an update is retried only when it certainly had
+ * no effect.
+ *
+ * @example
+ * ```ts
+ * import { createHash } from 'node:crypto';
+ * import { hashesOf, SurfStoreClient } from 'surfstore';
+ *
+ * const client = new SurfStoreClient('localhost:9001');
+ * const hash = createHash('sha256').update('test').digest('hex');
+ * await client.putBlock(0, Buffer.from('test'));
+ * console.log(await client.updateFile('budget.txt', 1, [hash])); // -> true
+ * console.log(await client.updateFile('budget.txt', 1, [hash])); // -> false
+ * const file = (await client.getFileInfoMap()).get('budget.txt');
+ * if (file) console.log(file.version, hashesOf(file.hashList)[0]); // -> 1 9f86d081...
+ * client.close();
+ * ```
+ */
+export class SurfStoreClient {
+  private readonly [CALLER]: ClusterCaller<RpcCall, ParsedValue>;
+
+  /**
+   * Connects on the first operation, and finds the other servers then.
+   *
+   * @throws TypeError for a malformed address
+   * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if `token` or `ca` is unusable
+   */
+  constructor(cluster: ClusterLocation, settings?: ClientSettings);
+  /** Uses a complete list of servers. */
+  constructor(options: SurfStoreClientOptions);
+  constructor(...args: readonly unknown[]) {
+    const options = resolveOptions(...args);
+    const opening = { call: call('openSession'), idIn: asText };
+    const credentials = credentialsOf(options);
+    this[CALLER] = new ClusterCaller(options, (http) => new Connections(http), opening, credentials);
+  }
+
+  /**
+   * Returns all files by name, including deleted ones. The read is linearizable. For a large map, use
+   * {@link MetadataClient.getChanges}, which reads in pages.
+   */
+  async getFileInfoMap(options: OperationOptions = {}): Promise<Map<string, FileInfo>> {
+    return asFileMap(await this[CALLER].read(call('getfileinfomap'), options));
+  }
+
+  /**
+   * Sets the hash list of a file. To delete the file, set the hash list `['0']`.
+   *
+   * @param version the stored version plus 1, or 1 for a new file
+   * @returns true if the update was applied, and false if `version` is wrong
+   */
+  async updateFile(
+    name: string,
+    version: number,
+    hashList: HashListInput,
+    options: OperationOptions = {},
+  ): Promise<boolean> {
+    requireCarried(name, 'the file name');
+    requireCarried(hashList, 'the hash list');
+    // Serialized once, so that every attempt sends the same call even if the caller changes the list in between.
+    const hashes = serializeValue(hashList);
+    const hashesXml = new PrebuiltXml(() => [hashes], hashes.length);
+    const callFor = (request: RequestId | undefined): RpcCall =>
+      request === undefined
+        ? call('updatefile', name, version, hashesXml)
+        : call('updatefile', name, version, hashesXml, new Map(Object.entries(request)));
+    return asBoolean(await this[CALLER].write(callFor, options));
+  }
+
+  /**
+   * Like {@link updateFile}, with a request id chosen by the caller. The update takes effect once, however often it is
+   * sent with this id, even by another client or after a restart.
+   *
+   * The option `epoch` is the epoch of [block garbage collection](../../../docs/reference/blocks.md) that the
+   * servers reported before the file's blocks were sent. If the epoch has changed, the update is `refused` with a
+   * message that begins with `epochMoved`.
+   *
+   * @param request a unique string, such as a UUID
+   */
+  async updateFileNamed(
+    request: string,
+    name: string,
+    version: number,
+    hashList: HashListInput,
+    { epoch, ...options }: OperationOptions & { readonly epoch?: number | undefined } = {},
+  ): Promise<boolean> {
+    const params = paramsOf({ request, name, version, hashList, epoch });
+    return asBoolean(await this[CALLER].writeNamed(call('updatefile', ...params), options));
+  }
+
+  /**
+   * Sends several updates like those of {@link updateFileNamed} in one call. They are applied independently, in no
+   * particular order.
+   *
+   * @returns a result for each update; undefined means that the update must be sent again with the same request id
+   */
+  async updateFilesNamed(
+    updates: readonly NamedUpdate[],
+    options: OperationOptions = {},
+  ): Promise<(boolean | undefined)[]> {
+    const results = await this[CALLER].writeNamed(call('updatefiles', updates.map(paramsOf)), options);
+    return updates.map((_update, at) => {
+      const result = Array.isArray(results) ? results[at] : undefined;
+      return Array.isArray(result) && result.length === 1 ? result[0] === true : undefined;
+    });
+  }
+
+  /**
+   * Purges the tombstones of files that were deleted at least `olderThanMs` ago. A purged name starts again at version 1.
+   * The option `isDryRun` only counts the tombstones. The call is safe to repeat.
+   *
+   * @returns the number of tombstones that were purged during the call
+   */
+  async forgetDeleted(
+    olderThanMs: number,
+    { isDryRun = false, ...options }: OperationOptions & { readonly isDryRun?: boolean } = {},
+  ): Promise<number> {
+    // Arithmetic turns null, false and '' into 0, which would purge every tombstone.
+    if (!['number', 'string'].includes(typeof olderThanMs) || String(olderThanMs).trim() === '')
+      throw new TypeError(`olderThanMs must be a number of milliseconds, not ${described(olderThanMs)}`);
+    const forgetting = call('forgetDeleted', Math.ceil(olderThanMs / 1000), isDryRun);
+    if (isDryRun) return asInt(await this[CALLER].read(forgetting, options));
+    // The response counts only the last attempt, so compare the totals before and after.
+    const purged = async (): Promise<number> =>
+      asForgotten(await this[CALLER].read(call('getforgotten'), options)).names;
+    const before = await purged();
+    await this[CALLER].writeNamed(forgetting, options);
+    return (await purged()) - before;
+  }
+
+  /** Returns a summary of the tombstones that {@link forgetDeleted} has purged. The read is linearizable. */
+  async getForgotten(options: OperationOptions = {}): Promise<ForgottenNames> {
+    return asForgotten(await this[CALLER].read(call('getforgotten'), options));
+  }
+
+  /**
+   * Returns the version of a file on one server, which may lag behind the leader; 0 for a file that was never written.
+   */
+  async versionAt(server: number, name: string, options: OperationOptions = {}): Promise<number> {
+    requireCarried(name, 'the file name');
+    return asInt(await this[CALLER].askServer(server, call('tester_getversion', name), options));
+  }
+
+  /** Stores a block through one server. The block's hash is the SHA-256 of its bytes, in lowercase hex. */
+  async putBlock(server: number, block: Uint8Array, options: OperationOptions = {}): Promise<void> {
+    await this[CALLER].askServer(server, call('putblock', block), options);
+  }
+
+  /**
+   * Reads the block with this hash through one server.
+   *
+   * @throws {@link ClientError} `refused` if the cluster has no such block
+   */
+  async getBlock(server: number, hash: string, options: OperationOptions = {}): Promise<Uint8Array> {
+    return asBytes(await this[CALLER].askServer(server, call('getblock', hash), options));
+  }
+
+  /** Returns those of the hashes whose blocks one server has, in the order given. */
+  async hasBlocks(
+    server: number,
+    hashes: readonly string[],
+    options: OperationOptions = {},
+  ): Promise<string[]> {
+    return asTexts(await this[CALLER].askServer(server, call('hasblocks', hashes), options));
+  }
+
+  /** Returns the status of one server. */
+  async status(server: number, options: OperationOptions = {}): Promise<ServerStatus> {
+    return asStatus(await this[CALLER].askServer(server, call('status'), options));
+  }
+
+  /** Returns one server's latest Raft actions and their reasons, oldest first. A crashed server answers too. */
+  async trace(server: number, options: OperationOptions = {}): Promise<TracedStep[]> {
+    return asTrace(await this[CALLER].askServer(server, call('trace'), options));
+  }
+
+  /** Returns whether one server considers itself the leader. */
+  async isLeader(server: number, options: OperationOptions = {}): Promise<boolean> {
+    return asBoolean(await this[CALLER].askServer(server, call('isLeader'), options));
+  }
+
+  /** Returns whether one server was crashed by {@link crash}. */
+  async isCrashed(server: number, options: OperationOptions = {}): Promise<boolean> {
+    return asBoolean(await this[CALLER].askServer(server, call('isCrashed'), options));
+  }
+
+  /** Simulates a crash: the server's process keeps running, but takes no part in the cluster until {@link restore}. */
+  async crash(server: number, options: OperationOptions = {}): Promise<void> {
+    await this[CALLER].askServer(server, call('crash'), options);
+  }
+
+  /** Ends the simulated crash of one server. */
+  async restore(server: number, options: OperationOptions = {}): Promise<void> {
+    await this[CALLER].askServer(server, call('restore'), options);
+  }
+
+  /**
+   * Transfers leadership to `server`, or by default to the first voter that has caught up.
+   *
+   * @returns the id of the new leader
+   * @throws {@link ClientError} `refused` if no such server can take over
+   */
+  async transfer(server?: number, options: OperationOptions = {}): Promise<number> {
+    return asInt(
+      await this[CALLER].read(call('transfer', ...(server === undefined ? [] : [server])), options),
+    );
+  }
+
+  /**
+   * Returns the members of the cluster according to the leader. With the option `server`, asks only that server, which
+   * answers from its own log even without a majority.
+   *
+   * @throws {@link ClientError} for which {@link isUnsupported} is true if the servers must be upgraded first
+   */
+  members({
+    server,
+    ...options
+  }: OperationOptions & { readonly server?: number | undefined } = {}): Promise<ClusterMembers> {
+    return readMembers(this[CALLER], server, options);
+  }
+
+  /**
+   * Adds a server as a learner, and resolves when that change is committed. The leader promotes the learner to a voter
+   * once it has caught up, which {@link members} shows. The call is safe to repeat, and needs the permission `peer`.
+   *
+   * @param address the `HOST:PORT` at which the other servers reach the new server
+   * @throws {@link ClientError} `refused` with the reason, for example if the cluster keeps its state in memory
+   */
+  async addMember(id: number, address: string, options: MemberChangeOptions = {}): Promise<void> {
+    await changeMembers(this[CALLER], ['addMember', id, memberAddress(address)], options);
+  }
+
+  /**
+   * Gives a member a new address, at which it may run on its old data directory or on an empty one. The call is safe to
+   * repeat, and needs the permission `peer`.
+   *
+   * @throws {@link ClientError} `refused` with the reason, for example if no member has this id
+   */
+  async moveMember(id: number, address: string, options: MemberChangeOptions = {}): Promise<void> {
+    await changeMembers(this[CALLER], ['moveMember', id, memberAddress(address)], options);
+  }
+
+  /**
+   * Removes a member. If it is the leader, it transfers leadership first. The option `acceptLoss` removes the member
+   * even if it may hold the only copy of a block. The call is safe to repeat, and needs the permission `operate`.
+   *
+   * @throws {@link ClientError} `refused` with the reason if the cluster would lose its majority or a block
+   */
+  removeMember(
+    id: number,
+    { acceptLoss = false, ...options }: MemberChangeOptions & { readonly acceptLoss?: boolean } = {},
+  ): Promise<void> {
+    return changeMembers(this[CALLER], ['removeMember', id, acceptLoss], options);
+  }
+
+  /** Returns the current leader, and waits for an election if there is none. */
+  findLeader(options: OperationOptions = {}): Promise<ServerInfo> {
+    return this[CALLER].findLeader(call('isLeader'), (answer) => answer === true, options);
+  }
+
+  /** Ends all running and future operations with `aborted`, and closes the connections. */
+  close(): void {
+    this[CALLER].close();
+  }
+}
+
+warnInMethods('SurfStoreClient', SurfStoreClient.prototype, {
+  getFileInfoMap: [1, LIMITS],
+  updateFile: [4, LIMITS],
+  updateFileNamed: [5, [...LIMITS, 'epoch']],
+  updateFilesNamed: [2, LIMITS],
+  forgetDeleted: [2, [...LIMITS, 'isDryRun']],
+  getForgotten: [1, LIMITS],
+  versionAt: [3, LIMITS],
+  putBlock: [3, LIMITS],
+  getBlock: [3, LIMITS],
+  hasBlocks: [3, LIMITS],
+  status: [2, LIMITS],
+  trace: [2, LIMITS],
+  isLeader: [2, LIMITS],
+  isCrashed: [2, LIMITS],
+  crash: [2, LIMITS],
+  restore: [2, LIMITS],
+  transfer: [2, LIMITS],
+  members: [1, [...LIMITS, 'server']],
+  addMember: [3, [...LIMITS, 'index']],
+  moveMember: [3, [...LIMITS, 'index']],
+  removeMember: [2, [...LIMITS, 'index', 'acceptLoss']],
+  findLeader: [1, LIMITS],
+  close: [0],
+});
+
+function paramsOf(update: NamedUpdate): XmlRpcValue[] {
+  warnOfOptions('an update of SurfStoreClient.updateFilesNamed', update, [
+    'request',
+    'name',
+    'version',
+    'hashList',
+    'epoch',
+  ]);
+  const { request, name, version, hashList, epoch } = update;
+  requireCarried(name, 'the file name');
+  requireCarried(hashList, 'the hash list');
+  return [name, version, hashList, request, ...(epoch === undefined ? [] : [epoch])];
+}
+
+function call(name: string, ...params: readonly XmlRpcValue[]): RpcCall {
+  return { methodName: `surfstore.${name}`, params };
+}
+
+/** The options of a {@link KeyValueClient} with the complete list of servers. */
+export type KeyValueClientOptions = SurfStoreClientOptions;
+
+/** The options of {@link KeyValueClient.delete}. */
+export interface DeleteOptions extends OperationOptions {
+  /** Writes only if the key has this [revision](../../../docs/reference/revisions.md); 0 means that the key must not exist. */
+  readonly ifRevision?: number;
+}
+
+/** The options of {@link KeyValueClient.put}. */
+export interface PutOptions extends DeleteOptions {
+  /** The key expires after this time, from 1,000 to 86,400,000. @default never */
+  readonly ttlMs?: number | undefined;
+}
+
+/**
+ * `object` stands for values whose type is an interface, which TypeScript does not accept as a {@link JsonValue}.
+ *
+ * @inline
+ */
+type Storable = JsonValue | object;
+
+type KeyCaller = ClusterCaller<KeyValueMessage | RecordCall, MessageAnswer>;
+
+/**
+ * A client of the key/value service. A value can be anything that JSON can represent.
+ *
+ * @example
+ * ```ts
+ * import { KeyValueClient } from 'surfstore';
+ *
+ * const client = new KeyValueClient('localhost:9001', { deadlineMs: 20_000 });
+ * await client.put('birds', ['owl']);
+ * await client.append('birds', 'swan');
+ * console.log(await client.get<string[]>('birds')); // -> [ 'owl', 'swan' ]
+ * console.log(await client.delete('birds')); // -> true
+ * client.close();
+ * ```
+ */
+export class KeyValueClient {
+  private readonly [CALLER]: KeyCaller;
+
+  /**
+   * Connects on the first operation, and finds the other servers then.
+   *
+   * @throws TypeError for a malformed address
+   * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if `token` or `ca` is unusable
+   */
+  constructor(cluster: ClusterLocation, settings?: ClientSettings);
+  /** Uses a complete list of servers. */
+  constructor(options: KeyValueClientOptions);
+  constructor(...args: readonly unknown[]) {
+    const options = resolveOptions(...args);
+    const opening = { call: { type: 'openSession' } as const, idIn: sessionIdIn };
+    const credentials = credentialsOf(options);
+    this[CALLER] = new ClusterCaller<KeyValueMessage | RecordCall, MessageAnswer>(
+      options,
+      keyConnections,
+      opening,
+      credentials,
+    );
+  }
+
+  /**
+   * Returns the value of a key, or undefined if the key does not exist. The read is linearizable. The type `T` is not
+   * checked at run time.
+   */
+  async get<T = JsonValue>(key: string, options: OperationOptions = {}): Promise<T | undefined> {
+    return (await this[CALLER].read({ type: 'get', key }, options)) as T | undefined;
+  }
+
+  /** Returns one page of keys, ordered by code point. The read is linearizable. */
+  async list(query: KeyPageQuery = {}, options: OperationOptions = {}): Promise<KeyPage> {
+    if (!isPlainObject(query))
+      throw new TypeError(`the query must be an object such as { prefix: 'a/' }, not ${described(query)}`);
+    return pageIn(await this[CALLER].read({ type: 'list', query: { ...query } }, options));
+  }
+
+  /**
+   * Yields all keys that begin with a prefix, in order. Each page is read when it is needed, with its own deadline. A key
+   * that is written or deleted during the iteration may or may not appear; every other key appears exactly once.
+   */
+  keys(prefix = '', options: OperationOptions = {}): AsyncIterableIterator<string> {
+    return cancellable(
+      (signal) => keysOf(this, prefix, signal, options),
+      () => options.signal,
+    );
+  }
+
+  /**
+   * Stores a value under a key, replacing any previous value.
+   *
+   * @throws TypeError if the value contains something that JSON cannot represent, such as `undefined` or a `Date`
+   */
+  put(key: string, value: Storable, options?: OperationOptions): Promise<void>;
+  /**
+   * Stores a value under a condition, or with a time to live.
+   *
+   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
+   */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  put(key: string, value: Storable, options?: PutOptions): Promise<void>;
+  async put(key: string, value: Storable, options: PutOptions = {}): Promise<void> {
+    const { ttlMs } = options;
+    const terms = {
+      ...conditionIn(options),
+      ...(ttlMs !== undefined && { ttl_ms: requireTimeToLive(ttlMs) }),
+    };
+    if (Object.keys(terms).length === 0) return write(this[CALLER], 'put', key, value, options);
+    return transact(this[CALLER], { key, value: value as JsonValue, ...terms }, options);
+  }
+
+  /**
+   * Appends an item to the array under a key. A missing key counts as an empty array.
+   *
+   * @throws {@link ClientError} `refused` if the key's value is not an array
+   */
+  append(key: string, item: Storable, options: OperationOptions = {}): Promise<void> {
+    return write(this[CALLER], 'append', key, item, options);
+  }
+
+  /**
+   * Deletes a key.
+   *
+   * @returns false if the key did not exist
+   */
+  delete(key: string, options?: OperationOptions): Promise<boolean>;
+  /**
+   * Deletes a key under a condition.
+   *
+   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
+   */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  delete(key: string, options?: DeleteOptions): Promise<boolean>;
+  async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
+    const { ifRevision } = conditionIn(options);
+    if (ifRevision === undefined)
+      return (await this[CALLER].write((request) => ({ type: 'delete', key, request }), options)) === true;
+    await transact(this[CALLER], { key, ifRevision, delete: true }, options);
+    return ifRevision > 0;
+  }
+
+  /** Ends all running and future operations with `aborted`, and closes the connections. */
+  close(): void {
+    this[CALLER].close();
+  }
+}
+
+warnInMethods('KeyValueClient', KeyValueClient.prototype, {
+  get: [2, LIMITS],
+  list: [2, LIMITS],
+  keys: [2, LIMITS],
+  put: [3, [...LIMITS, 'ifRevision', 'ttlMs']],
+  append: [3, LIMITS],
+  delete: [2, [...LIMITS, 'ifRevision']],
+  close: [0],
+});
+
+async function* keysOf(
+  client: KeyValueClient,
+  prefix: string,
+  signal: AbortSignal,
+  { deadlineMs }: OperationOptions,
+): AsyncGenerator<string, void> {
+  const limits = { signal, ...(deadlineMs !== undefined && { deadlineMs }) };
+  for (let after: string | null = ''; after !== null;) {
+    const page: KeyPage = await client.list({ prefix, after }, limits);
+    for (const key of page.keys) {
+      if (signal.aborted) throw abortError(signal, 'notDone');
+      yield key;
+    }
+    after = page.next;
+  }
+}
+
+async function transact(caller: KeyCaller, step: KeyStep, options: OperationOptions): Promise<void> {
+  const { applied } = (await caller.write(transactionCall([step]), options)) as TransactionOutcome;
+  if (!applied) throw conflict('refused', revisionMismatch(step.key, step.ifRevision));
+}
+
+async function write(
+  caller: KeyCaller,
+  type: 'put' | 'append',
+  key: string,
+  value: Storable,
+  options: OperationOptions,
+): Promise<void> {
+  const json = jsonOf(value);
+  await caller.write((request) => ({ type, key, json, request }), options);
+}
+
+function conditionIn(options: DeleteOptions): Pick<KeyStep, 'ifRevision'> {
+  const { ifRevision } = options;
+  if (ifRevision !== undefined) return { ifRevision };
+  if (Object.hasOwn(options, 'ifRevision'))
+    warnOnce('ifRevision is undefined, so the write has no condition; pass 0 for a key that must not exist');
+  return {};
+}

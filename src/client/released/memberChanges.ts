@@ -1,0 +1,102 @@
+// Reads and changes the members of a cluster through its leader.
+import { changeRefusals, ServiceError } from '../../protocol/errors.js';
+import type { ClusterMember, ClusterMembers } from '../../protocol/members.js';
+import type { ChangeRefusal } from '../../raft/output.js';
+import { performance } from '../../util/realTime.js';
+import { addressOf } from '../../wire/net/connections.js';
+import { FAULT_CODES, XmlRpcFault, type ParsedValue } from '../../wire/xmlrpc/index.js';
+import { parseServerAddress } from '../cluster/addresses.js';
+import type { ClusterCaller } from '../cluster/clusterCaller.js';
+import type { RpcCall } from '../cluster/connections.js';
+import { ClientError } from '../cluster/errors.js';
+import type { MemberChangeOptions, OperationOptions } from '../cluster/operation.js';
+import { asMembers, described } from '../cluster/values.js';
+
+type Caller = Pick<ClusterCaller<RpcCall, ParsedValue>, 'readAtLeader' | 'askServer' | 'writeNamed'>;
+
+/** The method of a change, and its parameters after the index. */
+type MemberChange = readonly [method: string, id: number, argument: string | boolean];
+
+const MEMBERS = { methodName: 'surfstore.members', params: [] };
+
+/** A cluster changes its configuration by itself at most twice for each new data directory. */
+const STALE_ATTEMPTS_MAX = 10;
+
+/** The members according to one server, or by default the leader. @throws ClientError */
+export async function readMembers(
+  caller: Caller,
+  server: number | undefined,
+  options: OperationOptions,
+): Promise<ClusterMembers> {
+  try {
+    return asMembers(
+      await (server === undefined
+        ? caller.readAtLeader(MEMBERS, (answer) => asMembers(answer).leader, options)
+        : caller.askServer(server, MEMBERS, options)),
+    );
+  } catch (error) {
+    const fault = error instanceof ClientError ? error.cause : undefined;
+    if (!(fault instanceof XmlRpcFault) || fault.faultCode !== FAULT_CODES.METHOD_NOT_FOUND) throw error;
+    const reason =
+      'a server runs a release that cannot list or change the members; upgrade all servers first';
+    throw new ClientError('refused', new ServiceError('levelTooLow', reason).message, 'notDone', fault);
+  }
+}
+
+/**
+ * Makes a change under the leader's current index. The index also changes when the leader promotes a learner, so a
+ * change that was refused for its index is sent again, unless it could then undo the change of another caller.
+ *
+ * @throws ClientError, TypeError
+ */
+export async function changeMembers(
+  caller: Caller,
+  [method, id, argument]: MemberChange,
+  { index, ...options }: MemberChangeOptions,
+): Promise<void> {
+  if (!Number.isInteger(id) || id < 0)
+    throw new TypeError(`the id of a server must be a whole number from 0 on, not ${described(id)}`);
+  const endsAt = options.deadlineMs === undefined ? undefined : performance.now() + options.deadlineMs;
+  const limits = (): OperationOptions =>
+    endsAt === undefined ? options : { ...options, deadlineMs: endsAt - performance.now() };
+  const send = async (seen: number): Promise<void> => {
+    await caller.writeNamed({ methodName: `surfstore.${method}`, params: [seen, id, argument] }, limits());
+  };
+  if (index !== undefined) return send(index);
+  let before = await readMembers(caller, undefined, limits());
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      await send(before.index);
+      return;
+    } catch (error) {
+      // An earlier attempt with an unknown outcome may have made the change, which somebody has reverted since.
+      const isStale = isNotChanged(error, 'staleConfiguration') && error.outcome === 'notDone';
+      if (!isStale || attempt === STALE_ATTEMPTS_MAX) throw error;
+      const after = await readMembers(caller, undefined, limits());
+      if (after.cluster !== before.cluster || isChangedByCommand(memberIn(before, id), memberIn(after, id)))
+        throw error;
+      before = after;
+    }
+  }
+}
+
+/** Whether the leader has refused a change for this reason. */
+export function isNotChanged(error: unknown, reason: ChangeRefusal): error is ClientError {
+  return error instanceof ClientError && error.message.includes(changeRefusals[reason]);
+}
+
+export function memberIn({ members }: ClusterMembers, id: number): ClusterMember | undefined {
+  return members.find((member) => member.id === id);
+}
+
+/** The `HOST:PORT` of an address in any form that a client accepts. @throws TypeError */
+export function memberAddress(address: string): string {
+  const endpoint = typeof address === 'string' ? parseServerAddress(address) : undefined;
+  if (endpoint !== undefined) return addressOf(endpoint);
+  throw new TypeError("the address of a member must be HOST:PORT, such as 'localhost:9004'");
+}
+
+/** By itself, a leader only promotes learners, and vacates and fills voter slots. */
+function isChangedByCommand(before: ClusterMember | undefined, after: ClusterMember | undefined): boolean {
+  return before?.address !== after?.address || (after?.state === 'learner' && before?.state !== 'learner');
+}
