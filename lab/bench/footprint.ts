@@ -1,5 +1,5 @@
 import { SurfStoreClient } from '../../src/client/index.js';
-import { hashOf } from '../../src/sync/fileSystem.js';
+import { hashOf } from '../../src/sync/folder/fileSystem.js';
 import { forEachOf } from '../../src/util/concurrency.js';
 import { BenchCluster } from './cluster.js';
 import { writtenBytes } from './processes.js';

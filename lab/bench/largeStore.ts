@@ -13,7 +13,7 @@ import { Command } from 'commander';
 import type { ProcessGroup } from '../processes/processGroup.js';
 import { MetadataClient, SurfStoreClient, type FileStep } from '../../src/client/index.js';
 import { STEPS_MAX } from '../../src/protocol/records.js';
-import { hashOf } from '../../src/sync/fileSystem.js';
+import { hashOf } from '../../src/sync/folder/fileSystem.js';
 import { wholeNumber } from '../sim/flagValues.js';
 import { BenchCluster, main } from './cluster.js';
 import { atEnd, cpuMicros, runAndCleanUp, startProcess, temporaryDirectory } from './processes.js';

@@ -88,7 +88,7 @@ const levels = mochaSuite(
     'src/server/stateMachine/',
     'src/server/storage/writeAheadLog',
     'src/server/peers/messageXml',
-    'src/sync/purgedNames',
+    'src/sync/plan/purgedNames',
   ],
   ['test/server/upgrade'],
 );

@@ -5,7 +5,7 @@ import { EMPTY_BLOCK } from '../protocol/hashLists.js';
 import { covers, type Scope } from '../revert/plan.js';
 import { type Past, RevertError } from '../revert/store.js';
 import { recordOf } from '../server/stateMachine/changeFeed.js';
-import type { Store } from '../sync/store.js';
+import type { Store } from '../sync/remote/store.js';
 import type { Backup } from './backupFile.js';
 import type { SavedBlocks } from './savedBlocks.js';
 

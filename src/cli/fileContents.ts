@@ -5,10 +5,10 @@ import { StoreRefusal } from '../client/cluster/httpBlocks.js';
 import type { Moment, SurfStoreClient } from '../client/index.js';
 import type { ClusterConfig } from '../config/clusterFile.js';
 import { isTombstone } from '../protocol/hashLists.js';
-import { Limiter } from '../sync/blockTransport.js';
-import { ClusterStore } from '../sync/clusterStore.js';
-import type { Content } from '../sync/plan.js';
-import type { UpdateResult } from '../sync/store.js';
+import { Limiter } from '../sync/remote/blockTransport.js';
+import { ClusterStore } from '../sync/remote/clusterStore.js';
+import type { Content } from '../sync/plan/plan.js';
+import type { UpdateResult } from '../sync/remote/store.js';
 import { CommandError, EXIT, type Session } from './command.js';
 import { getFile } from './fileListing.js';
 

@@ -2,8 +2,8 @@ import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BLOCK_BYTES_MAX, isKey, SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
 import { OWN_FOLDER } from '../protocol/treeNames.js';
-import { NodeFileSystem } from '../sync/nodeFileSystem.js';
-import { SyncState } from '../sync/state.js';
+import { NodeFileSystem } from '../sync/folder/nodeFileSystem.js';
+import { SyncState } from '../sync/folder/state.js';
 
 /** The default block size of `blocks verify`. */
 export const VERIFY_BLOCK_BYTES = 4_096;

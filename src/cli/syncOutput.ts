@@ -1,5 +1,5 @@
-import type { SafetyCheck } from '../sync/safetyChecks.js';
-import type { AnyOperation, SyncEvent } from '../sync/plan.js';
+import type { SafetyCheck } from '../sync/plan/safetyChecks.js';
+import type { AnyOperation, SyncEvent } from '../sync/plan/plan.js';
 import type { SyncResult } from '../sync/syncOptions.js';
 import { print, terminalText, warn } from './command.js';
 import { progressBar } from './progress.js';

@@ -1,5 +1,5 @@
-import { hashOf, isZeros, unlessRefused } from './fileSystem.js';
-import type { Content } from './plan.js';
+import { hashOf, isZeros, unlessRefused } from './folder/fileSystem.js';
+import type { Content } from './plan/plan.js';
 import { TRANSFERS_AT_ONCE, type Round } from './round.js';
 
 /** The size of the largest block; a client that sent a larger one did not use this store. */

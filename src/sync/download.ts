@@ -1,7 +1,7 @@
 import { StoreRefusal } from '../client/cluster/httpBlocks.js';
 import { foldedName } from '../protocol/treeNames.js';
-import { FILE_MODE_MIN } from './attributeEntries.js';
-import type { KnownAttributes } from './attributeMerge.js';
+import { FILE_MODE_MIN } from './attributes/attributeEntries.js';
+import type { KnownAttributes } from './attributes/attributeMerge.js';
 import { BlockSource, MissingBlock, NO_PREFIX } from './blockSource.js';
 import {
   isSameStat,
@@ -12,12 +12,12 @@ import {
   hashOf,
   PIECE_BYTES,
   unlessRefused,
-} from './fileSystem.js';
-import { FOLDER_HERE, caseVariantReason } from './names.js';
-import { isSame, type Content, type SyncOperation } from './plan.js';
+} from './folder/fileSystem.js';
+import { FOLDER_HERE, caseVariantReason } from './plan/names.js';
+import { isSame, type Content, type SyncOperation } from './plan/plan.js';
 import type { OperationEnd, Round } from './round.js';
-import { BUSY } from './scan.js';
-import type { BaseEntry } from './baseFormat.js';
+import { BUSY } from './folder/scan.js';
+import type { BaseEntry } from './folder/baseFormat.js';
 
 type Download = Extract<SyncOperation, { kind: 'download' }>;
 type Conflict = Extract<SyncOperation, { kind: 'conflict' }>;

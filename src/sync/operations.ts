@@ -1,9 +1,9 @@
 import { StoreRefusal } from '../client/cluster/httpBlocks.js';
 import { forEachOf } from '../util/concurrency.js';
 import { Downloads } from './download.js';
-import { systemCodeOf, reasonOf } from './fileSystem.js';
-import type { LeftFile } from './names.js';
-import type { SyncOperation } from './plan.js';
+import { systemCodeOf, reasonOf } from './folder/fileSystem.js';
+import type { LeftFile } from './plan/names.js';
+import type { SyncOperation } from './plan/plan.js';
 import {
   SMALL_FILE_BYTES,
   SMALL_FILES_AT_ONCE,

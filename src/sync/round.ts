@@ -1,11 +1,11 @@
-import type { Arrivals } from './attributeEntries.js';
-import type { SyncEvent } from './plan.js';
-import type { FileSystem } from './fileSystem.js';
-import type { Scan } from './scan.js';
-import type { SyncState } from './state.js';
-import type { Store } from './store.js';
-import type { Temporaries } from './temporaries.js';
-import type { Trash } from './trash.js';
+import type { Arrivals } from './attributes/attributeEntries.js';
+import type { SyncEvent } from './plan/plan.js';
+import type { FileSystem } from './folder/fileSystem.js';
+import type { Scan } from './folder/scan.js';
+import type { SyncState } from './folder/state.js';
+import type { Store } from './remote/store.js';
+import type { Temporaries } from './folder/temporaries.js';
+import type { Trash } from './folder/trash.js';
 
 /** The tools and settings of one round, shared by its operations. */
 export interface Round {

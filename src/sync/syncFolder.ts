@@ -1,34 +1,40 @@
 import { shown } from '../config/savedText.js';
 import { problemOfName, OWN_FOLDER } from '../protocol/treeNames.js';
 import { pushAll } from '../util/arrays.js';
-import { AttributeSync } from './attributeSync.js';
-import type { SyncedView } from './attributeView.js';
-import { fetchMissing } from './missingFiles.js';
-import { checksBeforePlan, checksOnPlan, renamesIn, usableBase, type SafetyCheck } from './safetyChecks.js';
-import { baseOfCopy, isCopy } from './copiedFolder.js';
-import { reasonOf, systemCodeOf, unlessRefused } from './fileSystem.js';
-import { applyPurges, recordPurges } from './purgedNames.js';
-import { HeldBack } from './heldBack.js';
-import { followIgnoreRules } from './ignoredPaths.js';
-import { IncomingRules } from './incomingRules.js';
-import type { IncrementalState } from './incremental.js';
-import { IndexFile } from './indexFile.js';
-import { CACHE_FILE } from './mapCache.js';
-import type { LeftFile } from './names.js';
+import { AttributeSync } from './attributes/attributeSync.js';
+import type { SyncedView } from './attributes/attributeView.js';
+import { fetchMissing } from './plan/missingFiles.js';
+import {
+  checksBeforePlan,
+  checksOnPlan,
+  renamesIn,
+  usableBase,
+  type SafetyCheck,
+} from './plan/safetyChecks.js';
+import { baseOfCopy, isCopy } from './plan/copiedFolder.js';
+import { reasonOf, systemCodeOf, unlessRefused } from './folder/fileSystem.js';
+import { applyPurges, recordPurges } from './plan/purgedNames.js';
+import { HeldBack } from './plan/heldBack.js';
+import { followIgnoreRules } from './plan/ignoredPaths.js';
+import { IncomingRules } from './plan/incomingRules.js';
+import type { IncrementalState } from './watch/incremental.js';
+import { IndexFile } from './folder/indexFile.js';
+import { CACHE_FILE } from './remote/mapCache.js';
+import type { LeftFile } from './plan/names.js';
 import { carryOut, type RoundOutcome } from './operations.js';
-import { isSame, plan, type AnyOperation, type Content, type SyncOperation } from './plan.js';
-import { ruleFor } from './nearMisses.js';
-import { storeUnder } from './prefix.js';
-import { changesRules, isCovered, RuleChange } from './ruleChange.js';
-import { BUSY, rescanFiles, scanFolder, type Scan } from './scan.js';
-import { NeedsFullRound, type Scope } from './scope.js';
-import { selectFiles, type Selection, type View } from './selection.js';
-import { Spellings } from './spellings.js';
-import { SyncState } from './state.js';
+import { isSame, plan, type AnyOperation, type Content, type SyncOperation } from './plan/plan.js';
+import { ruleFor } from './folder/nearMisses.js';
+import { storeUnder } from './remote/prefix.js';
+import { changesRules, isCovered, RuleChange } from './plan/ruleChange.js';
+import { BUSY, rescanFiles, scanFolder, type Scan } from './folder/scan.js';
+import { NeedsFullRound, type Scope } from './plan/scope.js';
+import { selectFiles, type Selection, type View } from './plan/selection.js';
+import { Spellings } from './folder/spellings.js';
+import { SyncState } from './folder/state.js';
 import type { SyncOptions, SyncResult } from './syncOptions.js';
-import { Temporaries } from './temporaries.js';
-import { Trash } from './trash.js';
-import { uncoveredWarning } from './uncoveredPaths.js';
+import { Temporaries } from './folder/temporaries.js';
+import { Trash } from './folder/trash.js';
+import { uncoveredWarning } from './folder/uncoveredPaths.js';
 
 /** Other clients may write at the same time; after this many plans in a row the rest is left to the next sync. */
 const ROUNDS_MAX = 10;

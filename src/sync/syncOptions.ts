@@ -1,13 +1,13 @@
 import type { Profile } from '../protocol/treeNames.js';
-import type { FileSystem } from './fileSystem.js';
-import type { FolderRegistry } from './folder.js';
-import type { IgnoreRules } from './ignoreRules.js';
-import type { MapCache } from './mapCache.js';
-import type { LeftFile } from './names.js';
-import type { AnyOperation, SyncEvent } from './plan.js';
-import type { SafetyCheck, SafetyCheckKind } from './safetyChecks.js';
-import type { Store } from './store.js';
-import type { Release } from './uncoveredPaths.js';
+import type { FileSystem } from './folder/fileSystem.js';
+import type { FolderRegistry } from './folder/folder.js';
+import type { IgnoreRules } from './folder/ignoreRules.js';
+import type { MapCache } from './remote/mapCache.js';
+import type { LeftFile } from './plan/names.js';
+import type { AnyOperation, SyncEvent } from './plan/plan.js';
+import type { SafetyCheck, SafetyCheckKind } from './plan/safetyChecks.js';
+import type { Store } from './remote/store.js';
+import type { Release } from './folder/uncoveredPaths.js';
 
 export interface SyncOptions extends IgnoreRules {
   readonly files: FileSystem;

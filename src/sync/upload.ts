@@ -1,10 +1,10 @@
 import { HASHES_PER_QUESTION, storedAmong, type StoredBlocks } from '../client/api/contents.js';
 import { hashListOf } from '../protocol/hashLists.js';
-import { isSameStat, hashOf } from './fileSystem.js';
+import { isSameStat, hashOf } from './folder/fileSystem.js';
 import { forEachOf } from '../util/concurrency.js';
-import type { SyncOperation } from './plan.js';
+import type { SyncOperation } from './plan/plan.js';
 import { TRANSFERS_AT_ONCE, type OperationEnd, type Round } from './round.js';
-import { BUSY } from './scan.js';
+import { BUSY } from './folder/scan.js';
 
 type Upload = Extract<SyncOperation, { kind: 'upload' }>;
 type DeleteRemote = Extract<SyncOperation, { kind: 'deleteRemote' }>;

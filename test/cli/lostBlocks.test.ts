@@ -5,8 +5,8 @@ import { expect } from 'chai';
 import { verifiedText } from '../../src/cli/blocksCommand.js';
 import { blocksIn } from '../../src/cli/folderBlocks.js';
 import type { Verification, VerifyOptions } from '../../src/cli/verifyBlocks.js';
-import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
-import { SyncState } from '../../src/sync/state.js';
+import { NodeFileSystem } from '../../src/sync/folder/nodeFileSystem.js';
+import { SyncState } from '../../src/sync/folder/state.js';
 
 describe('command line: the blocks in a folder', () => {
   let top: string;

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { textReport } from '../../src/cli/syncOutput.js';
-import type { SyncOperation } from '../../src/sync/plan.js';
+import type { SyncOperation } from '../../src/sync/plan/plan.js';
 
 const upload = (name: string): SyncOperation => ({ kind: 'upload', name, version: 1, content: [] });
 

@@ -5,7 +5,7 @@ import { Cluster, LONG_TIMEOUT_MS, temporaryFolder } from '../../lab/cluster/clu
 import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { describeTree } from '../../lab/system/rescue.js';
-import { systemCodeOf } from '../../src/sync/fileSystem.js';
+import { systemCodeOf } from '../../src/sync/folder/fileSystem.js';
 
 /** A server, a folder with enough files for deletions in incremental rounds, and an empty folder. */
 export async function twoFolders() {

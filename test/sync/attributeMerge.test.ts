@@ -12,7 +12,7 @@ import {
   mergeFile,
   mergeFolder,
   type KnownAttributes,
-} from '../../src/sync/attributeMerge.js';
+} from '../../src/sync/attributes/attributeMerge.js';
 
 const VERSION = 3;
 

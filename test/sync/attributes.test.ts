@@ -13,7 +13,7 @@ import {
 } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
+import { NodeFileSystem } from '../../src/sync/folder/nodeFileSystem.js';
 import type { SyncOptions, SyncResult } from '../../src/sync/syncOptions.js';
 import type { MemoryStore } from './memoryStore.js';
 import { kindsOf, SyncedFolder, twoFolders } from './syncedFolder.js';

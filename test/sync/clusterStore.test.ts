@@ -2,11 +2,11 @@ import { expect } from 'chai';
 import { setMaxListeners } from 'node:events';
 import { createServer } from 'node:http';
 import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
-import { ClusterStore } from '../../src/sync/clusterStore.js';
-import { hashOf } from '../../src/sync/fileSystem.js';
-import { Limiter } from '../../src/sync/blockTransport.js';
-import { MapCache } from '../../src/sync/mapCache.js';
-import type { UpdateResult } from '../../src/sync/store.js';
+import { ClusterStore } from '../../src/sync/remote/clusterStore.js';
+import { hashOf } from '../../src/sync/folder/fileSystem.js';
+import { Limiter } from '../../src/sync/remote/blockTransport.js';
+import { MapCache } from '../../src/sync/remote/mapCache.js';
+import type { UpdateResult } from '../../src/sync/remote/store.js';
 import {
   handleXmlRpc,
   XmlRpcFault,

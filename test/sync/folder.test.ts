@@ -14,7 +14,7 @@ import {
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { until } from '../../lab/cluster/waiting.js';
-import { FolderError, lockFolder } from '../../src/sync/folder.js';
+import { FolderError, lockFolder } from '../../src/sync/folder/folder.js';
 
 describe('the lock of a folder', () => {
   let root: string;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { until } from '../../lab/cluster/waiting.js';
-import { FolderWatcher } from '../../src/sync/folderWatcher.js';
+import { FolderWatcher } from '../../src/sync/watch/folderWatcher.js';
 
 const EXT4 = 0xef53;
 

@@ -2,9 +2,9 @@ import { expect } from 'chai';
 import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Profile } from '../../src/protocol/treeNames.js';
-import { ignoreRules } from '../../src/sync/ignoreRules.js';
-import { IncrementalState } from '../../src/sync/incremental.js';
-import type { SyncEvent } from '../../src/sync/plan.js';
+import { ignoreRules } from '../../src/sync/folder/ignoreRules.js';
+import { IncrementalState } from '../../src/sync/watch/incremental.js';
+import type { SyncEvent } from '../../src/sync/plan/plan.js';
 import type { MemoryStore } from './memoryStore.js';
 import { kindsOf, twoFolders, type SyncedFolder } from './syncedFolder.js';
 

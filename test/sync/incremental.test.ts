@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { isVisible } from '../../lab/sim/sync/memoryFileSystem.js';
 import type { Profile } from '../../src/protocol/treeNames.js';
-import { IncrementalState } from '../../src/sync/incremental.js';
-import { PathMap } from '../../src/sync/scope.js';
-import { SyncState } from '../../src/sync/state.js';
+import { IncrementalState } from '../../src/sync/watch/incremental.js';
+import { PathMap } from '../../src/sync/plan/scope.js';
+import { SyncState } from '../../src/sync/folder/state.js';
 import { manyFiles, twoMachines, type Machine } from './machines.js';
 
 const BASE = '.surfstore/base';

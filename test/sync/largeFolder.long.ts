@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
+import { NodeFileSystem } from '../../src/sync/folder/nodeFileSystem.js';
 import { manyFiles, twoMachines } from './machines.js';
 import { kindsOf, twoFolders } from './syncedFolder.js';
 

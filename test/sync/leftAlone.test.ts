@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { folderRegistry } from '../../src/sync/folder.js';
-import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
+import { folderRegistry } from '../../src/sync/folder/folder.js';
+import { NodeFileSystem } from '../../src/sync/folder/nodeFileSystem.js';
 import type { MemoryStore } from './memoryStore.js';
 import { kindsOf, twoFolders, type SyncedFolder } from './syncedFolder.js';
 

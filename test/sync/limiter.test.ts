@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Limiter } from '../../src/sync/blockTransport.js';
+import { Limiter } from '../../src/sync/remote/blockTransport.js';
 
 describe('a limited rate', () => {
   const never = new AbortController().signal;

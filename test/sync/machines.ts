@@ -1,5 +1,5 @@
 import type { Profile } from '../../src/protocol/treeNames.js';
-import type { IncrementalState } from '../../src/sync/incremental.js';
+import type { IncrementalState } from '../../src/sync/watch/incremental.js';
 import { syncFolder } from '../../src/sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../../src/sync/syncOptions.js';
 import { Drive, type DriveTraits } from '../../lab/sim/sync/drive.js';

@@ -4,9 +4,9 @@ import { ClientError, type ChangePage, type RecordOf } from '../../src/client/in
 import { changePage } from '../../src/server/stateMachine/changeFeed.js';
 import { CursorError } from '../../src/server/stateMachine/cursor.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import { hashOf } from '../../src/sync/fileSystem.js';
-import { CACHE_FILE, MapCache, type MapSource } from '../../src/sync/mapCache.js';
-import { remoteMapOf, type RemoteMap } from '../../src/sync/store.js';
+import { hashOf } from '../../src/sync/folder/fileSystem.js';
+import { CACHE_FILE, MapCache, type MapSource } from '../../src/sync/remote/mapCache.js';
+import { remoteMapOf, type RemoteMap } from '../../src/sync/remote/store.js';
 import { copyOf, revisedState, transact } from '../server/stateMachine/revisedStates.js';
 import { apply } from '../server/stateMachine/serviceStates.js';
 

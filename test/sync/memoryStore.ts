@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto';
 import type { StoredBlocks } from '../../src/client/api/contents.js';
 import { contentIn, hashListOf } from '../../src/protocol/hashLists.js';
-import type { Content } from '../../src/sync/plan.js';
+import type { Content } from '../../src/sync/plan/plan.js';
 import {
   remoteMapOf,
   type RemoteMap,
   type Store,
   type FileUpdate,
   type UpdateResult,
-} from '../../src/sync/store.js';
+} from '../../src/sync/remote/store.js';
 
 /** A store in this process: hash lists as they are on the wire, blocks, requests that are remembered. */
 export class MemoryStore implements Store {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { problemOfName } from '../../src/protocol/treeNames.js';
-import { checkNames } from '../../src/sync/names.js';
-import type { Trees } from '../../src/sync/plan.js';
+import { checkNames } from '../../src/sync/plan/names.js';
+import type { Trees } from '../../src/sync/plan/plan.js';
 
 function trees(local: readonly string[], remote: readonly string[], base: readonly string[] = []): Trees {
   const stored = (names: readonly string[]): Trees['remote'] =>

@@ -17,8 +17,8 @@ import {
 } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { FileStat } from '../../src/sync/fileSystem.js';
-import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
+import type { FileStat } from '../../src/sync/folder/fileSystem.js';
+import { NodeFileSystem } from '../../src/sync/folder/nodeFileSystem.js';
 import type { MemoryStore } from './memoryStore.js';
 import { kindsOf, SyncedFolder, twoFolders } from './syncedFolder.js';
 

@@ -1,5 +1,11 @@
 import { expect } from 'chai';
-import { conflictName, plan, type SyncOperation, type RemoteFile, type Trees } from '../../src/sync/plan.js';
+import {
+  conflictName,
+  plan,
+  type SyncOperation,
+  type RemoteFile,
+  type Trees,
+} from '../../src/sync/plan/plan.js';
 
 const at = Date.UTC(2026, 10, 28, 14, 3);
 

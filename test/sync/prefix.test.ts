@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { problemOfPrefix } from '../../src/sync/prefix.js';
+import { problemOfPrefix } from '../../src/sync/remote/prefix.js';
 import type { MemoryStore } from './memoryStore.js';
 import { kindsOf, twoFolders, type SyncedFolder } from './syncedFolder.js';
 

@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
+import { NodeFileSystem } from '../../src/sync/folder/nodeFileSystem.js';
 import type { MemoryStore } from './memoryStore.js';
 import { kindsOf, twoFolders, type SyncedFolder } from './syncedFolder.js';
 

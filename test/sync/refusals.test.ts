@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { StoreRefusal } from '../../src/client/cluster/httpBlocks.js';
-import { systemError } from '../../src/sync/fileSystem.js';
+import { systemError } from '../../src/sync/folder/fileSystem.js';
 import { manyFiles, twoMachines } from './machines.js';
 import { kindsOf } from './syncedFolder.js';
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { checksBeforePlan, checksOnPlan, usableBase } from '../../src/sync/safetyChecks.js';
-import { plan, type RemoteFile, type Trees } from '../../src/sync/plan.js';
+import { checksBeforePlan, checksOnPlan, usableBase } from '../../src/sync/plan/safetyChecks.js';
+import { plan, type RemoteFile, type Trees } from '../../src/sync/plan/plan.js';
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, index) => `f${index}`);
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { IncrementalState } from '../../src/sync/incremental.js';
-import { StampSweep } from '../../src/sync/stampSweep.js';
+import { IncrementalState } from '../../src/sync/watch/incremental.js';
+import { StampSweep } from '../../src/sync/watch/stampSweep.js';
 import { manyFiles, twoMachines } from './machines.js';
 
 describe('the sweep of a watched folder', () => {

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
+import { NodeFileSystem } from '../../src/sync/folder/nodeFileSystem.js';
 import { syncFolder } from '../../src/sync/syncFolder.js';
 import type { SyncOptions } from '../../src/sync/syncOptions.js';
 import { manyFiles, twoMachines } from './machines.js';

@@ -1,8 +1,8 @@
 import { lstat, mkdir, mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { IncrementalState } from '../../src/sync/incremental.js';
-import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
+import type { IncrementalState } from '../../src/sync/watch/incremental.js';
+import { NodeFileSystem } from '../../src/sync/folder/nodeFileSystem.js';
 import { syncFolder } from '../../src/sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../../src/sync/syncOptions.js';
 import { MemoryStore } from './memoryStore.js';

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { mkdir, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ignoreRules } from '../../src/sync/ignoreRules.js';
-import { IncrementalState } from '../../src/sync/incremental.js';
+import { ignoreRules } from '../../src/sync/folder/ignoreRules.js';
+import { IncrementalState } from '../../src/sync/watch/incremental.js';
 import type { SyncOptions } from '../../src/sync/syncOptions.js';
 import type { MemoryStore } from './memoryStore.js';
 import { twoFolders, type SyncedFolder } from './syncedFolder.js';

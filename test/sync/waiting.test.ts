@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { ClientError, SurfStoreClient } from '../../src/client/index.js';
 import { errorTable } from '../../src/protocol/errors.js';
-import { askWhyWaiting, reasonToWait, type ServerReport } from '../../src/sync/waiting.js';
+import { askWhyWaiting, reasonToWait, type ServerReport } from '../../src/sync/remote/waiting.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { startServer } from '../support/xmlrpcServer.js';
 

@@ -2,7 +2,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
-import { SyncSchedule, watchStore, type WatchTimes } from '../../src/sync/watch.js';
+import { SyncSchedule, watchStore, type WatchTimes } from '../../src/sync/watch/watch.js';
 import { until } from '../support/xmlrpcServer.js';
 
 const TIMES: WatchTimes = { quietMs: 20, quietMaxMs: 100 };

@@ -7,7 +7,7 @@ const storage = 'src/server/storage/writeAheadLog.ts';
 const files = 'src/server/stateMachine/fileMetadata.ts';
 const state = 'src/server/stateMachine/serviceState.ts';
 const sums = 'src/server/stateMachine/stateChecksums.ts';
-const sync = 'src/sync/purgedNames.ts';
+const sync = 'src/sync/plan/purgedNames.ts';
 
 const bugs: readonly (readonly [title: string, file: string, find: string, replace: string])[] = [
   [

@@ -1,17 +1,17 @@
 import type { Mutation } from '../mutation.js';
 
-const plan = 'src/sync/plan.ts';
+const plan = 'src/sync/plan/plan.ts';
 const treeNames = 'src/protocol/treeNames.ts';
-const brakes = 'src/sync/safetyChecks.ts';
+const brakes = 'src/sync/plan/safetyChecks.ts';
 const upload = 'src/sync/upload.ts';
 const download = 'src/sync/download.ts';
-const scan = 'src/sync/scan.ts';
-const state = 'src/sync/state.ts';
+const scan = 'src/sync/folder/scan.ts';
+const state = 'src/sync/folder/state.ts';
 const engine = 'src/sync/syncFolder.ts';
-const incremental = 'src/sync/incremental.ts';
-const trash = 'src/sync/trash.ts';
-const cache = 'src/sync/mapCache.ts';
-const attributes = 'src/sync/attributeMerge.ts';
+const incremental = 'src/sync/watch/incremental.ts';
+const trash = 'src/sync/folder/trash.ts';
+const cache = 'src/sync/remote/mapCache.ts';
+const attributes = 'src/sync/attributes/attributeMerge.ts';
 
 const ours = 'ours';
 
@@ -228,7 +228,7 @@ export const syncMutations: readonly Mutation[] = [
   mutation(
     'y29',
     'a file takes its name before its bytes are durable',
-    'src/sync/fileSystem.ts',
+    'src/sync/folder/fileSystem.ts',
     'await file.finish();',
     'await file.abandon();',
     'ALICE (OSDI 2014): rename without a sync of the file',
@@ -265,14 +265,14 @@ export const syncMutations: readonly Mutation[] = [
   mutation(
     'y34',
     'an edit in the moment before its file gets another time loses its own time',
-    'src/sync/attributeChanges.ts',
+    'src/sync/attributes/attributeChanges.ts',
     'files.setAttributes(name, attributes, scanned.stat)',
     'files.setAttributes(name, attributes)',
   ),
   mutation(
     'y35',
     'a new content comes with the time of the old one',
-    'src/sync/attributeEntries.ts',
+    'src/sync/attributes/attributeEntries.ts',
     'mtimeMs: line.time?.version === version ? line.time.ms : undefined,',
     'mtimeMs: line.time?.ms,',
   ),
@@ -293,7 +293,7 @@ export const syncMutations: readonly Mutation[] = [
   mutation(
     'y38',
     'the removal of a folder that its user made just before the client is never noticed',
-    'src/sync/attributeChanges.ts',
+    'src/sync/attributes/attributeChanges.ts',
     "if (!isDryRun && !state.attributes.has(`${folder}/`)) return 'open';",
     '',
   ),
@@ -342,14 +342,14 @@ export const syncMutations: readonly Mutation[] = [
   mutation(
     'y45',
     'a base with a prefix has the format that earlier releases read',
-    'src/sync/baseFormat.ts',
+    'src/sync/folder/baseFormat.ts',
     'return prefix === undefined ? 1 : 2;',
     "return prefix === '' ? 2 : 1;",
   ),
   mutation(
     'y46',
     'a folder with a prefix uploads outside it',
-    'src/sync/prefix.ts',
+    'src/sync/remote/prefix.ts',
     'name: prefix + update.name',
     'name: update.name',
   ),

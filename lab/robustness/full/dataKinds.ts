@@ -1,7 +1,7 @@
 // The kinds of data with which the condition `full` fills a store. Each has another ratio of heap, log and estimate.
 import { createHash } from 'node:crypto';
 import type { FileStep, KeyStep, NameSpace } from '../../../src/protocol/records.js';
-import { hashOf } from '../../../src/sync/fileSystem.js';
+import { hashOf } from '../../../src/sync/folder/fileSystem.js';
 
 const VALUE_BYTES = 100_000;
 const HASHES_PER_LIST = 2_000;

@@ -1,4 +1,4 @@
-import { parentOf, systemError } from '../../../src/sync/fileSystem.js';
+import { parentOf, systemError } from '../../../src/sync/folder/fileSystem.js';
 
 /** How a disk differs from an ordinary one of Linux. */
 export interface DriveTraits {

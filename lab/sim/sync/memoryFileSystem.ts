@@ -10,7 +10,7 @@ import {
   type NewAttributes,
   type NewFile,
   type OpenFile,
-} from '../../../src/sync/fileSystem.js';
+} from '../../../src/sync/folder/fileSystem.js';
 import { Drive } from './drive.js';
 
 /** A file, which may have several names. */

@@ -4,7 +4,7 @@ import { ClientError } from '../../../src/client/index.js';
 import { type MoveStore, tryMove } from '../../../src/client/api/move.js';
 import { contentIn } from '../../../src/protocol/hashLists.js';
 import { IGNORE_FILE } from '../../../src/protocol/treeNames.js';
-import { MapCache } from '../../../src/sync/mapCache.js';
+import { MapCache } from '../../../src/sync/remote/mapCache.js';
 import type { Prng } from '../prng.js';
 import type { Trace } from '../trace.js';
 import type { AttributeLedger } from './attributeLedger.js';

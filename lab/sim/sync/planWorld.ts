@@ -8,7 +8,7 @@ import {
   type LocalFile,
   type SyncOperation,
   type RemoteFile,
-} from '../../../src/sync/plan.js';
+} from '../../../src/sync/plan/plan.js';
 
 /** One file of a random triple: its original content, and how it changed on either side. */
 export interface RandomFile {

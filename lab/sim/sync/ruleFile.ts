@@ -1,5 +1,5 @@
 import { IGNORE_FILE } from '../../../src/protocol/treeNames.js';
-import type { IgnoreRules } from '../../../src/sync/ignoreRules.js';
+import type { IgnoreRules } from '../../../src/sync/folder/ignoreRules.js';
 import type { SyncOptions } from '../../../src/sync/syncOptions.js';
 import type { Prng } from '../prng.js';
 import type { SimFolder } from './simFolder.js';

@@ -1,10 +1,10 @@
 import { INDEX_FILE, isAttributesEntry, type Profile } from '../../../src/protocol/treeNames.js';
 import type { Prng } from '../prng.js';
 import type { Trace } from '../trace.js';
-import { systemCodeOf } from '../../../src/sync/fileSystem.js';
-import type { LeftFile } from '../../../src/sync/names.js';
-import { CACHE_FILE, MapCache } from '../../../src/sync/mapCache.js';
-import type { AnyOperation, SyncOperation } from '../../../src/sync/plan.js';
+import { systemCodeOf } from '../../../src/sync/folder/fileSystem.js';
+import type { LeftFile } from '../../../src/sync/plan/names.js';
+import { CACHE_FILE, MapCache } from '../../../src/sync/remote/mapCache.js';
+import type { AnyOperation, SyncOperation } from '../../../src/sync/plan/plan.js';
 import { syncFolder } from '../../../src/sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../../../src/sync/syncOptions.js';
 import { Drive } from './drive.js';

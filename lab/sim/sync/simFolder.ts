@@ -7,7 +7,7 @@ import {
   type NewAttributes,
   type NewFile,
   type OpenFile,
-} from '../../../src/sync/fileSystem.js';
+} from '../../../src/sync/folder/fileSystem.js';
 import type { Prng } from '../prng.js';
 
 /** Receives the events of files. */

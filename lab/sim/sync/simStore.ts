@@ -11,7 +11,7 @@ import {
   transactionOutcomeOf,
 } from '../../../src/protocol/records.js';
 import { changePage, recordOf } from '../../../src/server/stateMachine/changeFeed.js';
-import type { MapCache } from '../../../src/sync/mapCache.js';
+import type { MapCache } from '../../../src/sync/remote/mapCache.js';
 import {
   encodeAppend,
   encodeCommand,
@@ -27,7 +27,7 @@ import {
   type RemoteMap,
   type Store,
   type UpdateResult,
-} from '../../../src/sync/store.js';
+} from '../../../src/sync/remote/store.js';
 import type { ClientProcess } from './clientProcess.js';
 import type { Ledger } from './ledger.js';
 import type { SimAnswer, SimRequest } from './servedHttp.js';

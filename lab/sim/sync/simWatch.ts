@@ -1,4 +1,4 @@
-import { IncrementalState } from '../../../src/sync/incremental.js';
+import { IncrementalState } from '../../../src/sync/watch/incremental.js';
 import type { Prng } from '../prng.js';
 import type { SyncFault } from './faults.js';
 import { isVisible } from './memoryFileSystem.js';

@@ -10,9 +10,9 @@ import { keyOf } from '../../../src/protocol/blocks.js';
 import { BlockCalls } from '../../../src/cli/blockCalls.js';
 import type { ServerInfo } from '../../../src/client/index.js';
 import { SilenceWatch, type SilenceLimit } from '../../../src/wire/net/silence.js';
-import { Limiter } from '../../../src/sync/blockTransport.js';
-import { findServers } from '../../../src/sync/clusterStore.js';
-import { watchStore } from '../../../src/sync/watch.js';
+import { Limiter } from '../../../src/sync/remote/blockTransport.js';
+import { findServers } from '../../../src/sync/remote/clusterStore.js';
+import { watchStore } from '../../../src/sync/watch/watch.js';
 import { closeServers, listen, until } from '../../support/xmlrpcServer.js';
 import { gate, rejection } from './suite.js';
 

@@ -1,0 +1,83 @@
+import { shown } from '../../config/savedText.js';
+import { isOutside, problemOfName, type Profile } from '../../protocol/treeNames.js';
+import { parentOf } from '../folder/fileSystem.js';
+import type { HeldBack } from './heldBack.js';
+import type { IncomingRules } from './incomingRules.js';
+import { checkNames, treesOf, type LeftFile } from './names.js';
+import type { Trees } from './plan.js';
+import type { Scan } from '../folder/scan.js';
+import type { Scope } from './scope.js';
+import type { SyncState } from '../folder/state.js';
+import type { RemoteMap } from '../remote/store.js';
+
+/** The state of folder and store at roughly the same moment. */
+export interface View {
+  readonly scan: Scan;
+  readonly map: RemoteMap;
+  readonly heldBack: HeldBack;
+  /** In an incremental round, the scan and the map have only these names. */
+  readonly scope?: Scope | undefined;
+}
+
+/** The trees without the skipped files. `wanted` also has the names that wait for a colliding name to be deleted. */
+export interface Selection {
+  readonly trees: Trees;
+  readonly left: LeftFile[];
+  readonly wanted: Trees;
+}
+
+interface SelectionOptions {
+  readonly profile: Profile;
+  readonly rules: IncomingRules;
+  /** The files that this sync has given up on. */
+  readonly failed: Iterable<string>;
+  readonly note: (text: string) => void;
+}
+
+/** Decides which names take part in a plan. */
+export function selectFiles(
+  { scan, map, scope, heldBack }: View,
+  state: SyncState,
+  options: SelectionOptions,
+): Selection {
+  const { profile, rules } = options;
+  const base = scope?.restrict(state.base) ?? state.base;
+  const { isIgnored } = rules.current;
+  const left = [...scan.skipped, ...reportDoubts(map, scan, options), ...rules.heldBack(scan, map)];
+  const isLive = (name: string): boolean => (map.files.get(name)?.content ?? null) !== null;
+  for (const name of scan.occupied)
+    if (isLive(name)) left.push({ name, reason: 'the folder has something else of this name' });
+  for (const [name, { reason }] of map.foreign) if (!isIgnored(name)) left.push({ name, reason });
+  const held = heldBack.pathsIn(scan, map);
+  for (const path of held) options.note(heldBack.warningAbout(path));
+  const excluded = new Set([...scan.occupied, ...held, ...options.failed, ...left.map(({ name }) => name)]);
+  const sound = treesOf(
+    { local: scan.files, remote: map.files, base },
+    (name) => !excluded.has(name) && !scan.isIgnored(name),
+  );
+  const { trees, refused } = checkNames(sound, profile);
+  const isWanted = (name: string): boolean =>
+    !isOutside(name, profile) && problemOfName(name, profile) === undefined;
+  const wanted = refused.length === 0 ? trees : treesOf(sound, isWanted);
+  return { trees, left: [...left, ...refused], wanted };
+}
+
+/** The paths on either side that a rule only almost matches. Those that differ only in case get a note instead. */
+function reportDoubts(map: RemoteMap, scan: Scan, { profile, rules, note }: SelectionOptions): LeftFile[] {
+  const { doubtAbout } = rules.current;
+  if (doubtAbout === undefined) return [];
+  const reported = new Set([...scan.skipped, ...scan.doubts].map(({ name }) => name));
+  const isReported = (path: string): boolean =>
+    path !== '' && (reported.has(path) || isReported(parentOf(path)));
+  const inStore = [...map.files].flatMap(([name, { content }]) => {
+    const doubt = content === null || isOutside(name, profile) ? undefined : doubtAbout(name);
+    return doubt === undefined || isReported(name) ? [] : [{ name, ...doubt }];
+  });
+  const left: LeftFile[] = [];
+  for (const { name, reason, isOnlyCase } of [...scan.doubts, ...inStore]) {
+    const text = `${shown(name)} is ignored: ${reason}`;
+    if (!isOnlyCase) left.push({ name, reason });
+    else note(text);
+  }
+  return left;
+}
