@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { counted } from '../src/util/format.js';
-import { disableDebuggerSignal } from '../src/server/process/signals.js';
+import { disableDebuggerSignal } from '../src/process/signals.js';
 import { dateText } from './format.js';
 import { findCluster } from '../src/cli/clusterArgument.js';
 import { parseServerAddresses } from '../src/client/cluster/addresses.js';

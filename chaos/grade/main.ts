@@ -8,7 +8,7 @@ import { expandHomePaths } from '../../src/config/homePaths.js';
 import { shellWord } from '../../src/config/ownCommand.js';
 import { UsageError } from '../flags.js';
 import { createFolder } from '../output/files.js';
-import { disableDebuggerSignal } from '../../src/server/process/signals.js';
+import { disableDebuggerSignal } from '../../src/process/signals.js';
 import { gradeCourse } from './course/course.js';
 import { parseStartLines } from './course/startLines.js';
 import { courseIn } from './course/submissions.js';

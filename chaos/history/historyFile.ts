@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
-import { standardInput } from '../../src/server/process/stdio.js';
+import { standardInput } from '../../src/process/stdio.js';
 import { decodeText } from '../../src/util/decodeText.js';
 import { messageOf } from '../../src/util/errors.js';
 import { UsageError } from '../flags.js';

@@ -50,7 +50,7 @@ const parts = mochaSuite('parts', 'src/', [
 ]);
 
 /** The stores of blocks, and their collection. */
-const blocks = mochaSuite('blocks', 'src/server/blocks/', [
+const blocks = mochaSuite('blocks', ['src/server/blocks/', 'src/protocol/placement'], [
   'test/server/blocks',
   'test/server/api/referencedBlocks.test.ts',
   'test/server/stateMachine/collectionEpoch.test.ts',
@@ -67,10 +67,10 @@ const access = mochaSuite(
 const backups = mochaSuite('backups', 'src/backup/', ['test/backup']);
 
 /** The health status of a cluster. */
-const health = mochaSuite('verdict', 'src/server/health/', [
-  'test/server/health/healthStatus.test.ts',
-  'test/server/health/healthCheck.test.ts',
-  'test/server/health/electionLog.test.ts',
+const health = mochaSuite('verdict', 'src/health/', [
+  'test/health/healthStatus.test.ts',
+  'test/health/healthCheck.test.ts',
+  'test/health/electionLog.test.ts',
 ]);
 
 /** TLS on clients and servers, and the issuing of certificates. */

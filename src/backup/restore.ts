@@ -8,7 +8,7 @@ import {
 } from '../raft/membership/configuration.js';
 import type { Identity, NodeId } from '../raft/types.js';
 import type { BlockStore } from '../server/blocks/blockStore.js';
-import { homesOf } from '../server/blocks/placement.js';
+import { homesOf } from '../protocol/placement.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
 import { generateId, openDirectory } from '../server/storage/dataDirectory.js';
 import { close } from '../server/storage/promised.js';

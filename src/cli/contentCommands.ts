@@ -6,7 +6,7 @@ import { FILE_BYTES_MAX, splitContent } from '../client/api/contents.js';
 import { type Moment, SurfStoreClient } from '../client/index.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
-import { standardInput, treatOutputAs } from '../server/process/stdio.js';
+import { standardInput, treatOutputAs } from '../process/stdio.js';
 import { carried } from './clientCommands.js';
 import {
   clientCommand,

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { Connections } from '../client/cluster/connections.js';
 import { credentialsOf } from '../client/cluster/credentials.js';
 import type { ServerInfo } from '../client/index.js';
-import { clusterReportIn, type ClusterReport } from '../server/peers/clusterReport.js';
+import { clusterReportIn, type ClusterReport } from '../protocol/clusterReport.js';
 import { HttpClient } from '../wire/http/client.js';
 import type { ParsedValue } from '../wire/xmlrpc/index.js';
 import { pushAll } from '../util/arrays.js';

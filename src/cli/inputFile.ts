@@ -1,7 +1,7 @@
 // Reads the input that `--file` names.
 import { createReadStream } from 'node:fs';
 import { BODY_BYTES_LIMIT, serverFlags } from '../config/flags.js';
-import { standardInput } from '../server/process/stdio.js';
+import { standardInput } from '../process/stdio.js';
 import { decodeText } from '../util/decodeText.js';
 import { messageOf } from '../util/errors.js';
 import { findCluster, FIND_MS } from './clusterArgument.js';

@@ -5,7 +5,7 @@ import { type KeyPage, type KeyStep, KeyValueClient, MetadataClient, type Moment
 import { shown } from '../config/savedText.js';
 import { listRecords } from '../protocol/pagedReads.js';
 import { plainTextOf } from '../protocol/records.js';
-import { treatOutputAs } from '../server/process/stdio.js';
+import { treatOutputAs } from '../process/stdio.js';
 import { counted } from '../util/format.js';
 import {
   clientCommand,

@@ -4,7 +4,7 @@ import { acquireFairLock } from '../client/api/fairLock.js';
 import type { KeyRecord, Lock, MetadataClient } from '../client/index.js';
 import { isTimeout } from '../client/api/lock.js';
 import { shown } from '../config/savedText.js';
-import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
+import { exitCodeOf, onStopSignal } from '../process/signals.js';
 import { messageOf } from '../util/errors.js';
 import { clientCommand, CommandError, EXIT, parseDuration, parseTimeToLive, warn } from './command.js';
 import { LockedCommand } from './lock/lockedCommand.js';

@@ -4,7 +4,7 @@ import { BURSTS } from '../protocol/activity.js';
 import { itemsOf } from '../protocol/hashLists.js';
 import { type Version, versionsOf } from '../protocol/pagedReads.js';
 import { liveRecord, NOUNS } from '../protocol/records.js';
-import { treatOutputAs } from '../server/process/stdio.js';
+import { treatOutputAs } from '../process/stdio.js';
 import { counted } from '../util/format.js';
 import { type LogFlags, printActivity } from './activityLog.js';
 import {

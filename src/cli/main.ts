@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-import { DESCRIPTORS_MIN, descriptorLimit } from '../server/process/descriptors.js';
-import { installDefaultSignalHandlers } from '../server/process/signals.js';
+import { DESCRIPTORS_MIN, descriptorLimit } from '../process/descriptors.js';
+import { installDefaultSignalHandlers } from '../process/signals.js';
 
 installDefaultSignalHandlers();
 

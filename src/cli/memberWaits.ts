@@ -8,7 +8,7 @@ import {
 } from '../client/index.js';
 import { memberIn } from '../client/released/memberChanges.js';
 import { SLOW_LEARNER_FIX } from '../node/peerProblems.js';
-import { LOST_MS, serverNames } from '../server/health/clusterSummary.js';
+import { LOST_MS, serverNames } from '../health/clusterSummary.js';
 import { CommandError, warn } from './command.js';
 
 export const STEP_MS = 200;

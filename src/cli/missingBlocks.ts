@@ -1,6 +1,6 @@
 import type { ClusterMembers } from '../client/index.js';
 import { shellWord } from '../config/ownCommand.js';
-import { serverNames } from '../server/health/clusterSummary.js';
+import { serverNames } from '../health/clusterSummary.js';
 import { messageOf } from '../util/errors.js';
 import { BlockCalls } from './blockCalls.js';
 import { FIND_MS, findMembers } from './clusterArgument.js';

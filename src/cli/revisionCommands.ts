@@ -9,7 +9,7 @@ import {
   isConflict,
   isNotFound,
 } from '../client/index.js';
-import { treatOutputAs } from '../server/process/stdio.js';
+import { treatOutputAs } from '../process/stdio.js';
 import { messageOf } from '../util/errors.js';
 import { clientCommand, CommandError, EXIT, print, printJsonLines, warn, withClientOf } from './command.js';
 import { givenJsonOrLines } from './givenValues.js';

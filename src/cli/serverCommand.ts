@@ -16,13 +16,13 @@ import { blockedPortWarning } from '../server/dashboard/blockedPorts.js';
 import { addressOf } from '../wire/net/connections.js';
 import { programVersion } from '../server/setup.js';
 import { startServer } from '../server/start.js';
-import { treatOutputAs } from '../server/process/stdio.js';
+import { treatOutputAs } from '../process/stdio.js';
 import { EXIT, stopText } from './command.js';
 import { NodeLog } from '../server/health/nodeLog.js';
-import { printError } from '../server/process/journal.js';
-import { createLogger } from '../server/process/logger.js';
-import { onStopSignal } from '../server/process/signals.js';
-import { tuneV8 } from '../server/process/v8.js';
+import { printError } from '../process/journal.js';
+import { createLogger } from '../process/logger.js';
+import { onStopSignal } from '../process/signals.js';
+import { tuneV8 } from '../process/v8.js';
 
 /** A start that takes longer than this is logged once. */
 const SLOW_START_MS = 1_000;

@@ -12,8 +12,8 @@ import { addressOf } from '../wire/net/connections.js';
 import { cutOffText } from '../protocol/errors.js';
 import { largerHeapText } from '../protocol/memory.js';
 import { messageOf } from '../util/errors.js';
-import { serverNames } from '../server/health/clusterSummary.js';
-import { treatOutputAs } from '../server/process/stdio.js';
+import { serverNames } from '../health/clusterSummary.js';
+import { treatOutputAs } from '../process/stdio.js';
 import { CLUSTER_HELP, currentMembers, findMembers, FIND_MS, type FoundMembers } from './clusterArgument.js';
 import {
   addOutputFlags,

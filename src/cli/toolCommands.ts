@@ -9,7 +9,7 @@ import {
   raftPage,
   simulatorProgram,
 } from '../config/builtFiles.js';
-import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
+import { exitCodeOf, onStopSignal } from '../process/signals.js';
 import { CommandError, EXIT } from './command.js';
 
 export function chaosCommand(program: Command): void {

@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
 import type { JSX } from 'preact';
 import type { FaultAction, ServerView } from '../protocol/sample.js';
-import { serversToHeal } from '../server/health/healthStatus.js';
-import { summarize } from '../server/health/clusterSummary.js';
+import { serversToHeal } from '../health/healthStatus.js';
+import { summarize } from '../health/clusterSummary.js';
 import { Chaos } from './chaos.js';
 import { request } from './request.js';
 import { roleOf } from './roles.js';

@@ -8,7 +8,7 @@ import { startLeaderTasks } from './replica/leaderTasks.js';
 import { awaitTimestamps, drain } from './replica/gracefulShutdown.js';
 import { ServerMetrics } from './metrics/serverMetrics.js';
 import { assembleApis, type AssembledApis } from './assembly.js';
-import { descriptorLimit, sharesOf } from './process/descriptors.js';
+import { descriptorLimit, sharesOf } from '../process/descriptors.js';
 import { buildReplica, type Replica } from './replica/replica.js';
 import type { ServerSetup } from './setup.js';
 import { openStorage, type StateAndStorage } from './replica/storedState.js';

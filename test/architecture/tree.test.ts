@@ -9,8 +9,9 @@ const layers = [
   ['util'],
   ['raft', 'wire'],
   ['protocol', 'config'],
-  ['revert'],
+  ['revert', 'process'],
   ['node', 'client'],
+  ['health'],
   ['server', 'sync'],
   ['backup', 'certs', 'dashboard'],
   ['cli'],
@@ -18,7 +19,7 @@ const layers = [
 
 /** The same for the folders and files of `src/server`. */
 const serverLayers = [
-  ['setup', 'process', 'stateMachine'],
+  ['setup', 'stateMachine'],
   ['storage', 'revisions'],
   ['blocks', 'upgrade'],
   ['peers'],

@@ -7,7 +7,7 @@ import { SavedBlocks } from '../../src/backup/savedBlocks.js';
 import type { ServerAddress } from '../../src/config/clusterFile.js';
 import { MemoryBlockStore } from '../../src/server/blocks/blockStore.js';
 import { names, readConfiguration, votersOf } from '../../src/raft/membership/configuration.js';
-import { homesOf } from '../../src/server/blocks/placement.js';
+import { homesOf } from '../../src/protocol/placement.js';
 import { openDirectory } from '../../src/server/storage/dataDirectory.js';
 import {
   encodeAppend,

@@ -15,7 +15,7 @@ import { HostFaults } from '../../lab/cluster/hostFaults.js';
 import { mountSmallDisk, whyNoMounts } from '../../lab/cluster/mounts.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { keyOf } from '../../src/protocol/blocks.js';
-import { homesOf } from '../../src/server/blocks/placement.js';
+import { homesOf } from '../../src/protocol/placement.js';
 import { putBlock, runOn, statusAt } from '../support/blockRequests.js';
 
 const block = Buffer.alloc(100_000, 'kelp');

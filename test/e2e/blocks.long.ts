@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { packBlocks } from '../../src/protocol/blockBatches.js';
-import { placementOf } from '../../src/server/blocks/placement.js';
+import { placementOf } from '../../src/protocol/placement.js';
 import type { ParsedValue } from '../../src/wire/xmlrpc/index.js';
 import { FakeS3 } from '../support/fakeS3.js';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { placementOf } from '../../src/server/blocks/placement.js';
+import { placementOf } from '../../src/protocol/placement.js';
 import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { FakeS3 } from '../support/fakeS3.js';
 import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { DESCRIPTORS_MIN, sharesOf } from '../../src/server/process/descriptors.js';
+import { DESCRIPTORS_MIN, sharesOf } from '../../src/process/descriptors.js';
 
 /** A peer keeps at most this many connections to this server: an append, heartbeats, and what is late. */
 const OF_A_PEER = 8;

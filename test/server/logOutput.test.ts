@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { LogOutput, type LogSink } from '../../src/server/process/logger.js';
+import { LogOutput, type LogSink } from '../../src/process/logger.js';
 
 /** A sink that takes everything, nothing, or throws, as the test says. */
 class Reader implements LogSink {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { cachedDataVersionTag } from 'node:v8';
 import { expect } from 'chai';
-import { tuneV8 } from '../../src/server/process/v8.js';
+import { tuneV8 } from '../../src/process/v8.js';
 
 const program = fileURLToPath(new URL('v8Program.ts', import.meta.url));
 

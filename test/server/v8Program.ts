@@ -1,7 +1,7 @@
 /** Reports the size of V8's space for new objects, in MiB, after a burst of work, after a pause, and after another burst. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getHeapSnapshot, getHeapSpaceStatistics } from 'node:v8';
-import { tuneV8 } from '../../src/server/process/v8.js';
+import { tuneV8 } from '../../src/process/v8.js';
 
 const MIB = 2 ** 20;
 /** With less work V8 would have no reason to take more room than it should. */

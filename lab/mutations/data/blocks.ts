@@ -201,7 +201,7 @@ export const blockMutations: readonly Mutation[] = [
     title: 'one copy of a block is enough',
     source: ours,
     edits: [
-      { file: 'src/server/blocks/placement.ts', find: 'return majorityOf(servers);', replace: 'return 1;' },
+      { file: 'src/protocol/placement.ts', find: 'return majorityOf(servers);', replace: 'return 1;' },
     ],
   },
   {

@@ -1,8 +1,8 @@
 import type { Mutation } from '../mutation.js';
 
-const notes = 'src/server/health/notes.ts';
-const verdict = 'src/server/health/healthStatus.ts';
-const checkup = 'src/server/health/healthCheck.ts';
+const notes = 'src/health/notes.ts';
+const verdict = 'src/health/healthStatus.ts';
+const checkup = 'src/health/healthCheck.ts';
 
 function ours(id: string, title: string, file: string, find: string, replace: string): Mutation {
   return { id, title, source: 'ours', edits: [{ file, find, replace }] };
@@ -74,7 +74,7 @@ export const healthMutations: readonly Mutation[] = [
   ours(
     'v14',
     'only the new leader knows of a leadership transfer',
-    'src/server/replica/electionLog.ts',
+    'src/health/electionLog.ts',
     'term === this.handedOverTerm || ',
     '',
   ),

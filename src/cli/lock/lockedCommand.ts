@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import type { Lock } from '../../client/index.js';
 import { lockWatchdogProgram } from '../../config/builtFiles.js';
-import { exitCodeOf } from '../../server/process/signals.js';
+import { exitCodeOf } from '../../process/signals.js';
 import { messageOf } from '../../util/errors.js';
 import { CommandError, EXIT, warn } from '../command.js';
 import { nowMs } from './clock.js';

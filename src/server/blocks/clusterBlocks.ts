@@ -4,7 +4,7 @@ import { BlockStoreFullError } from './blockStore.js';
 import { isKey, keyOf } from '../../protocol/blocks.js';
 import type { CollectedStore } from './collectedStore.js';
 import { WorkLimit, TooMuchWorkError } from '../../util/concurrency.js';
-import { copiesIn, homesOf, placementOf, type Placement } from './placement.js';
+import { copiesIn, homesOf, placementOf, type Placement } from '../../protocol/placement.js';
 import { storeCopies } from './storeCopies.js';
 
 /** The maximum number of hashes in one request. */

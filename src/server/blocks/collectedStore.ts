@@ -9,7 +9,7 @@ import {
   type PutResult,
   type SweepResult,
 } from './blockStore.js';
-import { Failures } from './failures.js';
+import { Failures } from '../../util/failures.js';
 
 /** The number of blocks that are removed in one batch. */
 const BATCH = 500;

@@ -1,7 +1,7 @@
 import { FETCHING_BLOCKS } from '../../protocol/members.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
 import type { NodeId } from '../../raft/types.js';
-import { copiesIn, placementIn } from './placement.js';
+import { copiesIn, placementIn } from '../../protocol/placement.js';
 
 /** A server's answer to whether it has its blocks, and the index of the configuration that it went by. */
 export type BlockReport =

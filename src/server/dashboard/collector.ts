@@ -1,9 +1,9 @@
 import { addressOf } from '../../wire/net/connections.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
-import { CommitHistory } from '../health/commitHistory.js';
+import { CommitHistory } from '../../health/commitHistory.js';
 import { ChartPoints } from './chartPoints.js';
 import { KnownServer } from './knownServer.js';
-import { mergedElections } from '../replica/electionLog.js';
+import { mergedElections } from '../../health/electionLog.js';
 import type { LogTails } from './logTails.js';
 import { NoAnswerError } from '../peers/dashboardCalls.js';
 import {
@@ -14,7 +14,7 @@ import {
   type Point,
   type ServerSample,
 } from '../../protocol/sample.js';
-import { isLed, healthOfCluster } from '../health/healthStatus.js';
+import { isLed, healthOfCluster } from '../../health/healthStatus.js';
 
 /** Each step samples this server and polls at most one peer: two requests per second, whatever the cluster size. */
 export const STEP_MS = 500;

@@ -10,7 +10,7 @@ import type { BrowseService } from '../service/browseService.js';
 import { requireLevel } from '../service/permissions.js';
 import { ChaosRuns } from './chaosRuns.js';
 import { Collector } from './collector.js';
-import type { ElectionLog } from '../replica/electionLog.js';
+import type { ElectionLog } from '../../health/electionLog.js';
 import { DataRoutes } from './dataRoutes.js';
 import { FaultActions } from './faultActions.js';
 import { LogTails, shownLog } from './logTails.js';

@@ -1,4 +1,4 @@
-import { LOST_MS } from '../health/clusterSummary.js';
+import { LOST_MS } from '../../health/clusterSummary.js';
 import type {
   Election,
   Lag,
@@ -9,7 +9,7 @@ import type {
   CallReading,
   Readings,
 } from '../../protocol/sample.js';
-import type { CommitHistory } from '../health/commitHistory.js';
+import type { CommitHistory } from '../../health/commitHistory.js';
 
 /** Two readings that are further apart than this do not give a current rate. */
 const SPAN_MS_MAX = 15_000;

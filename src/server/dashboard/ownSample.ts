@@ -1,6 +1,6 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import { mismatchesOf } from '../../node/peerProblems.js';
-import type { ElectionLog } from '../replica/electionLog.js';
+import type { ElectionLog } from '../../health/electionLog.js';
 import type {
   AlertConditions,
   ConfigurationSample,

@@ -1,6 +1,6 @@
 import { isAtLeast, type AccessLevel } from '../../config/tokensFile.js';
 import { isGrantedAnywhere } from '../../util/grants.js';
-import { isLoopbackOnly } from '../process/listenAddresses.js';
+import { isLoopbackOnly } from '../../process/listenAddresses.js';
 import type { ReplicaBlocks } from '../replica/replicaBlocks.js';
 import type { AlertConditions } from '../../protocol/sample.js';
 import type { Replica } from '../replica/replica.js';

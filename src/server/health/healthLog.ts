@@ -4,7 +4,7 @@ import { isPlaceholder } from '../../config/placeholder.js';
 import { quorumOf, votersOf } from '../../raft/membership/configuration.js';
 import type { DiskLimit } from '../storage/diskLimit.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
-import { LOW_DISK_BYTES } from './clusterSummary.js';
+import { LOW_DISK_BYTES } from '../../health/clusterSummary.js';
 import { lookupOptions } from '../../wire/net/lookup.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 import { whyNotReady } from '../../node/readiness.js';

@@ -2,7 +2,7 @@ import { votersOf } from '../../raft/membership/configuration.js';
 import { openReplies, receivingBytes } from '../../wire/http/limits.js';
 import { requestMemory } from '../../wire/http/requestMemory.js';
 import type { Members } from '../peers/members.js';
-import { observeCollections } from '../process/heap.js';
+import { observeCollections } from '../../process/heap.js';
 import type { MemoryLimit } from '../replica/memoryLimit.js';
 import type { Replica } from '../replica/replica.js';
 import { CHECK_MS } from './healthLog.js';

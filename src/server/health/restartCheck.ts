@@ -15,7 +15,7 @@ import type { PeerProbes } from '../peers/peerProbes.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { FailedCall } from '../../protocol/sample.js';
 import { ownerOf } from '../storage/dataDirectory.js';
-import { RetriedCheck } from '../process/retriedCheck.js';
+import { RetriedCheck } from '../../process/retriedCheck.js';
 import type { ServerSetup } from '../setup.js';
 import { acknowledgedPathOf } from '../storage/directory.js';
 import { WriteAheadLog } from '../storage/writeAheadLog.js';

@@ -5,7 +5,7 @@ import type { ServerReply, ServerRequest } from '../../wire/http/message.js';
 import { noCallEvents, HttpCall } from '../../wire/http/httpCall.js';
 import { FastPath } from '../../wire/http/fastPath.js';
 import { handleXmlRpc } from '../../wire/xmlrpc/index.js';
-import { listenAddresses } from '../process/listenAddresses.js';
+import { listenAddresses } from '../../process/listenAddresses.js';
 import {
   ConnectionLimit,
   NO_CONNECTION_LIMITS,

@@ -1,6 +1,6 @@
 import type { PeerRequestHandler, Transport } from '../../node/transport.js';
 import type { NodeId, RequestMessage } from '../../raft/types.js';
-import type { ClusterReport } from './clusterReport.js';
+import type { ClusterReport } from '../../protocol/clusterReport.js';
 import type { Members } from './members.js';
 
 /** The pause between two rounds of questions. */

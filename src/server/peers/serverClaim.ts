@@ -4,7 +4,7 @@ import type { NodeId } from '../../raft/types.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
 import { XmlRpcClient } from '../../wire/xmlrpc/index.js';
-import { clusterReportIn, type ClusterReport } from './clusterReport.js';
+import { clusterReportIn, type ClusterReport } from '../../protocol/clusterReport.js';
 import { peerHeaders, type PeerAddress } from './peerClient.js';
 
 const ANSWER_MS = 1_000;

@@ -1,4 +1,4 @@
-import type { Heap } from '../process/heap.js';
+import type { Heap } from '../../process/heap.js';
 import type { MemoryAccount } from './memoryAccount.js';
 
 /** Shares of the usable heap: from `SHORT` on old versions must go, and from `FULL` until `ROOM` no data may be added. */

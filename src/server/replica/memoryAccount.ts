@@ -1,6 +1,6 @@
 import { CAPACITY_LEVEL } from '../../protocol/command.js';
 import type { MemorySample } from '../../protocol/sample.js';
-import type { Heap } from '../process/heap.js';
+import type { Heap } from '../../process/heap.js';
 import type { Footprint } from '../stateMachine/footprint.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 

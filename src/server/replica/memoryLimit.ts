@@ -3,7 +3,7 @@ import { StateLimit } from '../../node/stateLimit.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { MemorySample } from '../../protocol/sample.js';
 import type { MemoryReport } from '../peers/messageCodec.js';
-import type { Heap } from '../process/heap.js';
+import type { Heap } from '../../process/heap.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { BYTES_PER_CHAR_MAX } from '../stateMachine/stateMachine.js';
 import { excessOfHistory, freesSpace } from '../storage/diskLimit.js';

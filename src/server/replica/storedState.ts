@@ -10,7 +10,7 @@ import { MemoryStorage } from '../storage/storage.js';
 import type { Storage } from '../../node/storage.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { openDirectory, ownerOf } from '../storage/dataDirectory.js';
-import { processHeap } from '../process/heap.js';
+import { processHeap } from '../../process/heap.js';
 import { MemoryLimit } from './memoryLimit.js';
 import type { ServerSetup } from '../setup.js';
 

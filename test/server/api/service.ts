@@ -12,7 +12,7 @@ import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
 import { systemClock, systemDefer } from '../../../src/node/clock.js';
 import type { LeaderAddress } from '../../../src/protocol/errors.js';
 import { defaultOptions, type ServerOptions } from '../../../src/config/options.js';
-import { ElectionLog } from '../../../src/server/replica/electionLog.js';
+import { ElectionLog } from '../../../src/health/electionLog.js';
 import type { Replica } from '../../../src/server/replica/replica.js';
 import { LeaderRouter } from '../../../src/node/leaderRouter.js';
 import { TraceRing } from '../../../src/node/traceRing.js';

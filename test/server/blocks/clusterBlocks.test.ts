@@ -11,7 +11,7 @@ import {
   PeerUnavailableError,
   type BlockPeer,
 } from '../../../src/server/blocks/clusterBlocks.js';
-import { placementOf } from '../../../src/server/blocks/placement.js';
+import { placementOf } from '../../../src/protocol/placement.js';
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 
 const block = Buffer.from('kelp');

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { expect } from 'chai';
-import { placementOf } from '../../../src/server/blocks/placement.js';
+import { placementOf } from '../../../src/protocol/placement.js';
 
 const hashes = Array.from({ length: 3_000 }, (_, i) => createHash('sha256').update(`${i}`).digest('hex'));
 

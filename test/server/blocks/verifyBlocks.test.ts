@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { keyOf } from '../../../src/protocol/blocks.js';
-import { homesOf } from '../../../src/server/blocks/placement.js';
+import { homesOf } from '../../../src/protocol/placement.js';
 import { BlockCallError } from '../../../src/cli/blockCalls.js';
 import { type Verification, verifyBlocks } from '../../../src/cli/verifyBlocks.js';
 

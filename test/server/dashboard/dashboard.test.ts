@@ -11,7 +11,7 @@ import { Members } from '../../../src/server/peers/members.js';
 import { Dashboard } from '../../../src/server/dashboard/dashboard.js';
 import { BrowseService } from '../../../src/server/service/browseService.js';
 import type { FileBlocks, FolderPage, StoredRecord } from '../../../src/server/service/browseTypes.js';
-import { ElectionLog } from '../../../src/server/replica/electionLog.js';
+import { ElectionLog } from '../../../src/health/electionLog.js';
 import type { ChaosScenario, ClusterLogs, ClusterSample } from '../../../src/protocol/sample.js';
 import { closeListeners, listenerOf, listen } from '../listener/listeners.js';
 import { atLevelZero, Service } from '../api/service.js';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { latencyBetween, quantile, ratesBetween } from '../../../src/server/dashboard/knownServer.js';
-import { CommitHistory } from '../../../src/server/health/commitHistory.js';
+import { CommitHistory } from '../../../src/health/commitHistory.js';
 import { serverSample } from './samples.js';
 
 function reading(atMs: number, buckets: readonly number[], uptimeSeconds = 60) {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { RequestMessage } from '../../../src/raft/types.js';
 import { BootstrapGuard } from '../../../src/server/peers/bootstrapGuard.js';
-import type { ClusterReport } from '../../../src/server/peers/clusterReport.js';
+import type { ClusterReport } from '../../../src/protocol/clusterReport.js';
 import { membersOf } from '../../support/members.js';
 
 describe('the bootstrap guard of the empty server 1', () => {

@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { CAPACITY_LEVEL } from '../../../src/protocol/command.js';
 import { classifyRefusal } from '../../../src/protocol/errors.js';
 import { historiesAtRisk } from '../../../src/server/health/retentionRisk.js';
-import type { Heap } from '../../../src/server/process/heap.js';
+import type { Heap } from '../../../src/process/heap.js';
 import { historyCompactor } from '../../../src/server/replica/historyCompaction.js';
 import { MemoryLimit } from '../../../src/server/replica/memoryLimit.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';

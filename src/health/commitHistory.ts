@@ -1,4 +1,4 @@
-import type { Lag } from '../../protocol/sample.js';
+import type { Lag } from '../protocol/sample.js';
 
 /** The cluster's commit index at one time. */
 interface Commit {

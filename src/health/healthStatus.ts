@@ -1,4 +1,4 @@
-import { SLOW_LEARNER_FIX } from '../../node/peerProblems.js';
+import { SLOW_LEARNER_FIX } from '../node/peerProblems.js';
 import {
   summarize,
   hasLost,
@@ -13,7 +13,7 @@ import {
   type Sample,
 } from './clusterSummary.js';
 import { notesOf, warningsOf } from './notes.js';
-import type { ClusterElection, HealthStatus, ServerView } from '../../protocol/sample.js';
+import type { ClusterElection, HealthStatus, ServerView } from '../protocol/sample.js';
 
 /** An election takes less than this, unless something is wrong. */
 const ELECTION_MS = 5_000;

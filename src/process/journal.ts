@@ -1,5 +1,5 @@
 import { fstatSync } from 'node:fs';
-import { terminalLines } from '../../config/savedText.js';
+import { terminalLines } from '../config/savedText.js';
 
 /** The syslog priority for a level of the log: 30 is info, 40 a warning, 50 an error. */
 const PRIORITIES: Readonly<Record<number, number>> = { 10: 7, 20: 7, 30: 6, 40: 4, 50: 3, 60: 2 };

@@ -1,6 +1,6 @@
 // Which servers keep which block.
-import { majorityOf } from '../../raft/config.js';
-import type { ConfigurationRecord } from '../../raft/membership/configuration.js';
+import { majorityOf } from '../raft/config.js';
+import type { ConfigurationRecord } from '../raft/membership/configuration.js';
 
 /** The servers on which blocks are placed. */
 export interface Placement {

@@ -1,9 +1,9 @@
 import { constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { type Logger, pino } from 'pino';
-import type { ServerOptions } from '../../config/options.js';
-import { terminalLines } from '../../config/savedText.js';
-import type { NodeId } from '../../raft/types.js';
+import type { ServerOptions } from '../config/options.js';
+import { terminalLines } from '../config/savedText.js';
+import type { NodeId } from '../raft/types.js';
 import { withPriority } from './journal.js';
 
 /**

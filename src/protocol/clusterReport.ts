@@ -1,5 +1,5 @@
-import type { NodeId } from '../../raft/types.js';
-import type { ParsedValue } from '../../wire/xmlrpc/index.js';
+import type { NodeId } from '../raft/types.js';
+import type { ParsedValue } from '../wire/xmlrpc/index.js';
 
 /** What the status of a server says about its cluster. Unlike a `ServerClaim`, earlier releases provide it too. */
 export interface ClusterReport {

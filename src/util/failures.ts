@@ -1,4 +1,4 @@
-import { messageOf } from '../../util/errors.js';
+import { messageOf } from './errors.js';
 
 /** After this many consecutive failures, the whole store is assumed to be failing. */
 const IN_A_ROW_MAX = 32;

@@ -1,5 +1,5 @@
-import { majorityOf } from '../../raft/config.js';
-import type { ConfigurationSample, ServerView } from '../../protocol/sample.js';
+import { majorityOf } from '../raft/config.js';
+import type { ConfigurationSample, ServerView } from '../protocol/sample.js';
 
 /** A disk with less free space than this is nearly full. */
 export const LOW_DISK_BYTES = 512 * 1024 * 1024;

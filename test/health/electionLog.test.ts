@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { ElectionLog, ELECTIONS_MAX, mergedElections } from '../../../src/server/replica/electionLog.js';
+import { ElectionLog, ELECTIONS_MAX, mergedElections } from '../../src/health/electionLog.js';
 
 describe('dashboard: elections', () => {
   let now: number;

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
-import { serversToHeal, healthOfCluster, healthOfServer } from '../../../src/server/health/healthStatus.js';
+import { serversToHeal, healthOfCluster, healthOfServer } from '../../src/health/healthStatus.js';
 import type {
   ClusterElection,
   AlertConditions,
   ServerView,
   HealthStatus,
-} from '../../../src/protocol/sample.js';
-import { crashed, fiveServers, gone, viewOf } from '../dashboard/samples.js';
+} from '../../src/protocol/sample.js';
+import { crashed, fiveServers, gone, viewOf } from '../server/dashboard/samples.js';
 
 function verdict(servers: readonly ServerView[], leaderlessMs: number | null = null): HealthStatus {
   return healthOfCluster({ servers, elections: [], leaderlessMs });

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { HealthCheck, type SampleAnswer } from '../../../src/server/health/healthCheck.js';
-import type { ServerSample } from '../../../src/protocol/sample.js';
-import { serverSample } from '../dashboard/samples.js';
+import { HealthCheck, type SampleAnswer } from '../../src/health/healthCheck.js';
+import type { ServerSample } from '../../src/protocol/sample.js';
+import { serverSample } from '../server/dashboard/samples.js';
 
 interface Round {
   /** The last entry of the leader, which server 1 has, too. */

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import type { ClusterMember } from '../../../src/protocol/members.js';
-import { healthOfCluster } from '../../../src/server/health/healthStatus.js';
-import type { HealthStatus, ServerView } from '../../../src/protocol/sample.js';
-import { viewOf } from '../dashboard/samples.js';
+import type { ClusterMember } from '../../src/protocol/members.js';
+import { healthOfCluster } from '../../src/health/healthStatus.js';
+import type { HealthStatus, ServerView } from '../../src/protocol/sample.js';
+import { viewOf } from '../server/dashboard/samples.js';
 
 type Told = Partial<NonNullable<ServerView['sample']>>;
 

@@ -1,5 +1,5 @@
-import type { RoleChange, CampaignCause, TraceRecord } from '../../raft/output.js';
-import type { ClusterElection, Election, RecentElection } from '../../protocol/sample.js';
+import type { RoleChange, CampaignCause, TraceRecord } from '../raft/output.js';
+import type { ClusterElection, Election, RecentElection } from '../protocol/sample.js';
 
 /** Limit on the elections that a server remembers and that the dashboard lists. */
 export const ELECTIONS_MAX = 50;

@@ -1,6 +1,6 @@
 import { summarize, type Sample } from './clusterSummary.js';
-import { mergedElections } from '../replica/electionLog.js';
-import type { HealthStatus, ServerSample, ServerView } from '../../protocol/sample.js';
+import { mergedElections } from './electionLog.js';
+import type { HealthStatus, ServerSample, ServerView } from '../protocol/sample.js';
 import { CommitHistory } from './commitHistory.js';
 import { healthOfCluster, healthOfServer, type Evidence } from './healthStatus.js';
 

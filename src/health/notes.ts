@@ -1,4 +1,4 @@
-import { slowDiskText } from '../../node/peerProblems.js';
+import { slowDiskText } from '../node/peerProblems.js';
 import {
   hasLost,
   hearEachOther,
@@ -11,9 +11,9 @@ import {
   type ClusterSummary,
   type Sample,
 } from './clusterSummary.js';
-import { RECENT_MINUTES } from '../replica/electionLog.js';
-import { largerHeapText, toMiB } from '../../protocol/memory.js';
-import type { ClusterElection, ServerView } from '../../protocol/sample.js';
+import { RECENT_MINUTES } from './electionLog.js';
+import { largerHeapText, toMiB } from '../protocol/memory.js';
+import type { ClusterElection, ServerView } from '../protocol/sample.js';
 
 /** A follower is reported as lagging from either of these thresholds on. */
 const LAG_ENTRIES = 1_000;
