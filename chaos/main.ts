@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { counted } from '../src/util/format.js';
 import { disableDebuggerSignal } from '../src/process/signals.js';
 import { dateText } from './format.js';
-import { findCluster } from '../src/cli/clusterArgument.js';
+import { findCluster } from '../src/cli/shared/clusterArgument.js';
 import { parseServerAddresses } from '../src/client/cluster/addresses.js';
 import { ClientError } from '../src/client/cluster/errors.js';
 import { credentialsOf } from '../src/client/cluster/credentials.js';

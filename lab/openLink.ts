@@ -1,5 +1,5 @@
 // The program behind `surfstore sim --open LINK`.
-import { CommandError, EXIT } from '../src/cli/command.js';
+import { CommandError, EXIT } from '../src/cli/shared/command.js';
 import { messageOf } from '../src/util/errors.js';
 import { History } from './playground/history.js';
 import { readLink } from './playground/permalink.js';

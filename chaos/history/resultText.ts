@@ -1,5 +1,5 @@
 import type { CheckResult } from '../../lab/runRecord.js';
-import { coloured } from '../../src/cli/table.js';
+import { coloured } from '../../src/cli/shared/table.js';
 import { escaped } from '../../src/config/savedText.js';
 import { shortened } from '../report/words.js';
 

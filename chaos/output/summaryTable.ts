@@ -1,4 +1,4 @@
-import { coloured, table, wrapped } from '../../src/cli/table.js';
+import { coloured, table, wrapped } from '../../src/cli/shared/table.js';
 import { statusOf, statusWords, type CheckResult, type RunRecord } from '../../lab/runRecord.js';
 
 const DETAILS_MAX = 12;

@@ -5,7 +5,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { FileContents } from '../../src/cli/fileContents.js';
+import { FileContents } from '../../src/cli/shared/fileContents.js';
 import { MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { revertStore } from '../../src/client/api/revertStore.js';
 import { type ClusterConfig, readClusterFile } from '../../src/config/clusterFile.js';

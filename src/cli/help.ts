@@ -1,6 +1,6 @@
 // The layout of --help: groups, summaries and examples.
 import type { Command } from 'commander';
-import { CLUSTER_HELP, CLUSTER_VARIABLE } from './clusterArgument.js';
+import { CLUSTER_HELP, CLUSTER_VARIABLE } from './shared/clusterArgument.js';
 import { pathOf } from './surfstoreCommand.js';
 
 const COLUMNS_MAX = 100;

@@ -1,5 +1,5 @@
 import { Command, type ErrorOptions, type ParseOptionsResult } from 'commander';
-import { mayBeCluster, withDefaultCluster } from './clusterArgument.js';
+import { mayBeCluster, withDefaultCluster } from './shared/clusterArgument.js';
 
 /** The commands that users mean when they type those of similar programs. Commander suggests only by spelling. */
 const MEANT: Readonly<Record<string, readonly string[]>> = {

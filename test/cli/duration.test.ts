@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from 'commander';
 import { expect } from 'chai';
-import { parseAge } from '../../src/cli/age.js';
-import { parseDuration } from '../../src/cli/command.js';
+import { parseAge } from '../../src/cli/shared/age.js';
+import { parseDuration } from '../../src/cli/shared/command.js';
 
 describe('command line: an age', () => {
   it('has units from seconds to years, whose months and years are never too short', () => {

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { CommandError, EXIT } from '../../src/cli/command.js';
-import { givenHashes, givenItem, givenValue } from '../../src/cli/givenValues.js';
+import { CommandError, EXIT } from '../../src/cli/shared/command.js';
+import { givenHashes, givenItem, givenValue } from '../../src/cli/shared/givenValues.js';
 
 const json = { json: true };
 

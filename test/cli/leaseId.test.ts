@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { parseLeaseId } from '../../src/cli/leaseCommand.js';
+import { parseLeaseId } from '../../src/cli/data/leaseCommand.js';
 
 describe('command line: a lease id', () => {
   for (const [text, id] of [

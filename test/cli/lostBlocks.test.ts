@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { verifiedText } from '../../src/cli/blocksCommand.js';
-import { blocksIn } from '../../src/cli/folderBlocks.js';
-import type { Verification, VerifyOptions } from '../../src/cli/verifyBlocks.js';
+import { verifiedText } from '../../src/cli/operate/blocksCommand.js';
+import { blocksIn } from '../../src/cli/operate/folderBlocks.js';
+import type { Verification, VerifyOptions } from '../../src/cli/operate/verifyBlocks.js';
 import { NodeFileSystem } from '../../src/sync/folder/nodeFileSystem.js';
 import { SyncState } from '../../src/sync/folder/state.js';
 

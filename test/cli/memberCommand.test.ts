@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { ClusterMember, ClusterMembers, ServerStatus } from '../../src/client/index.js';
-import { clusterFileOf, membersTable } from '../../src/cli/memberOutput.js';
-import { waitForVoters } from '../../src/cli/memberWaits.js';
+import { clusterFileOf, membersTable } from '../../src/cli/operate/memberOutput.js';
+import { waitForVoters } from '../../src/cli/operate/memberWaits.js';
 import { parseClusterFile } from '../../src/config/clusterFile.js';
 import { withoutPlaceholders } from '../../src/config/placeholder.js';
 import { messageOf } from '../../src/util/errors.js';

@@ -1,7 +1,7 @@
 import { mock } from 'node:test';
 import { expect } from 'chai';
 import { InvalidArgumentError } from 'commander';
-import { parseMoment } from '../../src/cli/moment.js';
+import { parseMoment } from '../../src/cli/shared/moment.js';
 
 describe('a moment on the command line', () => {
   for (const [text, moment] of [

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from 'commander';
 import { expect } from 'chai';
-import { addServerFlags, serverOptionsFrom } from '../../src/cli/serverCommand.js';
+import { addServerFlags, serverOptionsFrom } from '../../src/cli/run/serverCommand.js';
 import { ConfigError } from '../../src/config/clusterFile.js';
 import { serverFlags } from '../../src/config/flags.js';
 import { defaultOptions, type ServerOptions } from '../../src/config/options.js';

@@ -7,7 +7,7 @@ import {
   viewCluster,
   waitForLeader,
   type ServerAnswer,
-} from '../../src/cli/statusCommand.js';
+} from '../../src/cli/operate/statusCommand.js';
 import { XmlRpcFault, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { ScriptedCluster, type Reply } from '../client/cluster.js';
 

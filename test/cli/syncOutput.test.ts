@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { textReport } from '../../src/cli/syncOutput.js';
+import { textReport } from '../../src/cli/data/syncOutput.js';
 import type { SyncOperation } from '../../src/sync/plan/plan.js';
 
 const upload = (name: string): SyncOperation => ({ kind: 'upload', name, version: 1, content: [] });

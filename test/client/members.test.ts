@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { discoverServers } from '../../src/client/cluster/discovery.js';
 import { isUnsupported, SurfStoreClient, type ServerInfo } from '../../src/client/index.js';
 import { MemberTracker } from '../../src/client/cluster/memberTracker.js';
-import { currentMembers } from '../../src/cli/clusterArgument.js';
+import { currentMembers } from '../../src/cli/shared/clusterArgument.js';
 import { changeRefusals, leaderHint } from '../../src/protocol/errors.js';
 import { MEMBERS_HEADER } from '../../src/protocol/members.js';
 import { HttpCall, noCallEvents } from '../../src/wire/http/httpCall.js';

@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path';
 const programs = {
   client: 'src/client/index.ts',
   surfstore: 'src/cli/main.ts',
-  watchdog: 'src/cli/lock/watchdogMain.ts',
+  watchdog: 'src/cli/data/lock/watchdogMain.ts',
 };
 
 /**

@@ -24,8 +24,8 @@ export function faultLines(): string[] {
 
 /** The programs whose exit codes are in a table of their source. */
 const exits = [
-  ['surfstore', 'src/cli/command.ts', 'EXIT'],
-  ['surfstore sync', 'src/cli/syncCommand.ts', 'SYNC_EXIT'],
+  ['surfstore', 'src/cli/shared/command.ts', 'EXIT'],
+  ['surfstore sync', 'src/cli/data/syncCommand.ts', 'SYNC_EXIT'],
   ['surfstore check-history', 'chaos/history/main.ts', 'EXIT'],
   ['chaos', 'chaos/main.ts', 'EXIT'],
   ['grade', 'chaos/grade/main.ts', 'EXIT'],
@@ -57,7 +57,7 @@ export function wordLines(): string[] {
 
 /** Variables of the environment that a user sets, with the source that reads each. */
 const variables = [
-  ['NO_COLOR', 'src/cli/table.ts'],
+  ['NO_COLOR', 'src/cli/shared/table.ts'],
   ['AWS_ACCESS_KEY_ID', 'src/config/bucketLocation.ts'],
   ['AWS_SECRET_ACCESS_KEY', 'src/config/bucketLocation.ts'],
   ['AWS_REGION', 'src/config/bucketLocation.ts'],

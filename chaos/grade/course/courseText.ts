@@ -1,6 +1,6 @@
 import stringWidth from 'string-width';
 import { seconds } from '../../format.js';
-import { table, wrapped } from '../../../src/cli/table.js';
+import { table, wrapped } from '../../../src/cli/shared/table.js';
 import { escaped } from '../../../src/config/savedText.js';
 import { counted } from '../../../src/util/format.js';
 import { doubtOf, pointsText, release, startFailureOf, wasGraded, type GradeResult } from '../result.js';

@@ -1,5 +1,5 @@
 import { seconds } from '../../format.js';
-import { coloured, wrapped } from '../../../src/cli/table.js';
+import { coloured, wrapped } from '../../../src/cli/shared/table.js';
 import type { Assertion } from '../assertions/assertion.js';
 import type { GradingListener } from '../gradingRun.js';
 import {

@@ -10,7 +10,7 @@ export const contractMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/cli/serverCommand.ts',
+        file: 'src/cli/run/serverCommand.ts',
         find: 'const option = optionOf(spellingOf(name), flag);',
         replace:
           "if (name === 'checkQuorum') continue;\n    const option = optionOf(spellingOf(name), flag);",

@@ -1,5 +1,5 @@
-import { BlockCallError } from '../../../src/cli/blockCalls.js';
-import { collectGarbage } from '../../../src/cli/verifyBlocks.js';
+import { BlockCallError } from '../../../src/cli/operate/blockCalls.js';
+import { collectGarbage } from '../../../src/cli/operate/verifyBlocks.js';
 import type { Prng } from '../prng.js';
 import { SimHost, type VirtualTime } from '../simHost.js';
 import type { SimBlocks } from './simBlocks.js';

@@ -7,7 +7,7 @@ import { HttpBlocks, StoreRefusal } from '../../../src/client/cluster/httpBlocks
 import { HttpBlockPeer } from '../../../src/server/peers/blockPeer.js';
 import { closePeerClients, peerClient } from '../../support/peerClients.js';
 import { keyOf } from '../../../src/protocol/blocks.js';
-import { BlockCalls } from '../../../src/cli/blockCalls.js';
+import { BlockCalls } from '../../../src/cli/operate/blockCalls.js';
 import type { ServerInfo } from '../../../src/client/index.js';
 import { SilenceWatch, type SilenceLimit } from '../../../src/wire/net/silence.js';
 import { Limiter } from '../../../src/sync/remote/blockTransport.js';

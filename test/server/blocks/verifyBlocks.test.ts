@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { keyOf } from '../../../src/protocol/blocks.js';
 import { homesOf } from '../../../src/protocol/placement.js';
-import { BlockCallError } from '../../../src/cli/blockCalls.js';
-import { type Verification, verifyBlocks } from '../../../src/cli/verifyBlocks.js';
+import { BlockCallError } from '../../../src/cli/operate/blockCalls.js';
+import { type Verification, verifyBlocks } from '../../../src/cli/operate/verifyBlocks.js';
 
 const ids = [0, 1, 2];
 const servers = ids.map((id) => ({ id, host: '', port: 0, label: '' }));

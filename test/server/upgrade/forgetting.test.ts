@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { levelNotes } from '../../../src/cli/levelNotes.js';
+import { levelNotes } from '../../../src/cli/operate/levelNotes.js';
 import type { ServerStatus } from '../../../src/client/index.js';
 import { asStatus } from '../../../src/client/cluster/values.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';

@@ -1,0 +1,130 @@
+// Commands for the content of one file: put, cat and rm.
+import { open } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { InvalidArgumentError, type Command } from 'commander';
+import { FILE_BYTES_MAX, splitContent } from '../../client/api/contents.js';
+import { type Moment, SurfStoreClient } from '../../client/index.js';
+import { codeOf, messageOf } from '../../util/errors.js';
+import { counted } from '../../util/format.js';
+import { standardInput, treatOutputAs } from '../../process/stdio.js';
+import { carried } from './clientCommands.js';
+import {
+  clientCommand,
+  CommandError,
+  EXIT,
+  print,
+  printBytes,
+  terminalText,
+  withClientOf,
+} from '../shared/command.js';
+import { FileContents } from '../shared/fileContents.js';
+import { noSuchFile } from '../shared/hints.js';
+import { atOption, missingAt } from '../shared/moment.js';
+import { withProgress } from '../shared/progress.js';
+
+interface Flags {
+  readonly timeout: number;
+  readonly at?: Moment;
+}
+
+/** What `put` reads. */
+interface Source {
+  readonly chunks: AsyncIterable<Buffer>;
+  /** 0 if unknown, as for a pipe. */
+  readonly size: number;
+}
+
+export function contentCommands(program: Command): void {
+  clientCommand(program, 'put', 'store the content of a file, replacing any stored file of that name')
+    .argument('<file>', 'the file to read; - is stdin')
+    .argument('[name]', 'its name in the store (default: the last part of its path)', fileName)
+    .action(async (config: string, path: string, given: string | undefined, { timeout }: Flags) => {
+      if (path === '-' && given === undefined)
+        throw new CommandError('stdin has no name: give the name to store it under after the -', EXIT.usage);
+      const source = await sourceAt(path);
+      await withContents(config, timeout, (contents) => put(contents, given ?? basename(path), source));
+    });
+  clientCommand(program, 'cat', 'print the content of a file, verified against its hashes')
+    .argument('<name>', 'file name', fileName)
+    .addOption(atOption())
+    .action((config: string, name: string, { timeout, at }: Flags) =>
+      withContents(config, timeout, (contents) => cat(contents, name, at)),
+    );
+  clientCommand(program, 'rm', 'delete a file')
+    .argument('<name>', 'file name', fileName)
+    .action((config: string, name: string, { timeout }: Flags) =>
+      withContents(config, timeout, async (contents) => {
+        if (!(await contents.delete(name))) throw await noSuchFile(contents.cluster, name, 'delete');
+      }),
+    );
+}
+
+export function fileName(text: string): string {
+  if (text === '') throw new InvalidArgumentError('A file name cannot be empty.');
+  return carried(text);
+}
+
+export function withContents(
+  config: string,
+  timeoutMs: number,
+  action: (contents: FileContents) => Promise<void>,
+): Promise<void> {
+  return withClientOf(SurfStoreClient, config, timeoutMs, async (session) => {
+    const contents = new FileContents(session, timeoutMs);
+    try {
+      await action(contents);
+    } finally {
+      contents.close();
+    }
+  });
+}
+
+async function sourceAt(path: string): Promise<Source> {
+  if (path === '-') return { chunks: standardInput(), size: 0 };
+  const file = await open(path).catch((error: unknown) => {
+    const reason =
+      codeOf(error) === 'ENOENT'
+        ? 'there is no such file: give the path of a local file, or use kv set to store a value under a key'
+        : `cannot be read (${messageOf(error)})`;
+    throw new CommandError(`${path}: ${reason}`, EXIT.usage);
+  });
+  const status = await file.stat();
+  if (!status.isDirectory()) return { chunks: file.createReadStream(), size: status.size };
+  await file.close();
+  throw new CommandError(`${path} is a directory: use sync --tree to store a whole folder`, EXIT.usage);
+}
+
+async function put(contents: FileContents, name: string, { chunks, size }: Source): Promise<void> {
+  if (size > FILE_BYTES_MAX)
+    throw new CommandError(`a file can have at most ${FILE_BYTES_MAX} bytes: split it`, EXIT.usage);
+  const tooLong = (bytesMax: number): string =>
+    `at most ${bytesMax} bytes can be read from a pipe: store a file`;
+  let bytes = 0;
+  const version = await withProgress('storing', 'bytes', (progress) => {
+    async function* blocks(): AsyncIterable<Buffer> {
+      for await (const block of splitContent(readInput(chunks), size, tooLong)) {
+        bytes += block.length;
+        progress(bytes, size);
+        yield block;
+      }
+    }
+    return contents.write(name, blocks());
+  });
+  print(`stored ${terminalText(name)}: version ${version}, ${counted(bytes, 'byte')}`);
+}
+
+async function* readInput(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
+  try {
+    yield* chunks;
+  } catch (error) {
+    throw new CommandError(`the input cannot be read (${messageOf(error)}); nothing was stored`);
+  }
+}
+
+async function cat(contents: FileContents, name: string, at: Moment | undefined): Promise<void> {
+  const blocks = await contents.read(name, at);
+  if (blocks === undefined)
+    throw at === undefined ? await noSuchFile(contents.cluster, name, 'get') : missingAt('files', name, at);
+  treatOutputAs('stream');
+  await printBytes(blocks);
+}

@@ -1,0 +1,159 @@
+import { spawn, type ChildProcess } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isatty } from 'node:tty';
+import type { Lock } from '../../../client/index.js';
+import { lockWatchdogProgram } from '../../../config/builtFiles.js';
+import { exitCodeOf } from '../../../process/signals.js';
+import { messageOf } from '../../../util/errors.js';
+import { CommandError, EXIT, warn } from '../../shared/command.js';
+import { nowMs } from './clock.js';
+import { CommandProcesses, statusOf, type CommandScope } from './commandProcesses.js';
+import { inheritedDescriptors } from './inheritedDescriptors.js';
+import { JobProbe } from './jobProbe.js';
+import type { WatchdogOrder } from './watchdogMain.js';
+
+/** After the lock is lost, the command has at most this long to end on SIGTERM before it is killed. */
+const GRACE_MS = 2_000;
+/** SIGKILL is sent this long before the key can expire, which allows for a late timer. */
+const KILL_MARGIN_MS = 100;
+/** The watchdog acts this much later, so that this process knows why the command has ended. */
+const WATCHDOG_DELAY_MS = 10;
+const POLL_MS = 50;
+
+/**
+ * A command that runs only while a lock is held. With a terminal it belongs to the same job as this process, as under
+ * `flock`, because Node can give it a process group only with a session that has no terminal. Otherwise it is detached.
+ */
+export class LockedCommand {
+  /** Whether Ctrl-C has ended the command. */
+  wasInterrupted = false;
+  private killAtMs = Infinity;
+  private scope: CommandScope | undefined;
+  private processes: CommandProcesses | undefined;
+  private watchdog: ChildProcess | undefined;
+  private probe: JobProbe | undefined;
+  private lastStop: { readonly signal: NodeJS.Signals; readonly isOfJob: Promise<boolean> } | undefined;
+
+  constructor(private readonly words: readonly string[]) {}
+
+  /** Sets the time within which the command must have ended, unless this is called again. */
+  limitTo(leftMs: number): void {
+    this.killAtMs = nowMs() + leftMs - KILL_MARGIN_MS;
+    this.instructWatchdog();
+  }
+
+  /** Forwards a request to stop. */
+  stop(signal: NodeJS.Signals): void {
+    this.lastStop = { signal, isOfJob: this.forward(signal) };
+  }
+
+  /**
+   * @returns the exit code, as a shell would report it
+   * @throws CommandError if the command cannot be started, or the lock is lost while it runs
+   */
+  async run({ revision, signal: lost }: Lock): Promise<number> {
+    lost.addEventListener('abort', this.terminate);
+    try {
+      const [code, signal] = await this.start(revision).catch((error: unknown) => {
+        throw new CommandError(`cannot run ${this.words[0] ?? ''}: ${messageOf(error)}`, EXIT.usage);
+      });
+      this.wasInterrupted = (await this.lastStop?.isOfJob) === true && signal === 'SIGINT';
+      if (this.lastStop !== undefined) await this.awaitChildren(this.lastStop.signal, lost);
+      if (!lost.aborted && nowMs() < this.killAtMs)
+        return signal === null ? (code ?? EXIT.failure) : exitCodeOf(signal);
+      this.processes?.kill();
+      const reason = lost.aborted ? messageOf(lost.reason) : 'the lock is lost: it was not renewed in time';
+      throw new CommandError(`${reason}; the command was ended`);
+    } finally {
+      this.watchdog?.kill('SIGKILL');
+      this.probe?.close();
+      [this.processes, this.watchdog, this.probe] = [undefined, undefined, undefined];
+    }
+  }
+
+  /** Resolves when the command exits. */
+  private async start(revision: number): Promise<[number | null, NodeJS.Signals | null]> {
+    const own = statusOf(process.pid);
+    const isDetached = !isatty(0) && own?.hasTerminal !== true;
+    process.on('SIGQUIT', () => this.stop('SIGQUIT'));
+    for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => void this.forward(signal));
+    if (isDetached) process.once('SIGTSTP', this.suspend);
+    else this.probe = new JobProbe();
+    this.watchdog = startWatchdog();
+
+    const [program = '', ...args] = this.words;
+    const marker = randomUUID();
+    // Under nested locks, a command keeps the markers of all of them.
+    const markers = `${process.env['SURFSTORE_LOCKS'] ?? ''} ${marker}`.trim();
+    const env = { ...process.env, SURFSTORE_REVISION: String(revision), SURFSTORE_LOCKS: markers };
+    this.scope = { isDetached, marker, session: own?.session };
+    this.instructWatchdog();
+    const child = spawn(program, args, { stdio: inheritedDescriptors(), env, detached: isDetached });
+    const { pid } = child;
+    if (pid !== undefined) {
+      const session = own && (isDetached ? pid : own.session);
+      this.scope = { pid, isDetached, marker, session, identity: statusOf(pid)?.identity };
+      this.processes = new CommandProcesses(this.scope);
+      this.instructWatchdog();
+    }
+    return (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
+  }
+
+  private instructWatchdog(): void {
+    if (this.scope === undefined) return;
+    const order: WatchdogOrder = { scope: this.scope, killAtMs: this.killAtMs + WATCHDOG_DELAY_MS };
+    this.watchdog?.stdin?.write(`${JSON.stringify(order)}\n`);
+  }
+
+  /** Resolves to whether the signal went to a job that the command belongs to. */
+  private async forward(signal: NodeJS.Signals): Promise<boolean> {
+    const isOfJob = (await this.probe?.hasReceived(signal)) ?? false;
+    this.processes?.signal(signal, isOfJob);
+    return isOfJob;
+  }
+
+  /** A shell dies of a signal at once, while its children may still be finishing their work under the lock. */
+  private async awaitChildren(signal: NodeJS.Signals, lost: AbortSignal): Promise<void> {
+    for (let polls = 0; !lost.aborted && this.processes?.areRunning === true; polls += 1) {
+      if (polls === GRACE_MS / POLL_MS) {
+        warn('the command has ended; the lock is held until its children have ended too');
+        // A shell makes its background processes ignore these two.
+        if (signal === 'SIGINT' || signal === 'SIGQUIT') this.processes.signal('SIGTERM');
+      }
+      await sleep(POLL_MS);
+    }
+  }
+
+  private readonly terminate = (): void => {
+    this.processes?.signal('SIGTERM');
+    const graceMs = Math.max(0, Math.min(GRACE_MS, this.killAtMs - nowMs()));
+    setTimeout(() => this.processes?.kill(), graceMs).unref();
+  };
+
+  /** The group of a detached command is orphaned, and so ignores SIGTSTP. */
+  private readonly suspend = (): void => {
+    this.processes?.signal('SIGSTOP');
+    // Without a listener the signal stops this process, and the call returns when it is continued.
+    process.kill(process.pid, 'SIGTSTP');
+    process.once('SIGTSTP', this.suspend);
+    if (nowMs() < this.killAtMs) this.processes?.signal('SIGCONT');
+  };
+}
+
+/** The watchdog has its own session, so that no signal to the job reaches it. */
+function startWatchdog(): ChildProcess {
+  const env = { ...process.env, NODE_OPTIONS: '' };
+  const child = spawn(process.execPath, [lockWatchdogProgram], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    env,
+    detached: true,
+  });
+  const report = (): void => {
+    if (!child.killed)
+      warn('the watchdog has ended; if this process is killed, the command will continue without the lock');
+  };
+  child.stdin.on('error', () => undefined);
+  return child.on('error', report).once('exit', report);
+}

@@ -1,0 +1,130 @@
+import type { Command } from 'commander';
+import { moveFile } from '../../client/api/move.js';
+import {
+  MetadataClient,
+  type JsonValue,
+  type Step,
+  type TransactionOptions,
+  type WatchBatch,
+  isConflict,
+  isNotFound,
+} from '../../client/index.js';
+import { treatOutputAs } from '../../process/stdio.js';
+import { messageOf } from '../../util/errors.js';
+import {
+  clientCommand,
+  CommandError,
+  EXIT,
+  print,
+  printJsonLines,
+  warn,
+  withClientOf,
+} from '../shared/command.js';
+import { givenJsonOrLines } from '../shared/givenValues.js';
+
+interface WatchFlags {
+  readonly timeout: number;
+  readonly keys?: boolean;
+  readonly cursor?: string;
+  readonly everyChange?: boolean;
+  readonly binaryNames?: boolean;
+}
+
+export function revisionCommands(program: Command): void {
+  clientCommand(program, 'watch', 'list files or keys, and then print each change, as JSON lines')
+    .argument('[prefix]', 'only names that begin with this', '')
+    .option('--keys', 'watch keys instead of files')
+    .option('--cursor <cursor>', 'continue after this cursor, instead of listing')
+    .option('--every-change', 'skip no intermediate value, and fail if the history no longer has a change')
+    .option('--binary-names', 'include the keys whose names are not valid UTF-8')
+    .action(
+      (
+        config: string,
+        prefix: string,
+        { timeout, keys = false, cursor, everyChange, binaryNames }: WatchFlags,
+      ) =>
+        withMetadataClient(config, timeout, async (client) => {
+          treatOutputAs('stream');
+          // A watch waits through outages, so a cluster that is down from the start is reported beforehand.
+          await client.getRecords({});
+          for await (const batch of client.watch({
+            of: keys ? 'keys' : 'files',
+            prefix,
+            cursor,
+            everyChange,
+            binaryNames,
+          })) {
+            if (!keys && prefix !== '' && batch.isReset && batch.records.length === 0)
+              warn(
+                `watching files, of which none begins with ${JSON.stringify(prefix)} yet; to watch keys, add --keys`,
+              );
+            await printBatch(batch);
+          }
+        }),
+    );
+  clientCommand(program, 'transact', 'change several files and keys at once, if their revisions match')
+    .requiredOption(
+      '--file <file>',
+      'JSON: a list of steps, a step on each line, or {"steps": [...]}; - is stdin',
+    )
+    .action(async (config: string, flags: { timeout: number; file: string }) => {
+      const {
+        steps,
+        timeout_ms: timeout = flags.timeout,
+        ...options
+      } = transactionIn(await givenJsonOrLines(flags.file, config));
+      await withMetadataClient(config, timeout, async (client) => {
+        const outcome = await client.transact(steps, options);
+        print(JSON.stringify(outcome));
+        if (!outcome.applied)
+          throw new CommandError(`the condition of step ${outcome.failed} has failed; nothing was changed`);
+      });
+    });
+  clientCommand(program, 'mv', 'rename a file atomically; the new name must not be in use')
+    .argument('<old>', 'name of the file')
+    .argument('<new>', 'its new name')
+    .action((config: string, from: string, to: string, { timeout }: { timeout: number }) =>
+      withMetadataClient(config, timeout, (client) => rename(client, from, to)),
+    );
+}
+
+export function withMetadataClient(
+  config: string,
+  deadlineMs: number,
+  action: (client: MetadataClient) => Promise<void>,
+): Promise<void> {
+  return withClientOf(MetadataClient, config, deadlineMs, ({ client }) => action(client));
+}
+
+async function printBatch({ records, revision, cursor, isReset, isComplete }: WatchBatch): Promise<void> {
+  await printJsonLines([...(isReset ? [{ isReset }] : []), ...records, { revision, cursor, isComplete }]);
+}
+
+/** The body of `POST /transactions`. */
+interface Transaction extends Pick<TransactionOptions, 'epoch' | 'request'> {
+  readonly steps: readonly Step[];
+  readonly timeout_ms?: number;
+}
+
+/** The server validates the steps, the epoch and the request id. @throws CommandError */
+function transactionIn(json: JsonValue): Transaction {
+  const given = Object(Array.isArray(json) ? { steps: json } : json) as Readonly<Record<string, unknown>>;
+  if ('key' in given || 'file' in given) return transactionIn([json]);
+  const { steps, timeout_ms: timeoutMs = 0, ...options } = given;
+  const areKnown = Object.keys(options).every((name) => name === 'epoch' || name === 'request');
+  if (Array.isArray(steps) && typeof timeoutMs === 'number' && areKnown) return given as { steps: Step[] };
+  throw new CommandError(
+    'a transaction is a list of steps such as [{"key": "a", "ifRevision": 0, "value": 1}], a step on each line, or an ' +
+      'object with the members steps and, optionally, epoch, request and the number timeout_ms',
+    EXIT.usage,
+  );
+}
+
+async function rename(client: MetadataClient, from: string, to: string): Promise<void> {
+  if (from === to) throw new CommandError('the old name and the new name are the same', EXIT.usage);
+  await moveFile(client, from, to, {}).catch((error: unknown) => {
+    throw isConflict(error) || isNotFound(error)
+      ? new CommandError(messageOf(error).replace(/^\w+: /, ''))
+      : error;
+  });
+}

@@ -1,0 +1,295 @@
+import { join, resolve } from 'node:path';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { backupFileAt } from '../../backup/backupDirectory.js';
+import { type Backup, readBackup } from '../../backup/backupFile.js';
+import { BackupSource } from '../../backup/backupSource.js';
+import { type BackupSummary, readFiles, summarizeBackup } from '../../backup/backupSummary.js';
+import { BackupError } from '../../protocol/backupFormat.js';
+import { extractBackup } from '../../backup/extract.js';
+import { FIRST_REVISION_MAX, historyText } from '../../backup/newHistory.js';
+import { pruneBackups } from '../../backup/prune.js';
+import { restoreBackup, type RestoreTarget } from '../../backup/restore.js';
+import { saveBackup } from '../../backup/save.js';
+import { type BackupFiles, blocksText, SavedBlocks } from '../../backup/savedBlocks.js';
+import { blockLocationOf } from '../../config/bucketLocation.js';
+import { type ClusterConfig, serverOf } from '../../config/clusterFile.js';
+import { shellWord } from '../../config/ownCommand.js';
+import { withoutPlaceholders } from '../../config/placeholder.js';
+import { BlockStoreFullError } from '../../server/blocks/blockStore.js';
+import { BlocksUnavailableError } from '../../server/blocks/clusterBlocks.js';
+import { S3BlockStore } from '../../server/blocks/s3BlockStore.js';
+import { makeDirectory } from '../../server/storage/directory.js';
+import { StorageError } from '../../server/storage/storage.js';
+import { messageOf } from '../../util/errors.js';
+import { counted } from '../../util/format.js';
+import { parseAge } from '../shared/age.js';
+import { CLUSTER_HELP, findMembers, readCluster } from '../shared/clusterArgument.js';
+import { CommandError, EXIT, parseDuration, print, warn } from '../shared/command.js';
+import { withProgress } from '../shared/progress.js';
+
+interface SaveFlags {
+  readonly timeout: number;
+  readonly allowMissingBlocks?: boolean;
+}
+
+interface PruneFlags {
+  readonly keepLast?: number;
+  readonly keepWithin?: number;
+  readonly dryRun?: boolean;
+}
+
+interface RestoreFlags {
+  readonly dataDir: string;
+  readonly blocks?: string;
+  readonly reusePrefix?: boolean;
+  readonly firstRevision?: number;
+  readonly allowMissingBlocks?: boolean;
+}
+
+const EXIT_CODES = {
+  damaged: EXIT.failure,
+  failed: EXIT.failure,
+  usage: EXIT.usage,
+  noLeader: EXIT.noLeader,
+} as const;
+
+export function backupCommand(program: Command): void {
+  const backup = program
+    .command('backup')
+    .description(
+      'save a running cluster with its blocks, check or prune backups, extract files, or make a new cluster from one',
+    );
+  backup
+    .command('save')
+    .description('add a backup to a directory, with the blocks that are not there yet')
+    .argument('<config>', CLUSTER_HELP)
+    .argument('<folder>', 'directory of the backups')
+    .addOption(
+      new Option('--timeout <duration>', 'give up when no server can answer for this long')
+        .argParser(parseDuration)
+        .default(30_000, '30s'),
+    )
+    .option('--allow-missing-blocks', 'leave out blocks that only a server which is down may have')
+    .action((config: string, folder: string, flags: SaveFlags) =>
+      explained(`cannot save to ${folder}`, () => save(config, folder, flags)),
+    );
+  backup
+    .command('check')
+    .description('read a backup and all its blocks; exit code 1 when anything is missing or corrupt')
+    .argument('<backup>', 'its .jsonl file')
+    .action((file: string) => explained(`cannot check ${file}`, () => check(file)));
+  backup
+    .command('extract')
+    .description('write the files of a backup into a directory; exit code 1 when any cannot be written')
+    .argument('<backup>', 'its .jsonl file, or a directory of backups to take the newest')
+    .argument('[prefix]', 'only the files whose names begin with this text', '')
+    .requiredOption(
+      '--to <dir>',
+      'the directory; it is created if necessary, and nothing in it is overwritten',
+    )
+    .action((file: string, prefix: string, { to }: { readonly to: string }) =>
+      explained(`cannot extract to ${to}`, () => extract(file, prefix, to)),
+    );
+  backup
+    .command('prune')
+    .description('delete old backups, and the blocks that no other backup needs; the latest is always kept')
+    .argument('<folder>', 'directory of the backups')
+    .option('--keep-last <count>', 'keep this many of the latest backups', parseCount)
+    .option('--keep-within <duration>', 'keep all backups up to this age, such as 30d', parseAge)
+    .option('--dry-run', 'only print what would be deleted')
+    .action((folder: string, flags: PruneFlags) =>
+      explained(`cannot prune ${folder}`, () => prune(folder, flags)),
+    );
+  backup
+    .command('restore')
+    .description('make the data directories of a new cluster, of any number of servers, from a backup')
+    .argument('<backup>', 'its .jsonl file')
+    .argument('<config>', 'cluster file of the new cluster')
+    .argument('<id>', 'number of the one server to restore, or "all"')
+    .requiredOption(
+      '--data-dir <dir>',
+      'an empty or new directory; with "all", server N gets serverN inside it',
+    )
+    .option('--blocks <url>', 'put the blocks into an object store, as for a server')
+    .option('--reuse-prefix', 'with --blocks: it may hold blocks, and no other cluster will use it again')
+    .option('--allow-missing-blocks', 'restore even if blocks of the backup are missing or damaged')
+    .addOption(firstRevisionOption())
+    .action((file: string, config: string, id: string, flags: RestoreFlags) =>
+      explained(`cannot restore to ${flags.dataDir}`, () => restore(file, config, id, flags)),
+    );
+}
+
+export function firstRevisionOption(): Option {
+  return new Option(
+    '--first-revision <number>',
+    'continue with this revision, which must exceed all of the lost cluster (default: derived from the clock)',
+  ).argParser((text) => {
+    if (/^[1-9]\d*$/.test(text) && Number(text) <= FIRST_REVISION_MAX) return Number(text);
+    throw new InvalidArgumentError(`Write a whole number from 1 to ${FIRST_REVISION_MAX}.`);
+  });
+}
+
+async function save(config: string, folder: string, flags: SaveFlags): Promise<void> {
+  const { timeout: timeoutMs, allowMissingBlocks = false } = flags;
+  const { servers } = await findMembers(config, timeoutMs);
+  const source = new BackupSource(servers, { timeoutMs, allowMissingBlocks });
+  try {
+    const saved = await withProgress('saving', 'blocks', (progress) => saveBackup(source, folder, progress));
+    await warnOfAbsent(readFiles(saved.file), saved.absent);
+    print(`${saved.file}: ${contentText(saved, saved.blocks)} (${saved.fetched} new)`);
+  } finally {
+    source.close();
+  }
+}
+
+function read(file: string): Promise<Backup> {
+  return withProgress('reading the backup', '', () => readBackup(file));
+}
+
+/** Runs an action on the blocks of a backup, with a progress bar. */
+function withBlocks<Result>(
+  file: string,
+  label: string,
+  unit: string,
+  action: (saved: SavedBlocks) => Promise<Result>,
+): Promise<Result> {
+  return withProgress(label, unit, async (progress) => action(await SavedBlocks.beside(file, progress)));
+}
+
+async function check(file: string): Promise<void> {
+  const backup = await withProgress('reading the backup', '', () => summarizeBackup(file));
+  const { folder } = await SavedBlocks.beside(file);
+  const { blocks, bytes, lost } = await withBlocks(file, 'checking', 'blocks', (saved) =>
+    saved.readAll(backup),
+  );
+  if (lost.size > 0)
+    throw new BackupError(
+      'damaged',
+      `${file} lacks ${await blocksText(readFiles(file), lost)}: missing or damaged in ${folder}; use another backup`,
+    );
+  await warnOfAbsent(readFiles(file), backup.absent);
+  print(`${file} is whole: ${contentText(backup, blocks)} (${counted(bytes, 'byte')})`);
+}
+
+async function extract(path: string, prefix: string, to: string): Promise<void> {
+  if (to === '') throw new CommandError('--to needs a directory', EXIT.usage);
+  const file = await backupFileAt(path);
+  if (file !== path) warn(`using the newest backup, ${file}`);
+  const backup = await read(file);
+  const { written, unchanged, skipped } = await withBlocks(file, 'extracting', 'files', (saved) =>
+    extractBackup(backup, saved, prefix, to),
+  );
+  for (const { name, reason } of skipped) warn(`skipped ${JSON.stringify(name)}: ${reason}`);
+  print(
+    `extracted ${counted(written, 'file')} to ${to}${unchanged === 0 ? '' : `; ${unchanged} already there`}`,
+  );
+  if (skipped.length > 0) throw new CommandError(`${counted(skipped.length, 'file')} could not be extracted`);
+}
+
+async function prune(folder: string, flags: PruneFlags): Promise<void> {
+  if (flags.keepLast === undefined && flags.keepWithin === undefined)
+    throw new CommandError('say which backups to keep: give --keep-last, --keep-within or both', EXIT.usage);
+  const { files, blocks, bytes, kept, unreadable } = await pruneBackups(folder, flags);
+  const deleted = flags.dryRun === true ? 'would delete' : 'deleted';
+  for (const file of files) print(`${deleted} ${file}`);
+  print(
+    `${deleted} ${counted(files.length, 'backup')} and ${counted(blocks, 'block')} (${counted(bytes, 'byte')}); ` +
+      `${counted(kept, 'backup')} kept`,
+  );
+  const [first, ...others] = unreadable;
+  if (first !== undefined)
+    warn(
+      `warning: the blocks are kept, because ${JSON.stringify(first)}${others.length > 0 ? ` and ${counted(others.length, 'other file')}` : ''} ` +
+        `may hold a backup that is packed, encrypted or out of reach; to free unused blocks, move such files out of ${folder}, and prune again`,
+    );
+}
+
+function parseCount(text: string): number {
+  if (!/^[1-9]\d{0,8}$/.test(text)) throw new InvalidArgumentError('Write a whole number, at least 1.');
+  return Number(text);
+}
+
+async function restore(file: string, config: string, id: string, flags: RestoreFlags): Promise<void> {
+  const { blocks, reusePrefix, allowMissingBlocks, firstRevision } = flags;
+  if (reusePrefix === true && blocks === undefined)
+    throw new CommandError('--reuse-prefix needs --blocks', EXIT.usage);
+  const cluster = readCluster(config);
+  const directories = directoriesOf(cluster, id, flags.dataDir);
+  const bucket = blocks === undefined ? undefined : new S3BlockStore(blockLocationOf(blocks, process.env));
+  try {
+    const backup = await read(file);
+    // With "all", this directory is only the parent of the data directories, and would otherwise get the default mode.
+    await makeDirectory(resolve(flags.dataDir));
+    const target = { cluster, directories, bucket, reusePrefix, allowMissingBlocks, firstRevision };
+    const result = await withBlocks(file, 'restoring', 'blocks', (saved) =>
+      restoreBackup(backup, saved, target),
+    );
+    const { files, keys } = backup.state;
+    await warnOfAbsent([files.list()], backup.absent);
+    if (result.lost.size > 0) warn(`restored without ${await blocksText([files.list()], result.lost)}`);
+    if (backup.header.bucket && blocks === undefined)
+      warn(
+        'the blocks are in the data directory now: do not give these servers the --blocks of the old cluster',
+      );
+    const content = contentText({ header: backup.header, files: files.size, keys: keys.size }, result.blocks);
+    print(`restored ${content} as the new cluster ${result.cluster}`);
+    print(historyText(result.firstRevision, result.level));
+    print(whatToDo(config, id, flags, directories.size < withoutPlaceholders(cluster.servers).length));
+  } finally {
+    bucket?.close();
+  }
+}
+
+function directoriesOf(cluster: ClusterConfig, id: string, dataDir: string): RestoreTarget['directories'] {
+  if (id !== 'all') return new Map([[serverOf(cluster, id), dataDir]]);
+  return new Map(
+    withoutPlaceholders(cluster.servers).map((server) => [server, join(dataDir, `server${server.id}`)]),
+  );
+}
+
+function whatToDo(config: string, id: string, { dataDir, blocks }: RestoreFlags, isAlone: boolean): string {
+  const start = [
+    ...(id === 'all' ? ['surfstore', 'cluster', config] : ['surfstore', 'server', config, id]),
+    ...['--data-dir', dataDir],
+    ...(blocks === undefined ? [] : ['--blocks', blocks]),
+  ];
+  const others = isAlone
+    ? '\nRestore no other server: start them on empty directories, with --join. They join as learners.' +
+      `\nServer ${id} serves at once as the only voter: writes rest on its disk alone until the others have caught up.`
+    : '';
+  return `Stop the old cluster, then, with your usual flags (such as --tls and --tokens): ${start.map(shellWord).join(' ')}${others}`;
+}
+
+function contentText(
+  { header, files, keys }: Pick<BackupSummary, 'header' | 'files' | 'keys'>,
+  blocks: number,
+): string {
+  const parts = [counted(files, 'file'), counted(keys, 'key'), counted(blocks, 'block')];
+  return `entry ${header.index}, ${parts.join(', ')}`;
+}
+
+async function warnOfAbsent(files: BackupFiles, absent: ReadonlySet<string>): Promise<void> {
+  if (absent.size > 0)
+    warn(`the cluster could not provide ${await blocksText(files, absent)} when this backup was saved`);
+}
+
+/** Ends the command with one line for every error that is not a bug. */
+export async function explained(doing: string, action: () => Promise<void>): Promise<void> {
+  try {
+    await action();
+  } catch (error) {
+    if (error instanceof BackupError) throw new CommandError(error.message, EXIT_CODES[error.kind]);
+    if (error instanceof BlockStoreFullError)
+      throw new CommandError(
+        `${doing}: there is not enough space for the blocks; free some space, and run it again`,
+      );
+    if (error instanceof BlocksUnavailableError || isOfSystem(error))
+      throw new CommandError(`${doing}: ${messageOf(error)}`);
+    throw error;
+  }
+}
+
+function isOfSystem(error: unknown): boolean {
+  if (!(error instanceof Error) || error instanceof StorageError) return false;
+  return 'syscall' in error || isOfSystem(error.cause);
+}

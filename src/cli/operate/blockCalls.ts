@@ -1,0 +1,184 @@
+import type { SweepResult } from '../../server/blocks/blockStore.js';
+import { keyOf } from '../../protocol/blocks.js';
+import { credentialsOf } from '../../client/cluster/credentials.js';
+import type { ServerAddress } from '../../config/clusterFile.js';
+import type { ReplacedVersions, HistoryOutcome } from '../../server/service/garbageCollectionService.js';
+import { HttpClient, HttpError } from '../../wire/http/client.js';
+import type { HttpResponse } from '../../wire/http/message.js';
+import {
+  isAnswered,
+  questionTo,
+  reasonIn,
+  requestWithIdleTimeout,
+} from '../../wire/http/idleTimeoutRequest.js';
+import { endpointOf } from '../../wire/net/connections.js';
+import { pushAll } from '../../util/arrays.js';
+
+/** Blocks are up to 8 MiB; other answers are shorter. */
+const BODY_BYTES_MAX = 16 * 1024 * 1024;
+/** A live server answers a short request within this time, even while it works on a long one. */
+const SHORT_MS = 5_000;
+/** A long-running request is abandoned only after its server has been unresponsive for this long. */
+const LONG_MS = 60_000;
+/** The maximum number of hashes in one request. */
+const HASHES_MAX = 1_000;
+
+/** The usage of the store of a server. */
+export interface ServerUsage {
+  readonly blocks: number;
+  readonly bytes: number;
+  readonly damaged: number;
+  /** Blocks that the server should have and lacks; null until it has checked. */
+  readonly missing: number | null;
+  readonly shared: boolean;
+  readonly epoch: number;
+}
+
+/** A step of a garbage collection on one server. */
+type CollectionStep =
+  | { readonly step: 'begin' | 'end'; readonly collection: string }
+  | { readonly step: 'raise'; readonly epoch: number };
+
+/** The state of a collection on one server after a step. */
+interface CollectionState {
+  readonly epoch: number;
+  /** Whether all servers share one store. In that case a sweep by any server is the whole collection. */
+  readonly shared?: boolean;
+}
+
+/** A sweep of the store of one server, or of the store that all share, which needs no epoch. */
+type SweepStep = { readonly grace_ms: number } & (
+  { readonly dry_run: true } | { readonly collection: string; readonly epoch?: number }
+);
+
+/** The result of a sweep. */
+export interface ServerSweep extends SweepResult, HistoryOutcome {
+  /** Whether all servers share the store. */
+  readonly shared: boolean;
+}
+
+/** A request to a server failed. The message names the server and the reason. */
+export class BlockCallError extends Error {
+  override readonly name = 'BlockCallError';
+
+  constructor(
+    message: string,
+    /** Whether the server did not answer at all. */
+    readonly isSilent = false,
+  ) {
+    super(message);
+  }
+}
+
+/**
+ * Requests about blocks that a command sends to individual servers (docs/reference/blocks.md). A request
+ * has no deadline as long as its server answers liveness probes.
+ */
+export class BlockCalls {
+  private readonly client = new HttpClient({ credentials: credentialsOf() });
+
+  /** @param limits the idle timeouts, which tests override */
+  constructor(private readonly limits = { shortMs: SHORT_MS, longMs: LONG_MS }) {}
+
+  usage(server: ServerAddress): Promise<ServerUsage> {
+    return this.json(server, 'GET', '/blocks');
+  }
+
+  replacedVersions(server: ServerAddress, after: number): Promise<ReplacedVersions> {
+    return this.json(server, 'GET', `/blocks/history?after=${after}`);
+  }
+
+  step(server: ServerAddress, step: CollectionStep): Promise<CollectionState> {
+    return this.json(server, 'POST', '/blocks/collection', step);
+  }
+
+  sweep(server: ServerAddress, sweep: SweepStep): Promise<ServerSweep> {
+    return this.json(server, 'POST', '/blocks/collection', { step: 'sweep', ...sweep }, this.limits.longMs);
+  }
+
+  /** The hashes whose blocks are in this server's own store. */
+  async storedOn(server: ServerAddress, hashes: readonly string[]): Promise<string[]> {
+    const stored: string[] = [];
+    for (let from = 0; from < hashes.length; from += HASHES_MAX) {
+      const part = { hashes: hashes.slice(from, from + HASHES_MAX) };
+      const answer = await this.json<{ readonly stored: readonly string[] }>(
+        server,
+        'POST',
+        '/blocks/stored?local=1',
+        part,
+      );
+      pushAll(stored, answer.stored);
+    }
+    return stored;
+  }
+
+  /** The verified block from this server's own store, or undefined if the block is missing or corrupt. */
+  async readOn(server: ServerAddress, hash: string): Promise<Buffer | undefined> {
+    const response = await this.request(
+      server,
+      'GET',
+      `/blocks/${hash}?local=1`,
+      undefined,
+      this.limits.longMs,
+    );
+    // The 404 of a proxy says nothing about the block.
+    if (response.status === 404 && reasonIn(response).startsWith('blockNotFound')) return undefined;
+    if (response.status !== 200) throw refusal(server, response);
+    return keyOf(response.body) === hash ? response.body : undefined;
+  }
+
+  /** Stores a block in this server's own store. */
+  async store(server: ServerAddress, hash: string, block: Buffer): Promise<void> {
+    const response = await this.request(server, 'PUT', `/blocks/${hash}?local=1`, block, this.limits.longMs);
+    if (response.status !== 201 && response.status !== 204) throw refusal(server, response);
+  }
+
+  close(): void {
+    this.client.close();
+  }
+
+  private async json<T>(
+    server: ServerAddress,
+    method: 'GET' | 'POST',
+    path: string,
+    body?: object,
+    silenceMs = this.limits.shortMs,
+  ): Promise<T> {
+    const bytes = body === undefined ? undefined : Buffer.from(JSON.stringify(body));
+    const response = await this.request(server, method, path, bytes, silenceMs);
+    if (response.status !== 200) throw refusal(server, response);
+    return JSON.parse(response.body.toString('utf8')) as T;
+  }
+
+  private async request(
+    server: ServerAddress,
+    method: 'GET' | 'POST' | 'PUT',
+    path: string,
+    body: Buffer | undefined,
+    silenceMs: number,
+  ): Promise<HttpResponse> {
+    const { client } = this;
+    const headers: Record<string, string> = method === 'POST' ? { 'Content-Type': 'application/json' } : {};
+    // The probe names no block, so a server whose object store hangs still answers. That server reports the problem
+    // itself.
+    const question = questionTo(server, '/blocks/stored?local=1', { hashes: [] });
+    const ping = (): Promise<boolean> => isAnswered(client, question, { silenceMs });
+    const outcome = await requestWithIdleTimeout(
+      client,
+      {
+        ...endpointOf(server),
+        ...{ method, path, headers },
+        body: body === undefined ? [] : [body],
+        bodyBytesMax: () => BODY_BYTES_MAX,
+      },
+      { silenceMs, busy: { forMs: Infinity, ping } },
+    );
+    if (outcome instanceof HttpError)
+      throw new BlockCallError(`server ${server.id} does not answer: ${outcome.message}`, true);
+    return outcome;
+  }
+}
+
+function refusal({ id }: ServerAddress, response: HttpResponse): BlockCallError {
+  return new BlockCallError(`server ${id}: ${reasonIn(response)}`);
+}

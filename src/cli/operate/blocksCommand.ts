@@ -1,0 +1,301 @@
+import { InvalidArgumentError, Option, type Command } from 'commander';
+import type { ServerAddress } from '../../config/clusterFile.js';
+import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../../protocol/blocks.js';
+import { HISTORY_LEVEL } from '../../protocol/history.js';
+import { GRACE_MS } from '../../server/blocks/collectedStore.js';
+import { MetadataClient, SurfStoreClient } from '../../client/index.js';
+import type { ReplacedVersions } from '../../server/service/garbageCollectionService.js';
+import { counted } from '../../util/format.js';
+import { addressOf } from '../../wire/net/connections.js';
+import { messageOf } from '../../util/errors.js';
+import { BlockCallError, BlockCalls, type ServerUsage } from './blockCalls.js';
+import {
+  collectGarbage,
+  countGarbage,
+  type SweepOutcome,
+  verifyBlocks,
+  type Verification,
+  type VerifyOptions,
+  withoutBlocksOf,
+} from './verifyBlocks.js';
+import { CLUSTER_HELP, findMembers, FIND_MS } from '../shared/clusterArgument.js';
+import {
+  addOutputFlags,
+  clientCommand,
+  CommandError,
+  EXIT,
+  parseDuration,
+  print,
+  type Session,
+  withClientOf,
+  terminalText,
+  warn,
+} from '../shared/command.js';
+import { VERIFY_BLOCK_BYTES } from './folderBlocks.js';
+import { withProgress } from '../shared/progress.js';
+import { table } from '../shared/table.js';
+
+type Format = 'table' | 'json';
+
+interface CollectFlags {
+  readonly grace: number;
+  readonly dryRun?: boolean;
+  readonly output: Format;
+}
+
+interface VerifyFlags {
+  readonly timeout: number;
+  readonly repair?: boolean;
+  readonly from?: string;
+  /** Undefined when it was not given. */
+  readonly blockSize: number | undefined;
+  readonly output: Format;
+}
+
+/** The maximum number of files whose missing blocks are listed individually. */
+const BROKEN_SHOWN_MAX = 20;
+
+export function blocksCommand(program: Command): void {
+  const blocks = program
+    .command('blocks')
+    .description('count, collect and verify the blocks that the servers keep');
+  addOutputFlags(blocks.command('stat'))
+    .description('show what the store of each server holds')
+    .argument('<config>', CLUSTER_HELP)
+    .action((config: string, { output }: { output: Format }) => stat(config, output));
+  addOutputFlags(blocks.command('gc'))
+    .description('remove the blocks that no file needs, on all servers that answer')
+    .argument('<config>', CLUSTER_HELP)
+    .option('--dry-run', 'only count them, and change nothing')
+    .addOption(
+      new Option(
+        '--grace <duration>',
+        'keep blocks that were stored or requested within this period, such as 90m or 24h: clients that do not send the epoch may rely on them',
+      )
+        .argParser(parseDuration)
+        .default(GRACE_MS, '24h'),
+    )
+    .action((config: string, flags: CollectFlags) => collect(config, flags));
+  addOutputFlags(
+    clientCommand(
+      blocks,
+      'verify',
+      'read every copy of every block that a file needs; exit code 1 when one is lost',
+    ),
+  )
+    .option('--repair', 'restore the copies that a server has lost')
+    .option('--from <dir>', 'with --repair: take lost blocks from the files in this folder')
+    .option(
+      '--block-size <bytes>',
+      'the size of the blocks of those files; if not given, those of sync are tried, too',
+      blockSize,
+      VERIFY_BLOCK_BYTES,
+    )
+    .action((config: string, flags: VerifyFlags, command: Command) => {
+      const isGiven = command.getOptionValueSource('blockSize') !== 'default';
+      return verify(config, { ...flags, blockSize: isGiven ? flags.blockSize : undefined });
+    });
+}
+
+async function stat(config: string, output: Format): Promise<void> {
+  const { servers } = await findMembers(config, FIND_MS, { requiresAll: true });
+  await withCalls(async (calls) => {
+    const usages = await Promise.all(servers.map((server) => calls.usage(server).catch(messageOf)));
+    if (output === 'json')
+      print(
+        JSON.stringify(
+          usages.map((usage, at) => ({
+            server: servers[at]?.id,
+            ...(typeof usage === 'string' ? { problem: usage } : usage),
+          })),
+        ),
+      );
+    else
+      print(
+        table(
+          ['SERVER', 'ADDRESS', 'BLOCKS', 'BYTES', 'DAMAGED', 'MISSING', 'EPOCH'],
+          servers.map((server, at) => [
+            String(server.id),
+            addressOf(server),
+            ...usageCells(usages[at] ?? ''),
+          ]),
+        ),
+      );
+    if (usages.some((usage) => typeof usage === 'string')) process.exitCode = EXIT.failure;
+  });
+}
+
+function usageCells(usage: ServerUsage | string): string[] {
+  if (typeof usage === 'string') return [terminalText(usage), '', '', '', ''];
+  const { blocks, bytes, damaged, missing, epoch } = usage;
+  return [String(blocks), String(bytes), String(damaged), String(missing ?? '?'), String(epoch)];
+}
+
+async function collect(config: string, { grace, dryRun = false, output }: CollectFlags): Promise<void> {
+  const { servers } = await findMembers(config, FIND_MS, { requiresAll: true });
+  await withCalls(async (calls) => {
+    const swept = await (dryRun ? countGarbage : collectGarbage)(calls, servers, grace);
+    if (output === 'json') print(JSON.stringify({ dryRun, servers: swept }));
+    else print(`${sweptTable(swept, dryRun)}\n${sweptSummary(swept, dryRun)}`);
+    reportVersions(swept, dryRun);
+    if (swept.some(({ result }) => result === undefined || result.failed !== undefined))
+      process.exitCode = EXIT.failure;
+  });
+}
+
+function reportVersions(swept: readonly SweepOutcome[], dryRun: boolean): void {
+  const heldUntilMs = Math.max(0, ...swept.map(({ result }) => result?.heldUntilMs ?? 0));
+  if (heldUntilMs > 0)
+    warn(
+      `a recent revert keeps old versions and their blocks until ${new Date(heldUntilMs).toISOString()}; collect again after that time`,
+    );
+  const counts = swept.map(({ result }) => result?.droppedVersions ?? 0);
+  // In a dry run, every server counts the same versions.
+  const count = dryRun ? Math.max(0, ...counts) : counts.reduce((sum, each) => sum + each, 0);
+  if (count > 0)
+    warn(
+      `${dryRun ? 'would discard' : 'discarded'} ${counted(count, 'old version')} of files; to keep such versions longer, run: surfstore history keep --files-for 30d`,
+    );
+}
+
+function sweptTable(swept: readonly SweepOutcome[], dryRun: boolean): string {
+  const rows = swept.map(({ server, result, problem = '' }) =>
+    result === undefined
+      ? [String(server), terminalText(problem), '', '', '', '']
+      : [server, result.blocks, result.referenced, result.spared, result.removed, result.removedBytes].map(
+          String,
+        ),
+  );
+  const removed = dryRun ? 'WOULD GO' : 'REMOVED';
+  return table(['SERVER', 'BLOCKS', 'NEEDED', 'SPARED', removed, 'BYTES'], rows);
+}
+
+function sweptSummary(swept: readonly SweepOutcome[], dryRun: boolean): string {
+  const results = swept.flatMap(({ result }) => (result === undefined ? [] : [result]));
+  const copies = results.reduce((sum, { removed }) => sum + removed, 0);
+  const bytes = results.reduce((sum, { removedBytes }) => sum + removedBytes, 0);
+  const failures = swept.flatMap(({ server, result: { failed, failure = '' } = {} }) =>
+    failed === undefined
+      ? []
+      : [terminalText(`server ${server} left ${failed} alone; the first because ${failure}`)],
+  );
+  const fate = dryRun ? 'would be removed; nothing was changed' : 'were removed';
+  return [`${copies} copies of blocks, ${bytes} bytes, ${fate}`, ...failures].join('\n');
+}
+
+async function verify(config: string, flags: VerifyFlags): Promise<void> {
+  const { repair = false, from, blockSize: size, output, timeout } = flags;
+  if (from !== undefined && !repair)
+    throw new CommandError('--from needs --repair: it stores what the folder holds', EXIT.usage);
+  const run = async ({ cluster, client }: Session<SurfStoreClient>): Promise<void> => {
+    const files = await client.getFileInfoMap();
+    const { id } = await client.findLeader();
+    const { clusterLevel = 0 } = await client.status(id);
+    const leader = cluster.servers.find((server) => server.id === id);
+    await withCalls(async (calls) => {
+      const versions =
+        leader !== undefined && clusterLevel >= HISTORY_LEVEL ? await oldVersions(calls, leader) : [];
+      const isRetained = versions.length > 0 && (await hasRetentionTime(cluster.servers, timeout));
+      const options = { repair, from, blockSize: size };
+      const verifyOf = (current: typeof files, old: typeof versions): Promise<Verification> =>
+        withProgress('verifying', 'blocks', (progress) =>
+          verifyBlocks(calls, cluster.servers, current, { ...options, progress, versions: old }),
+        );
+      const verified = await verifyOf(files, isRetained ? versions : []);
+      // Without a retention time, the next collection discards the old versions, so their damage is only a warning.
+      const others = isRetained || verified.silent.length > 0 ? [] : withoutBlocksOf(files, versions);
+      const old = others.length === 0 ? undefined : await verifyOf(new Map(), others);
+      const damage = old === undefined || isIntact(old, repair) ? undefined : old;
+      if (output === 'json') print(JSON.stringify({ ...verified, oldVersions: old }));
+      else print(verifiedText(verified, options, damage));
+      if (damage !== undefined)
+        warn(
+          'warning: old versions of files are damaged; without a retention time, the next blocks gc discards them. ' +
+            'To repair them, run this command with --repair, and for lost blocks with --from DIR',
+        );
+      if (!isIntact(verified, repair)) process.exitCode = EXIT.failure;
+    });
+  };
+  await withClientOf(SurfStoreClient, config, timeout, run, { requiresAll: true });
+}
+
+function isIntact({ broken, silent, failed, thin, repaired }: Verification, repair: boolean): boolean {
+  return broken.length + silent.length + failed === 0 && thin <= (repair ? repaired : 0);
+}
+
+async function hasRetentionTime(servers: readonly ServerAddress[], deadlineMs: number): Promise<boolean> {
+  const client = new MetadataClient({ servers, deadlineMs });
+  return (await client.getHistory().finally(() => client.close())).files_for_ms > 0;
+}
+
+async function oldVersions(calls: BlockCalls, server: ServerAddress): Promise<ReplacedVersions['versions']> {
+  const pages: ReplacedVersions[] = [];
+  for (let after: number | null = 0; after !== null; after = pages.at(-1)?.next ?? null)
+    pages.push(await calls.replacedVersions(server, after));
+  return pages.flatMap(({ versions }) => versions);
+}
+
+/** The result, and what to do about it. @param old the damage of old versions that were verified separately */
+export function verifiedText(verified: Verification, options: VerifyOptions, old?: Verification): string {
+  const { files, blocks, bytes, whole, thin, broken } = verified;
+  const lines = [
+    `${files} files need ${blocks} blocks; ${whole + thin} of them were read, ${bytes} bytes`,
+    ...findings(verified),
+  ];
+  if (broken.length === 0) lines.push('no file has lost a block');
+  const oldLines = old === undefined ? [] : [`old versions need ${old.blocks} more blocks`, ...findings(old)];
+  return [...lines, ...oldLines, ...remedies(verified, options)].map((line) => terminalText(line)).join('\n');
+}
+
+function findings({ whole, thin, repaired, broken, silent, failed, failures }: Verification): string[] {
+  const lines = [
+    `${whole} are on every server that should have them, ${thin} are not, ${repaired} were repaired`,
+  ];
+  for (const problem of silent) lines.push(`not asked: ${problem}`);
+  for (const failure of failures) lines.push(`failed: ${failure}`);
+  if (failed > failures.length) lines.push(`failed: ${failed - failures.length} more`);
+  const fate = silent.length + failed === 0 ? 'lost' : 'lost or out of reach';
+  for (const { name, revision, missing } of broken.slice(0, BROKEN_SHOWN_MAX))
+    lines.push(
+      `${fate}: ${missing.length} blocks of ${JSON.stringify(name)}${revision === undefined ? '' : ` at revision ${revision}`}, ${missing[0]}${missing.length > 1 ? ' ...' : ''}`,
+    );
+  if (broken.length > BROKEN_SHOWN_MAX)
+    lines.push(`${fate}: blocks of ${broken.length - BROKEN_SHOWN_MAX} more files`);
+  if (broken.some(({ revision }) => revision !== undefined))
+    lines.push('to give up the old versions, run: surfstore history compact --files --all');
+  return lines;
+}
+
+function remedies({ thin, broken, silent }: Verification, options: VerifyOptions): string[] {
+  const { repair, from, blockSize: size } = options;
+  if (silent.length > 0) return ['next: bring back the servers that were not asked, and verify again'];
+  if (broken.length === 0) return thin > 0 && !repair ? ['next: run it again with --repair'] : [];
+  if (from === undefined)
+    return [
+      "next: run it again with --repair --from DIR, where DIR has these files (a client's folder) or their blocks (a backup)",
+    ];
+  const sizes = size ?? `${VERIFY_BLOCK_BYTES}, ${SYNC_BLOCK_BYTES} or the recorded number of`;
+  return [
+    `no file that was read in ${from} has these blocks, when cut into blocks of ${sizes} bytes`,
+    `next: try another folder, or ${size === undefined ? 'give the --block-size of the upload' : 'leave out --block-size'}; or write these files anew, or delete them`,
+  ];
+}
+
+async function withCalls(action: (calls: BlockCalls) => Promise<void>): Promise<void> {
+  const calls = new BlockCalls();
+  try {
+    await action(calls);
+  } catch (error) {
+    if (error instanceof BlockCallError) throw new CommandError(error.message);
+    throw error;
+  } finally {
+    calls.close();
+  }
+}
+
+function blockSize(text: string): number {
+  const bytes = /^\d{1,8}$/.test(text) ? Number(text) : 0;
+  if (bytes < 1 || bytes > BLOCK_BYTES_MAX)
+    throw new InvalidArgumentError(`Write a whole number from 1 to ${BLOCK_BYTES_MAX}.`);
+  return bytes;
+}

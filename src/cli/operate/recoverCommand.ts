@@ -1,0 +1,105 @@
+import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Command, Option } from 'commander';
+import { historyText, writeFirstSnapshot } from '../../backup/newHistory.js';
+import { recoveryOf } from '../../backup/recovery.js';
+import { serverOf } from '../../config/clusterFile.js';
+import { withoutPlaceholders } from '../../config/placeholder.js';
+import { close, load } from '../../server/storage/promised.js';
+import type { StoredState } from '../../node/storage.js';
+import { openDirectory } from '../../server/storage/dataDirectory.js';
+import { explained, firstRevisionOption } from './backupCommand.js';
+import { readCluster } from '../shared/clusterArgument.js';
+import { CommandError, EXIT, print } from '../shared/command.js';
+
+interface RecoverFlags {
+  readonly dataDir: string;
+  readonly acceptLoss?: boolean;
+  readonly clusterName?: string;
+  readonly firstRevision?: number;
+}
+
+export function recoverCommand(program: Command): void {
+  program
+    .command('recover')
+    .description(
+      'make a new cluster from the directory of this server, when a majority of the directories is permanently lost',
+    )
+    .argument('<config>', 'cluster file')
+    .argument('<id>', 'number of the server whose directory is kept')
+    .requiredOption('--data-dir <dir>', 'its data directory; the server must not run')
+    .option('--accept-loss', 'recover, and accept the loss of what only the lost directories held')
+    .addOption(
+      new Option('--cluster-name <name>', 'as for its server, if the servers have moved').env(
+        'SURFSTORE_CLUSTER_NAME',
+      ),
+    )
+    .addOption(firstRevisionOption())
+    .action((config: string, id: string, flags: RecoverFlags) =>
+      explained(`cannot recover ${flags.dataDir}`, () => run(config, id, flags)),
+    );
+}
+
+async function run(
+  config: string,
+  id: string,
+  { dataDir, acceptLoss = false, clusterName, firstRevision }: RecoverFlags,
+): Promise<void> {
+  const cluster = readCluster(config);
+  const server = serverOf(cluster, id);
+  const nothing = new CommandError(`${dataDir} holds nothing to recover`, EXIT.usage);
+  // Opening a missing directory would create it.
+  if (!existsSync(dataDir)) throw nothing;
+  const { storage, isEmpty } = await openDirectory(cluster, server, dataDir, clusterName);
+  try {
+    if (isEmpty) throw nothing;
+    const stored = await load(storage);
+    print(description(stored));
+    if (!acceptLoss) {
+      print('Nothing was changed; to recover, run it again with --accept-loss.');
+      return;
+    }
+    const members = withoutPlaceholders(cluster.servers).map(({ id }) => id);
+    const recovery = await recoveryOf(stored, server.id, members, { firstRevision, reader: storage.reader });
+    await writeFirstSnapshot(storage, recovery.snapshot, recovery.identity);
+    print(historyText(recovery.firstRevision, recovery.level));
+    print(whatToDo(server.id, members.length));
+  } finally {
+    await close(storage);
+    restoreOwnership(dataDir);
+  }
+}
+
+/** Files that root has created here are private, so the server's user could not read them. */
+function restoreOwnership(dataDir: string): void {
+  const { uid, gid } = statSync(dataDir);
+  if (process.getuid?.() !== 0 || uid === 0) return;
+  for (const path of readdirSync(dataDir).map((name) => join(dataDir, name))) {
+    const status = lstatSync(path, { throwIfNoEntry: false });
+    if (status?.isFile() === true && status.uid === 0 && status.nlink === 1) lchownSync(path, uid, gid);
+  }
+}
+
+function description({ hardState, identity, snapshot, base, released, entries }: StoredState): string {
+  const last = entries.at(-1) ?? released?.terms.last ?? base;
+  return [
+    `cluster ${identity?.cluster ?? 'without an id'}, term ${hardState.term}, log up to entry ${last.index} of term ${last.term}` +
+      (snapshot === null ? '' : `, snapshot up to entry ${snapshot.last.index}`),
+    'Compare this on all servers that are left, and recover the one with the highest last term, then the highest last entry:',
+    'what the others hold beyond it, and what only the lost directories held, is gone, acknowledged or not.',
+    'A directory holds only a share of the blocks of the files: keep the folder "blocks" of every directory that is left.',
+    'Afterwards, surfstore blocks verify names the files that have lost blocks.',
+  ].join('\n');
+}
+
+function whatToDo(id: number, count: number): string {
+  return [
+    'The directory is that of a new cluster now. Next:',
+    '1. In the directories of all other servers, remove everything except "blocks"; with their old logs they would be refused.',
+    count === 1
+      ? '2. Start it.'
+      : `2. Start server ${id}, and all others with --join. Server ${id} is the only voter, and serves at once; the others join as\n` +
+        '   learners, and vote once they have caught up. Until then writes rest on one disk: wait for surfstore health.',
+    '3. Run surfstore blocks verify --repair.',
+  ].join('\n');
+}

@@ -1,0 +1,149 @@
+import { once } from 'node:events';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { SurfStoreClientOptions } from '../../client/index.js';
+import type { ClusterConfig } from '../../config/clusterFile.js';
+import { escaped, TERMINAL_CONTROLS, terminalLines } from '../../config/savedText.js';
+import { escapedName } from '../../protocol/binaryNames.js';
+import { TTL_MS_MAX, TTL_MS_MIN } from '../../protocol/records.js';
+import { CLUSTER_HELP, findCluster, findMembers } from './clusterArgument.js';
+
+/** The exit codes of commands. */
+export const EXIT = { ok: 0, failure: 1, usage: 2, noLeader: 3 } as const;
+
+export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
+
+export const START_ADVICE = 'start the servers with run-server.sh CONFIG all, or surfstore cluster CONFIG';
+
+/** Ends a command with one line on stderr. */
+export class CommandError extends Error {
+  override readonly name = 'CommandError';
+
+  constructor(
+    message: string,
+    readonly exitCode: ExitCode = EXIT.failure,
+  ) {
+    super(message);
+  }
+}
+
+/** The cluster and the client of a command that talks to a running cluster. */
+export interface Session<Client> {
+  readonly cluster: ClusterConfig;
+  readonly client: Client;
+}
+
+/** Declares a command that talks to a running cluster, with arguments for its cluster and its deadline. */
+export function clientCommand(program: Command, name: string, description: string): Command {
+  return program
+    .command(name)
+    .description(description)
+    .argument('<config>', CLUSTER_HELP)
+    .addOption(
+      new Option('--timeout <duration>', 'give up after this time, such as 500ms, 5s or 2m')
+        .argParser(parseDuration)
+        .default(10_000, '10s'),
+    );
+}
+
+/** Adds `--output`, and `--json` as its short form. @param plain the name of the format for people */
+export function addOutputFlags(command: Command, plain: 'table' | 'text' = 'table'): Command {
+  return command
+    .addOption(
+      new Option('-o, --output <format>', 'format of the output').choices([plain, 'json']).default(plain),
+    )
+    .addOption(new Option('--json', 'the same as --output json').implies({ output: 'json' }));
+}
+
+/**
+ * Runs the action with a client of its own.
+ *
+ * @param needs if given, the session's cluster holds the current members, and not the lines of the cluster file
+ * @throws ClientError, ConfigError
+ */
+export async function withClientOf<Client extends { close(): void }>(
+  kind: new (options: SurfStoreClientOptions) => Client,
+  config: string,
+  deadlineMs: number,
+  action: (session: Session<Client>) => Promise<void>,
+  needs?: { readonly requiresAll: boolean },
+): Promise<void> {
+  const cluster = await (needs === undefined ? findCluster : findMembers)(config, deadlineMs, needs);
+  const client = new kind({ servers: cluster.servers, deadlineMs, forwarding: true });
+  try {
+    await action({ cluster, client });
+  } finally {
+    client.close();
+  }
+}
+
+/** Prints a line on stderr that does not end the command. */
+export function warn(line: string): void {
+  process.stderr.write(`surfstore: ${terminalText(line, process.stderr.isTTY)}\n`);
+}
+
+/** Points a person to the command that was probably meant. Scripts see nothing. */
+export function suggest(line: string): void {
+  if (process.stdout.isTTY && process.stderr.isTTY) warn(line);
+}
+
+/** Prints lines on stdout. Untrusted text that is not JSON must pass {@link terminalText} first, to stay on its line. */
+export function print(text: string): void {
+  process.stdout.write(`${process.stdout.isTTY ? terminalLines(text, true) : text}\n`);
+}
+
+/** Prints each item as a line of JSON, no faster than the reader takes them. */
+export async function printJsonLines(items: Iterable<object>): Promise<void> {
+  for (const item of items) {
+    print(JSON.stringify(item));
+    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
+  }
+}
+
+/** Anybody may have written the bytes, so on a terminal only their tabs and line breaks act as control characters. */
+export async function printBytes(blocks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
+  const { stdout } = process;
+  const decoder = new TextDecoder();
+  for await (const block of blocks) {
+    const output = stdout.isTTY
+      ? decoder.decode(block, { stream: true }).replaceAll(/[^\t\r\n]+/g, (text) => terminalText(text))
+      : block;
+    if (!stdout.write(output)) await once(stdout, 'drain');
+  }
+}
+
+export function parseCount(text: string): number {
+  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Write a whole number, at least 1.');
+  return Number(text);
+}
+
+const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+
+/** A duration such as `500ms`, `5s`, `2m` or `24h`, in milliseconds; a bare number counts seconds. */
+export function parseDuration(text: string): number {
+  const found = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text);
+  if (found === null) throw new InvalidArgumentError('Write a duration such as 500ms, 5s or 2m.');
+  return Number(found[1]) * (unitsMs[found[2] ?? 's'] ?? 1_000);
+}
+
+/** A key's time to live, in whole milliseconds. */
+export function parseTimeToLive(text: string): number {
+  const ms = Math.round(parseDuration(text));
+  if (ms < TTL_MS_MIN || ms > TTL_MS_MAX) throw new InvalidArgumentError('Write a duration from 1s to 24h.');
+  return ms;
+}
+
+/** For the log of a server that a signal stops. Many programs take SIGHUP to mean "reopen your log". */
+export function stopText(signal: NodeJS.Signals): string {
+  const advice =
+    ': a closed terminal sends it (set SURFSTORE_NOHUP=1 to ignore it, as under nohup), and so may logrotate (use copytruncate)';
+  return `stopping on ${signal}${signal === 'SIGHUP' ? advice : ''}`;
+}
+
+/**
+ * Escapes the characters of untrusted text that could control a terminal, for example as `\u001b`. The text is
+ * unchanged if the output is not a terminal, because programs need the original bytes. Only a binary name is always
+ * escaped, since it cannot be written as UTF-8.
+ */
+export function terminalText(text: string, isTerminal: boolean = process.stdout.isTTY): string {
+  return isTerminal ? escapedName(text).replaceAll(TERMINAL_CONTROLS, escaped) : escapedName(text);
+}

@@ -1,0 +1,123 @@
+import { randomUUID } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { type BlockStore, ContentError, readContent, writeContent } from '../../client/api/contents.js';
+import { StoreRefusal } from '../../client/cluster/httpBlocks.js';
+import type { Moment, SurfStoreClient } from '../../client/index.js';
+import type { ClusterConfig } from '../../config/clusterFile.js';
+import { isTombstone } from '../../protocol/hashLists.js';
+import { Limiter } from '../../sync/remote/blockTransport.js';
+import { ClusterStore } from '../../sync/remote/clusterStore.js';
+import type { Content } from '../../sync/plan/plan.js';
+import type { UpdateResult } from '../../sync/remote/store.js';
+import { CommandError, EXIT, type Session } from './command.js';
+import { getFile } from './fileListing.js';
+
+/**
+ * Reads and writes the content of single files, in the same format and through the same store as the sync client. The
+ * timeout applies to each request, so a large file may take longer. Unlike the library's `Files`, this class also works
+ * with other implementations of the assignment, and does not raise the feature level.
+ */
+export class FileContents {
+  readonly cluster: ClusterConfig;
+  /** The block store, with the timeout. */
+  readonly blocks: BlockStore = {
+    storedBlocks: (hashes) => this.limited(this.store.storedBlocks(hashes)),
+    putBlock: (hash, block) => this.limited(this.store.putBlock(hash, block)),
+    getBlock: (hash) => this.limited(this.store.getBlock(hash)),
+  };
+  private readonly store: ClusterStore;
+  private readonly timedOut = new AbortController();
+  private waitReason: string | undefined;
+
+  constructor(
+    private readonly session: Session<SurfStoreClient>,
+    private readonly timeoutMs: number,
+  ) {
+    this.cluster = session.cluster;
+    setMaxListeners(0, this.timedOut.signal);
+    this.store = new ClusterStore({
+      servers: this.cluster.servers,
+      signal: this.timedOut.signal,
+      limiter: new Limiter(
+        undefined,
+        () => 0,
+        () => Promise.resolve(),
+      ),
+      onWaiting: (reason) => (this.waitReason = reason),
+      newId: randomUUID,
+    });
+  }
+
+  close(): void {
+    this.timedOut.abort();
+    this.store.close();
+  }
+
+  /** The verified blocks of a file, or undefined if the file does not exist. @throws CommandError */
+  async read(name: string, at?: Moment): Promise<AsyncIterable<Uint8Array> | undefined> {
+    const file = await getFile(this.session, this.timeoutMs, name, at);
+    return file === undefined || isTombstone(file.hashList)
+      ? undefined
+      : readContent(this.blocks, name, file.hashList);
+  }
+
+  /** Stores the blocks and then the file's entry. @returns the new version @throws CommandError */
+  async write(name: string, blocks: AsyncIterable<Buffer>): Promise<number> {
+    // Read first, so that a missing leader or an invalid name is reported before the upload.
+    let version = await this.nextVersion(name);
+    return writeContent<number>(this.blocks, blocks, async (hashes, epoch) => {
+      for (;;) {
+        const result = await this.update(name, version, hashes, epoch);
+        if (result !== 'refused') return result === 'applied' ? version : result;
+        version = requireNewer(await this.nextVersion(name), version);
+      }
+    });
+  }
+
+  /** False if the file does not exist. @throws CommandError */
+  async delete(name: string): Promise<boolean> {
+    for (let version = 0; ;) {
+      const file = await getFile(this.session, this.timeoutMs, name);
+      if (file === undefined || isTombstone(file.hashList)) return false;
+      version = requireNewer(file.version + 1, version);
+      if ((await this.update(name, version, null, undefined)) === 'applied') return true;
+    }
+  }
+
+  private async nextVersion(name: string): Promise<number> {
+    return ((await getFile(this.session, this.timeoutMs, name))?.version ?? 0) + 1;
+  }
+
+  private async update(
+    name: string,
+    version: number,
+    content: Content | null,
+    epoch: number | undefined,
+  ): Promise<Extract<UpdateResult, string>> {
+    const update = this.store.update({ name, version, content, request: randomUUID(), epoch });
+    const result = await this.limited(update, '; the change may still take effect');
+    if (typeof result === 'string') return result;
+    throw new CommandError(result.reason);
+  }
+
+  /** Ends a request of the store, which would otherwise retry forever, after the timeout. */
+  private async limited<Result>(request: Promise<Result>, consequence = ''): Promise<Result> {
+    const timer = setTimeout(() => this.timedOut.abort(), Math.min(this.timeoutMs, 2 ** 31 - 1));
+    try {
+      return await request;
+    } catch (error) {
+      if (error instanceof StoreRefusal) throw new ContentError(error.message);
+      if (!this.timedOut.signal.aborted) throw error;
+      const reason = this.waitReason ?? 'on a slow link, raise --timeout';
+      throw new CommandError(`the cluster did not answer in time: ${reason}${consequence}`, EXIT.noLeader);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+/** An update is refused only if another client was faster. Any other refusal would repeat forever. */
+function requireNewer(version: number, refused: number): number {
+  if (version !== refused) return version;
+  throw new CommandError(`the leader refused version ${version}, although it follows the stored version`);
+}

@@ -1,0 +1,72 @@
+// Reads the input that `--file` names.
+import { createReadStream } from 'node:fs';
+import { BODY_BYTES_LIMIT, serverFlags } from '../../config/flags.js';
+import { standardInput } from '../../process/stdio.js';
+import { decodeText } from '../../util/decodeText.js';
+import { messageOf } from '../../util/errors.js';
+import { findCluster, FIND_MS } from './clusterArgument.js';
+import { CommandError, EXIT } from './command.js';
+import { askListed } from './listedClusters.js';
+
+const [SPACE, BACKSLASH] = [0x20, 0x5c];
+
+export function nameOf(file: string): string {
+  return file === '-' ? 'stdin' : file;
+}
+
+/**
+ * @param file a path, or `-` for stdin
+ * @param config the cluster that will receive the text. Reading ends as soon as the text cannot fit into a request.
+ * @throws CommandError
+ */
+export async function readInput(file: string, config?: string): Promise<string> {
+  const text = decodeText(await readBytes(file, config, bytesSentAtLeast));
+  // A command that failed before the pipe, or a file that was not saved, must not empty a key.
+  if (text.trim() === '') throw new CommandError(`${nameOf(file)} is empty; nothing was written`, EXIT.usage);
+  if (!text.includes('\0')) return text;
+  throw new CommandError(`${nameOf(file)} is not plain text: save it as text in UTF-8`, EXIT.usage);
+}
+
+/** Like {@link readInput}, without decoding. */
+export async function readBytes(
+  file: string,
+  config: string | undefined,
+  bytesSent = (chunk: Buffer): number => chunk.length,
+): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let [read, sent] = [0, 0];
+  let limit: number | undefined;
+  for await (const chunk of chunksOf(file)) {
+    chunks.push(chunk);
+    read += chunk.length;
+    sent += bytesSent(chunk);
+    if (sent > serverFlags.bodyBytesMax.default && config !== undefined)
+      limit ??= await requestLimitOf(config);
+    // Exit code 1, as when a server refuses the request.
+    if (sent > (limit ?? Infinity) || read > BODY_BYTES_LIMIT)
+      throw new CommandError(
+        `${nameOf(file)} is larger than the ${limit ?? BODY_BYTES_LIMIT} bytes that a request may have (--body-bytes-max ` +
+          'of the servers): split it, or store it as a file with put; nothing was written',
+      );
+  }
+  return Buffer.concat(chunks);
+}
+
+async function* chunksOf(file: string): AsyncIterable<Buffer> {
+  try {
+    yield* file === '-' ? standardInput() : createReadStream(file);
+  } catch (error) {
+    throw new CommandError(`cannot read ${nameOf(file)}: ${messageOf(error)}`, EXIT.usage);
+  }
+}
+
+/** Indentation and the zero bytes of UTF-16 may not be sent, and an escape of six bytes may be sent as one. */
+function bytesSentAtLeast(chunk: Buffer): number {
+  return chunk.reduce((sum, byte) => sum + (byte === BACKSLASH ? -4 : Number(byte > SPACE)), 0);
+}
+
+async function requestLimitOf(config: string): Promise<number> {
+  const reports = await askListed((await findCluster(config, FIND_MS)).servers);
+  const limits = reports.map(({ bodyBytesMax = BODY_BYTES_LIMIT }) => bodyBytesMax);
+  return limits.length === 0 ? BODY_BYTES_LIMIT : Math.max(...limits);
+}

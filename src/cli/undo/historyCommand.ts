@@ -1,0 +1,179 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import {
+  type HistoryStatus,
+  type MetadataClient,
+  type Moment,
+  type NameSpace,
+  SurfStoreClient,
+} from '../../client/index.js';
+import { HISTORY_BYTES, HISTORY_BYTES_MAX } from '../../protocol/history.js';
+import { parseAge } from '../shared/age.js';
+import { findMembers, FIND_MS } from '../shared/clusterArgument.js';
+import { addOutputFlags, clientCommand, CommandError, EXIT, print, warn } from '../shared/command.js';
+import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
+import { withMetadataClient } from '../data/revisionCommands.js';
+import { listHeapWarnings, viewCluster } from '../operate/statusCommand.js';
+import { table } from '../shared/table.js';
+
+interface Flags {
+  readonly timeout: number;
+  readonly output: 'table' | 'json';
+}
+
+interface KeepFlags extends Flags {
+  readonly files?: number;
+  readonly keys?: number;
+  readonly for?: number;
+  readonly filesFor?: number;
+  readonly keysFor?: number;
+}
+
+interface CompactFlags extends Flags {
+  readonly files?: true;
+  readonly keys?: true;
+  readonly before?: Moment;
+  readonly all?: true;
+}
+
+type Units = Readonly<Record<string, number>>;
+
+const SIZE_UNITS: Units = { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
+const AGE_UNITS: Units = { s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
+
+export function historyCommand(program: Command): void {
+  const history = program.command('history').description('manage how much history of files and keys is kept');
+  addOutputFlags(
+    clientCommand(history, 'status', 'show the size of the history, and its oldest revision'),
+  ).action((config: string, flags: Flags) => printStatus(config, flags, (client) => client.getHistory()));
+  addOutputFlags(
+    clientCommand(
+      history,
+      'keep',
+      'set the retention time and the budgets; without flags, turn on each history that is off',
+    ),
+  )
+    .option('--files <size>', 'the budget for files, such as 16MiB; 0 discards their history', parseBudget)
+    .option('--keys <size>', 'the budget for keys, such as 16MiB; 0 discards their history', parseBudget)
+    .option(
+      '--for <age>',
+      'the retention time of files and keys, such as 30d or 0s; turns their history on',
+      parseRetention,
+    )
+    .option('--files-for <age>', 'the retention time of files alone, which blocks gc obeys', parseRetention)
+    .option(
+      '--keys-for <age>',
+      'the retention time of keys alone, which compactions by clients of etcd obey',
+      parseRetention,
+    )
+    .action(async (config: string, flags: KeepFlags) => {
+      await printStatus(config, flags, (client) => keep(client, flags));
+      // The budgets are set, so a failure to check them must not fail the command.
+      await warnOfSmallHeaps(config).catch(() => undefined);
+    });
+  addOutputFlags(clientCommand(history, 'compact', 'discard old versions permanently'))
+    .option('--before <when>', `discard the history before ${MOMENT_HELP}`, parseMoment)
+    .addOption(new Option('--all', 'discard all but the current versions').conflicts('before'))
+    .option('--files', 'only the history of files')
+    .option('--keys', 'only the history of keys')
+    .action((config: string, flags: CompactFlags) => {
+      const { files, keys, before, all } = flags;
+      if ((before ?? all) === undefined)
+        throw new CommandError(
+          'a compaction cannot be undone: give either --before WHEN or --all',
+          EXIT.usage,
+        );
+      return printStatus(config, flags, (client) =>
+        client.compactHistory({
+          ...(files !== keys && { of: files === true ? 'files' : 'keys' }),
+          ...(before !== undefined && { at: before }),
+        }),
+      );
+    });
+}
+
+async function keep(client: MetadataClient, flags: KeepFlags): Promise<HistoryStatus> {
+  const { files, keys, for: both, filesFor = both, keysFor = both } = flags;
+  const now = await client.getHistory();
+  if ((files ?? keys ?? filesFor ?? keysFor) === undefined)
+    return client.keepHistory({
+      files_bytes: now.files.bytes_max || HISTORY_BYTES,
+      keys_bytes: now.keys.bytes_max || HISTORY_BYTES,
+    });
+  const firstBudget = (of: NameSpace): number | undefined =>
+    (both ?? 0) > 0 && now[of].bytes_max === 0 ? HISTORY_BYTES : undefined;
+  const status = await client.keepHistory({
+    files_bytes: files ?? firstBudget('files'),
+    keys_bytes: keys ?? firstBudget('keys'),
+    files_for_ms: filesFor,
+    keys_for_ms: keysFor,
+  });
+  for (const [of, forMs = 0] of [
+    ['files', filesFor],
+    ['keys', keysFor],
+  ] as const)
+    if (forMs > 0 && status[of].bytes_max === 0)
+      warn(`the retention time has no effect until the history of ${of} is turned on: add --${of} 16MiB`);
+  return status;
+}
+
+async function warnOfSmallHeaps(config: string): Promise<void> {
+  const cluster = await findMembers(config, FIND_MS);
+  const client = new SurfStoreClient({ servers: cluster.servers });
+  const views = await viewCluster(cluster, client).finally(() => client.close());
+  for (const warning of listHeapWarnings(views.flatMap(({ status }) => status ?? []))) warn(warning);
+}
+
+function parseRetention(text: string): number {
+  return Math.round(parseAge(text));
+}
+
+function printStatus(
+  config: string,
+  { timeout, output }: Flags,
+  call: (client: MetadataClient) => Promise<HistoryStatus>,
+): Promise<void> {
+  return withMetadataClient(config, timeout, async (client) => {
+    const status = await call(client);
+    print(output === 'json' ? JSON.stringify(status) : statusText(status));
+  });
+}
+
+function statusText(status: HistoryStatus): string {
+  const rows = (['files', 'keys'] as const).map((of) => {
+    const { bytes_max: budget, bytes, changes, oldest, oldest_time: time = '-' } = status[of];
+    return budget === 0
+      ? [of, 'off']
+      : [
+          of,
+          withUnit(budget, SIZE_UNITS),
+          withUnit(bytes, SIZE_UNITS),
+          String(changes),
+          String(oldest),
+          time,
+        ];
+  });
+  const retention = (forMs: number, command: string): string =>
+    forMs === 0 ? `none, so ${command} discards all replaced versions` : withUnit(forMs, AGE_UNITS);
+  return [
+    table(['HISTORY', 'BUDGET', 'USED', 'CHANGES', 'OLDEST REVISION', 'OLDEST TIME'], rows),
+    `current revision: ${status.revision}`,
+    `retention time of files: ${retention(status.files_for_ms, 'blocks gc')}`,
+    `retention time of keys: ${retention(status.keys_for_ms ?? 0, 'etcdctl compact')}`,
+  ].join('\n');
+}
+
+function withUnit(amount: number, units: Units): string {
+  const [unit = '', size = 1] =
+    Object.entries(units).findLast(([, each], at) => at === 0 || each <= amount) ?? [];
+  return `${Number((amount / size).toFixed(1))}${unit}`;
+}
+
+/** A unit is required: a bare 64 would mean bytes, and discard nearly everything. */
+function parseBudget(text: string): number {
+  if (text === '0') return 0;
+  const [, count, unit = ''] = /^(\d+(?:\.\d+)?) ?(\w*B)$/.exec(text) ?? [];
+  const units: Units = { ...SIZE_UNITS, kB: 1e3, MB: 1e6, GB: 1e9 };
+  const bytes = Math.ceil(Number(count) * (units[unit] ?? Number.NaN));
+  if (bytes <= HISTORY_BYTES_MAX) return bytes;
+  throw new InvalidArgumentError('Write a size with its unit, such as 512KiB or 16MiB, up to 1GiB; or 0.');
+}

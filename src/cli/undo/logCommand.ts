@@ -1,0 +1,114 @@
+import type { Command } from 'commander';
+import type { NameSpace, MetadataClient } from '../../client/index.js';
+import { BURSTS } from '../../protocol/activity.js';
+import { itemsOf } from '../../protocol/hashLists.js';
+import { type Version, versionsOf } from '../../protocol/pagedReads.js';
+import { liveRecord, NOUNS } from '../../protocol/records.js';
+import { treatOutputAs } from '../../process/stdio.js';
+import { counted } from '../../util/format.js';
+import { type LogFlags, printActivity } from './activityLog.js';
+import {
+  addOutputFlags,
+  clientCommand,
+  CommandError,
+  parseCount,
+  print,
+  printJsonLines,
+  terminalText,
+} from '../shared/command.js';
+import { otherSpaceHint } from '../shared/hints.js';
+import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
+import { withMetadataClient } from '../data/revisionCommands.js';
+import { table } from '../shared/table.js';
+
+const VALUE_CHARS_MAX = 40;
+const HASH_CHARS = 8;
+
+/** Adds `log` for files, or `kv log` for keys. */
+export function logCommand(parent: Command, of: NameSpace): void {
+  const noun = NOUNS[of];
+  addOutputFlags(
+    clientCommand(
+      parent,
+      'log',
+      `list the versions of a ${noun}, or the recent changes under a prefix, newest first`,
+    ),
+  )
+    .argument(
+      of === 'files' ? '<name>' : '<key>',
+      `name of the ${noun}; with --prefix, a prefix such as app/, or '' for all ${of}`,
+    )
+    .option('--prefix', 'summarize the changes of all names with this prefix, including deletions')
+    .option('--since <when>', `only the changes after ${MOMENT_HELP}`, parseMoment)
+    .option(
+      '--limit <count>',
+      `at most this many lines (default: all versions, or ${BURSTS} lines for a prefix)`,
+      parseCount,
+    )
+    .action((config: string, name: string, flags: LogFlags) =>
+      withMetadataClient(config, flags.timeout, (client) => {
+        treatOutputAs('stream');
+        return flags.prefix === true
+          ? printActivity(client, config, of, name, flags)
+          : printVersions(client, of, name, flags);
+      }),
+    );
+}
+
+async function printVersions(
+  client: MetadataClient,
+  of: NameSpace,
+  name: string,
+  { output, limit, since = 0 }: LogFlags,
+): Promise<void> {
+  const rows: string[][] = [];
+  // A version has no time if it is very new, or older than the history.
+  const oldest = typeof since === 'number' ? since + 1 : (await client.getHistory())[of].oldest;
+  let isFound = false;
+  for await (const version of versionsOf(client, of, name)) {
+    const { revision, time } = version;
+    isFound = true;
+    if (revision < oldest) break;
+    if (typeof since === 'string' && time !== undefined && time <= since) continue;
+    if (output === 'json') await printJsonLines([version]);
+    if (rows.push([String(revision), time ?? '-', terminalText(changeOf(version))]) === limit) break;
+  }
+  if (!isFound) {
+    const hint = await otherSpaceHint(
+      client,
+      { of, name, isPrefix: false },
+      of === 'files' ? 'use kv log' : 'use log',
+    );
+    throw new CommandError(
+      `the history has no ${NOUNS[of]} ${JSON.stringify(name)}; for a folder or prefix, add --prefix${hint}`,
+    );
+  }
+  if (output === 'table') print(table(['REVISION', 'TIME', 'CHANGE'], rows));
+}
+
+function changeOf(version: Version): string {
+  const record = liveRecord(version);
+  if (record === undefined) return 'deleted';
+  if ('hashlist' in record) {
+    const hashes = itemsOf(record.hashlist);
+    const first = typeof hashes[0] === 'string' ? ` (${hashes[0].slice(0, HASH_CHARS)}...)` : '';
+    const origin =
+      version.renamed_from === undefined ? '' : `, renamed from ${JSON.stringify(version.renamed_from)}`;
+    return `version ${record.version}: ${counted(hashes.length, 'block')}${first}${origin}`;
+  }
+  const { value, encoding, lease, ttl_ms: ttlMs } = record;
+  const text =
+    encoding === undefined
+      ? shortened(JSON.stringify(value))
+      : counted(Buffer.byteLength(value as string, encoding), 'byte');
+  return `version ${record.version ?? 1}: ${text}${lease === undefined ? '' : `, lease ${lease}`}${ttlMs === undefined ? '' : `, TTL ${ttlMs / 1_000}s`}`;
+}
+
+/** Keeps both ends, because an append changes the end of a list. */
+function shortened(text: string): string {
+  if (text.length <= VALUE_CHARS_MAX) return text;
+  // A plain slice would keep the whole value in memory.
+  return Buffer.from(
+    `${text.slice(0, VALUE_CHARS_MAX / 2)}...${text.slice(-VALUE_CHARS_MAX / 2)}`,
+  ).toString();
+}

@@ -1,0 +1,153 @@
+import { type Command, Option } from 'commander';
+import { backupFileAt } from '../../backup/backupDirectory.js';
+import { readBackup } from '../../backup/backupFile.js';
+import { backupPast } from '../../backup/backupPast.js';
+import { SavedBlocks } from '../../backup/savedBlocks.js';
+import { withLimits } from '../../client/api/collection.js';
+import { MetadataClient, type Moment } from '../../client/index.js';
+import { revertStore } from '../../client/api/revertStore.js';
+import { shellWord } from '../../config/ownCommand.js';
+import { isAttributesEntry } from '../../protocol/treeNames.js';
+import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../../revert/request.js';
+import { NothingFoundError, Reverter, type RevertRequest } from '../../revert/reverter.js';
+import { RevertError } from '../../revert/store.js';
+import { explained } from '../operate/backupCommand.js';
+import { clientCommand, CommandError, EXIT, warn } from '../shared/command.js';
+import { withContents, fileName } from '../data/contentCommands.js';
+import type { FileContents } from '../shared/fileContents.js';
+import { otherSpaceHint } from '../shared/hints.js';
+import { MOMENT_HELP, parseMoment, timeText } from '../shared/moment.js';
+import { RevertOutput } from './revertOutput.js';
+
+interface Flags extends RevertFlags {
+  readonly timeout: number;
+  /** Required by `revert`, except with a backup. */
+  readonly to?: Moment;
+  readonly fromBackup?: string;
+  readonly prefix?: boolean;
+  readonly keys?: boolean;
+}
+
+export function revertCommands(program: Command): void {
+  clientCommand(program, 'undelete', 'restore the last version of a deleted file or key')
+    .argument('<name>', 'name of a file or key', fileName)
+    .option('--keys', 'restore a key instead of a file')
+    .option('--dry-run', 'only show the plan')
+    .action((config: string, name: string, flags: Flags) =>
+      withReverter(config, requestOf(name, flags), flags, (reverter) => reverter.undelete()),
+    );
+  const to = new Option('--to <when>', `${MOMENT_HELP}; log --prefix finds the revision`).argParser(
+    parseMoment,
+  );
+  clientCommand(program, 'revert', 'restore files or keys to a past moment, by writing new versions')
+    .argument('<name>', "name of a file or key; with --prefix, a prefix such as photos/, or '' for all names")
+    .addOption(to.makeOptionMandatory())
+    .on('option:from-backup', () => to.makeOptionMandatory(false))
+    .option('--prefix', 'revert all names that begin with NAME')
+    .option('--keys', 'revert keys instead of files')
+    .option('--delete-newer', 'also delete the names that did not exist then')
+    .option(
+      '--overwrite-expiring',
+      'also restore permanent keys that have since got a lease or a time to live',
+    )
+    .option(
+      '--from-backup <path>',
+      'restore from a backup file, or from the newest backup in a directory that is not after --to',
+    )
+    .addOption(
+      new Option(
+        '--partial',
+        'if the history no longer reaches that revision, restore what it still has',
+      ).conflicts('fromBackup'),
+    )
+    .option('--dry-run', 'only show the plan')
+    .action(revert);
+}
+
+async function revert(config: string, name: string, flags: Flags): Promise<void> {
+  const { to, fromBackup } = flags;
+  const request = requestOf(name, flags);
+  if (typeof to === 'string') warn(`--to means ${timeText(to)}`);
+  if (fromBackup !== undefined) await revertToBackup(config, request, flags, fromBackup);
+  else if (to !== undefined) await withReverter(config, request, flags, (reverter) => reverter.revert(to));
+}
+
+async function revertToBackup(
+  config: string,
+  request: RevertRequest,
+  flags: Flags,
+  fromBackup: string,
+): Promise<void> {
+  const { to } = flags;
+  if (typeof to === 'number')
+    throw new CommandError(
+      'with --from-backup, --to selects a backup by its time, and cannot be a revision',
+      EXIT.usage,
+    );
+  await explained(`cannot restore from ${fromBackup}`, async () => {
+    const file = await backupFileAt(fromBackup, to);
+    const [backup, saved] = [await readBackup(file), await SavedBlocks.beside(file)];
+    const savedAt = `${file} was saved at ${timeText(backup.header.time)}`;
+    if (to !== undefined && backup.header.time > to)
+      throw new CommandError(
+        `${savedAt}, which is after --to; name the directory of the backups, or an earlier file`,
+        EXIT.usage,
+      );
+    const isNewest = to === undefined && file !== fromBackup;
+    warn(isNewest ? `${savedAt}; if that is after the damage, select an earlier backup with --to` : savedAt);
+    await withReverter(config, request, { ...flags, fromBackup: file }, (reverter, { blocks }) =>
+      reverter.revertToBackup(backupPast(backup, saved, blocks, request)),
+    );
+  });
+}
+
+function requestOf(name: string, flags: Flags): RevertRequest {
+  const { prefix = false, keys = false, overwriteExpiring = false } = flags;
+  if (!prefix && name === '')
+    throw new CommandError('the name is empty; to revert all names, add --prefix', EXIT.usage);
+  if (!keys && isAttributesEntry(name)) throw new CommandError(NOT_REVERTIBLE, EXIT.usage);
+  if (!keys && overwriteExpiring)
+    throw new CommandError('only keys expire: --overwrite-expiring needs --keys', EXIT.usage);
+  return requestFor({ of: keys ? 'keys' : 'files', name, isPrefix: prefix }, flags);
+}
+
+function withReverter(
+  config: string,
+  request: RevertRequest,
+  { timeout, fromBackup, partial }: Flags,
+  action: (reverter: Reverter, contents: FileContents) => Promise<void>,
+): Promise<void> {
+  const { of, name } = request;
+  const output = new RevertOutput(request);
+  // An age, or the newest backup, would mean a later moment in a second run.
+  const source = (): string =>
+    fromBackup === undefined
+      ? `--to ${output.plan?.to ?? 0}${partial === true ? ' --partial' : ''}`
+      : `--from-backup ${shellWord(fromBackup)}`;
+  return withContents(config, timeout, async (contents) => {
+    const client = new MetadataClient({ servers: contents.cluster.servers, deadlineMs: timeout });
+    const reverter = new Reverter(revertStore(withLimits(client, {}), contents.blocks), request, output);
+    let canUndo: boolean;
+    try {
+      canUndo = fromBackup === undefined || (await client.getHistory())[of].bytes_max > 0;
+      await action(reverter, contents);
+    } catch (error) {
+      if (output.plan !== undefined)
+        warn(`the revert is incomplete; to continue, run revert with ${source()}`);
+      if (!(error instanceof RevertError)) throw error;
+      const hint =
+        error instanceof NothingFoundError
+          ? await otherSpaceHint(client, request, of === 'keys' ? 'omit --keys' : 'add --keys')
+          : '';
+      throw new CommandError(error.message + hint);
+    } finally {
+      client.close();
+    }
+    output.end(
+      reverter.report,
+      canUndo,
+      (flag) =>
+        `surfstore revert ${shellWord(config)} --keys --prefix ${source()} ${flag} -- ${shellWord(name)}`,
+    );
+  });
+}
