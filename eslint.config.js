@@ -70,7 +70,7 @@ export default tseslint.config(
   },
   {
     // The code that is shipped.
-    files: ['{src,chaos}/**/*.ts', 'lab/*.ts', 'lab/{explore,linearizability,sim}/**/*.ts'],
+    files: ['{src,chaos}/**/*.ts', 'lab/*.ts', 'lab/{explore,kit,sim}/**/*.ts'],
     ignores: ['lab/sim/sync/**'],
     rules: onlyImports(
       ['node:', ...Object.keys({ ...dependencies, ...optionalDependencies }).map((name) => `${name}(/|$)`)],

@@ -1,16 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerAddress } from '../src/config/clusterFile.js';
-import type { FileState } from '../lab/linearizability/index.js';
+import type { FileState } from '../lab/kit/linearizability/index.js';
 import { areEqual } from './checks/replicasEqual.js';
 import { LAST_READER, type IdleTraffic, type Replica, type Replicas } from './checks/facts.js';
-import { Prng } from '../lab/sim/prng.js';
+import { Prng } from '../lab/kit/prng.js';
 import { Client } from './clients/client.js';
 import type { ClientLog } from './clients/workload.js';
 import { KeyClient } from './clients/keyClient.js';
 import { KeyServer } from './calls/keyServer.js';
 import { Server, type Dialect } from './calls/server.js';
 import type { Cluster } from './cluster/cluster.js';
-import type { ServerId } from '../lab/runRecord.js';
+import type { ServerId } from '../lab/kit/runRecord.js';
 
 const EQUAL_MS = 10_000;
 /** The time that replicas get to converge before the last read. Slower ones are checked after all reads. */

@@ -32,7 +32,7 @@ import { createFolder, writeRun } from './output/files.js';
 import { scenarioList } from './output/scenarioList.js';
 import { summaryTable } from './output/summaryTable.js';
 import { runChaos, type RunSettings } from './run.js';
-import type { RunRecord } from '../lab/runRecord.js';
+import type { RunRecord } from '../lab/kit/runRecord.js';
 import { clientFaultsFrom, planFrom, type RunPlan } from './runPlan.js';
 
 /** The exit codes: no check failed, a check failed, wrong usage, or nothing was checked. */

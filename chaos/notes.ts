@@ -1,5 +1,5 @@
 import type { SeenStatus } from './calls/answers.js';
-import type { RunMs, ServerId } from '../lab/runRecord.js';
+import type { RunMs, ServerId } from '../lab/kit/runRecord.js';
 
 /** An observation that the scenario recorded for the evaluation. */
 export type Note =

@@ -1,6 +1,6 @@
 import { counted } from '../src/util/format.js';
 import { seconds } from './format.js';
-import type { RunMs, ServerId } from '../lab/runRecord.js';
+import type { RunMs, ServerId } from '../lab/kit/runRecord.js';
 
 const TTY_EVERY_MS = 250;
 const LINE_EVERY_MS = 10_000;

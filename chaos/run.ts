@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { Prng } from '../lab/sim/prng.js';
+import { Prng } from '../lab/kit/prng.js';
 import { addressOf } from '../src/wire/net/connections.js';
 import { Application, type ApplicationSettings } from './application/application.js';
 import { withBusyMachine } from './checks/busyMachine.js';
@@ -17,7 +17,7 @@ import { countIdle, finalKeyReads, finalRead, finalReplicas } from './finalState
 import { measureAllowance, StallWatch } from './grade/machine.js';
 import type { Note } from './notes.js';
 import { Progress } from './progress.js';
-import type { ApplicationRecord, RunMs, RunRecord, ServerId } from '../lab/runRecord.js';
+import type { ApplicationRecord, RunMs, RunRecord, ServerId } from '../lab/kit/runRecord.js';
 import type { Step } from './scenarios/scenario.js';
 import { Evaluator } from './runner/evaluator.js';
 import { Expectations } from './runner/expectations.js';

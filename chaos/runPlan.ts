@@ -1,5 +1,5 @@
-import { Prng } from '../lab/sim/prng.js';
-import { clientFaultKinds, type ClientFaultKind } from '../lab/runRecord.js';
+import { Prng } from '../lab/kit/prng.js';
+import { clientFaultKinds, type ClientFaultKind } from '../lab/kit/runRecord.js';
 import { isClientFault } from './application/clientFaults.js';
 import { type Flags, UsageError } from './flags.js';
 import type { Dialect } from './calls/server.js';

@@ -174,7 +174,7 @@ compile() {
   forward sim/main sim/main
   forward sim/scenariosMain sim/scenariosMain
   forward explore/main explore/main
-  forward verify/index linearizability/index
+  forward verify/index kit/linearizability/index
   chmod +x "$fresh/src/cli/main.js"
   if [ -e "$dist" ]; then mv "$dist" "$old"; fi
   mv "$fresh" "$dist"

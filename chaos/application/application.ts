@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ApplicationRecord, ClientFaultKind, RunMs } from '../../lab/runRecord.js';
-import type { Prng } from '../../lab/sim/prng.js';
+import type { ApplicationRecord, ClientFaultKind, RunMs } from '../../lab/kit/runRecord.js';
+import type { Prng } from '../../lab/kit/prng.js';
 import { ClientFaults } from './clientFaults.js';
 import { CommandOutput } from './commandOutput.js';
 import { Endpoints } from './endpoints.js';

@@ -1,8 +1,13 @@
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { TcpProxy } from '../../lab/processes/tcpProxy.js';
-import { clientFaultKinds, type ClientFault, type ClientFaultKind, type RunMs } from '../../lab/runRecord.js';
-import type { Prng } from '../../lab/sim/prng.js';
+import type { TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
+import {
+  clientFaultKinds,
+  type ClientFault,
+  type ClientFaultKind,
+  type RunMs,
+} from '../../lab/kit/runRecord.js';
+import type { Prng } from '../../lab/kit/prng.js';
 import { counted } from '../../src/util/format.js';
 import { seconds } from '../format.js';
 import { callText, confirmsWrite, isWatch, timesToLiveMs, type Call } from './calls.js';

@@ -1,7 +1,7 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';
 import { stripVTControlCharacters } from 'node:util';
-import type { RunMs, Step } from '../../lab/runRecord.js';
+import type { RunMs, Step } from '../../lab/kit/runRecord.js';
 
 export const COMMAND_LOG = 'command.log';
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
-import { TcpProxy } from '../../lab/processes/tcpProxy.js';
+import { TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
 import { ignore } from '../../src/wire/net/connections.js';
 import { freePorts } from '../../src/wire/net/freePorts.js';
 import type { Call } from './calls.js';

@@ -4,7 +4,7 @@ import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ProcessGroup, type ExitStatus } from '../../lab/processes/processGroup.js';
+import { ProcessGroup, type ExitStatus } from '../../lab/kit/processes/processGroup.js';
 
 /** The time from SIGTERM to SIGKILL. */
 const STOP_MS = 2_000;

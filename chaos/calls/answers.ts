@@ -1,5 +1,5 @@
 import type { ServerStatus } from '../../src/client/index.js';
-import { canonicalJson, type FileState, type RecordedValue } from '../../lab/linearizability/index.js';
+import { canonicalJson, type FileState, type RecordedValue } from '../../lab/kit/linearizability/index.js';
 import { NoAnswerError } from './outcome.js';
 
 /** The part of a status that the watcher needs; the names are the server's. */

@@ -2,7 +2,7 @@ import { type Agent, request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { seconds } from '../format.js';
 import { lookupOptions } from '../../src/wire/net/lookup.js';
-import type { ServerId } from '../../lab/runRecord.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 import { agentFor, headersFor, isSecure, type CalledServer } from './agent.js';
 import { errorOfExchange, NoAnswerError, Refusal } from './outcome.js';
 

@@ -1,6 +1,6 @@
 import { addressOf } from '../../src/wire/net/connections.js';
-import type { FileState } from '../../lab/linearizability/index.js';
-import type { ServerId } from '../../lab/runRecord.js';
+import type { FileState } from '../../lab/kit/linearizability/index.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 import type { CalledServer } from './agent.js';
 import { asBoolean, asFileMap, asInt, asStatus, type SeenStatus } from './answers.js';
 import { RpcClient } from './rpcClient.js';

@@ -1,4 +1,4 @@
-import type { CheckResult, RunMs } from '../../lab/runRecord.js';
+import type { CheckResult, RunMs } from '../../lab/kit/runRecord.js';
 import { duration } from '../format.js';
 import type { RunFacts } from './facts.js';
 import { leaderInTime } from './leaders.js';

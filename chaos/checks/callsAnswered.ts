@@ -1,6 +1,6 @@
 import { counted } from '../../src/util/format.js';
 import type { Attempt } from '../clients/attempts.js';
-import type { CheckResult, RunMs, StatusSample } from '../../lab/runRecord.js';
+import type { CheckResult, RunMs, StatusSample } from '../../lab/kit/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
 import { duration } from '../format.js';

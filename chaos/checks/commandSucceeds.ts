@@ -1,4 +1,4 @@
-import type { ApplicationRecord, CheckResult, ClientFaultKind } from '../../lab/runRecord.js';
+import type { ApplicationRecord, CheckResult, ClientFaultKind } from '../../lab/kit/runRecord.js';
 import { counted } from '../../src/util/format.js';
 import { FINISH_MS } from '../application/application.js';
 import { seconds } from '../format.js';

@@ -1,6 +1,6 @@
 import { counted } from '../../src/util/format.js';
 import type { FrozenState, CrashObservation } from '../faults/crashedState.js';
-import type { CheckResult } from '../../lab/runRecord.js';
+import type { CheckResult } from '../../lab/kit/runRecord.js';
 import type { RunFacts } from './facts.js';
 import { duration } from '../format.js';
 

@@ -1,5 +1,5 @@
-import { isAnswered, type RecordedValue } from '../../lab/linearizability/index.js';
-import type { CheckResult, RunOperation } from '../../lab/runRecord.js';
+import { isAnswered, type RecordedValue } from '../../lab/kit/linearizability/index.js';
+import type { CheckResult, RunOperation } from '../../lab/kit/runRecord.js';
 import { counted } from '../../src/util/format.js';
 import { LAST_READER, type Replica, type RunFacts } from './facts.js';
 

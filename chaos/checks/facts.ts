@@ -1,5 +1,5 @@
 import type { Dialect } from '../calls/server.js';
-import type { FileState, RevisionOperation } from '../../lab/linearizability/index.js';
+import type { FileState, RevisionOperation } from '../../lab/kit/linearizability/index.js';
 import type { Attempt } from '../clients/attempts.js';
 import type { CrashObservation } from '../faults/crashedState.js';
 import type { ExpectationResult } from '../notes.js';
@@ -11,7 +11,7 @@ import type {
   RunOperation,
   ServerId,
   StatusSample,
-} from '../../lab/runRecord.js';
+} from '../../lab/kit/runRecord.js';
 import type { NamedRecord, TransactionOutcome } from '../../src/protocol/records.js';
 import type { LeaderGap } from '../watch/leaderGaps.js';
 

@@ -1,4 +1,4 @@
-import type { CheckResult } from '../../lab/runRecord.js';
+import type { CheckResult } from '../../lab/kit/runRecord.js';
 import type { RunFacts } from './facts.js';
 import { duration } from '../format.js';
 

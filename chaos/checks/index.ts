@@ -1,7 +1,7 @@
 import { asExpected } from './asExpected.js';
 import { blockedCalls } from './blockedCalls.js';
 import { callsAnswered } from './callsAnswered.js';
-import type { CheckResult } from '../../lab/runRecord.js';
+import type { CheckResult } from '../../lab/kit/runRecord.js';
 import { commandSucceeds } from './commandSucceeds.js';
 import { LAST_READER, type Check, type RunFacts } from './facts.js';
 import { elementsOnce } from './elementsOnce.js';

@@ -1,4 +1,4 @@
-import type { CheckResult, RunMs, ServerId } from '../../lab/runRecord.js';
+import type { CheckResult, RunMs, ServerId } from '../../lab/kit/runRecord.js';
 import { counted, listed } from '../../src/util/format.js';
 import { type Conditions, conditionsOf } from '../watch/conditions.js';
 import type { LeaderGap } from '../watch/leaderGaps.js';

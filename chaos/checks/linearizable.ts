@@ -3,8 +3,8 @@ import {
   isFileOperation,
   type Operation,
   type SearchOptions,
-} from '../../lab/linearizability/index.js';
-import type { CheckResult } from '../../lab/runRecord.js';
+} from '../../lab/kit/linearizability/index.js';
+import type { CheckResult } from '../../lab/kit/runRecord.js';
 import { counted } from '../../src/util/format.js';
 import type { RunFacts } from './facts.js';
 import { seconds, sentence } from '../format.js';

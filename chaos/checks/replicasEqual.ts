@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { CheckResult } from '../../lab/runRecord.js';
+import type { CheckResult } from '../../lab/kit/runRecord.js';
 import { counted, listed } from '../../src/util/format.js';
 import type { Replica, RunFacts } from './facts.js';
 import { duration } from '../format.js';

@@ -1,6 +1,6 @@
 // The checks of `--revisions`. The user asked for these workloads, so a check with nothing to judge fails.
-import { checkRevisions, type RevisionOperation } from '../../lab/linearizability/index.js';
-import type { CheckResult, VerdictName } from '../../lab/runRecord.js';
+import { checkRevisions, type RevisionOperation } from '../../lab/kit/linearizability/index.js';
+import type { CheckResult, VerdictName } from '../../lab/kit/runRecord.js';
 import { TTL_MS_MIN } from '../../src/protocol/records.js';
 import { counted } from '../../src/util/format.js';
 import { duration, seconds, sentence } from '../format.js';

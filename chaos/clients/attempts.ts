@@ -1,6 +1,6 @@
 import type { RequestId } from '../calls/keyServer.js';
 import { isAnswer } from '../calls/outcome.js';
-import type { RunMs, ServerId } from '../../lab/runRecord.js';
+import type { RunMs, ServerId } from '../../lab/kit/runRecord.js';
 
 /** One call to one server, as part of an operation. */
 export interface Attempt {

@@ -4,11 +4,11 @@ import {
   type FileState,
   type RecordedCall,
   type Results,
-} from '../../lab/linearizability/index.js';
+} from '../../lab/kit/linearizability/index.js';
 import { certainlyNotDone, NotSentError, RpcFault } from '../calls/outcome.js';
 import { Server, type Dialect } from '../calls/server.js';
 import type { Cluster } from '../cluster/cluster.js';
-import type { ServerId } from '../../lab/runRecord.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 import type { ClientLog } from './workload.js';
 
 /** The pause between two calls of one operation. */

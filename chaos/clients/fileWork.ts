@@ -1,4 +1,4 @@
-import type { Prng } from '../../lab/sim/prng.js';
+import type { Prng } from '../../lab/kit/prng.js';
 import type { Cluster } from '../cluster/cluster.js';
 import { Client } from './client.js';
 import type { ClientLog, Worker } from './workload.js';

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerAddress } from '../../src/config/clusterFile.js';
-import type { Prng } from '../../lab/sim/prng.js';
-import type { RecordedCall, Results } from '../../lab/linearizability/index.js';
+import type { Prng } from '../../lab/kit/prng.js';
+import type { RecordedCall, Results } from '../../lab/kit/linearizability/index.js';
 import { type Change, type KeyCallLimits, KeyServer } from '../calls/keyServer.js';
 import { certainlyNotDone, isFinalRefusal } from '../calls/outcome.js';
-import type { ServerId } from '../../lab/runRecord.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 import { RequestNumbers } from './attempts.js';
 import type { ClientLog } from './workload.js';
 

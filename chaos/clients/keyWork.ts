@@ -1,6 +1,6 @@
 import type { ServerAddress } from '../../src/config/clusterFile.js';
-import type { Prng } from '../../lab/sim/prng.js';
-import type { ServerId } from '../../lab/runRecord.js';
+import type { Prng } from '../../lab/kit/prng.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 import type { ClientLog, Worker } from './workload.js';
 import { KeyClient, type KeyPool } from './keyClient.js';
 

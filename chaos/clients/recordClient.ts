@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Prng } from '../../lab/sim/prng.js';
+import type { Prng } from '../../lab/kit/prng.js';
 import type { ServerAddress } from '../../src/config/clusterFile.js';
 import type { ChangePage, Records, Step, TransactionOutcome } from '../../src/protocol/records.js';
 import { messageOf } from '../../src/util/errors.js';

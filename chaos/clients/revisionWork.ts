@@ -1,7 +1,7 @@
 // The workloads of `--revisions`: transfers between accounts, watchers of the accounts, and a counter under a lock.
-import type { RevisionCall } from '../../lab/linearizability/index.js';
-import type { RunMs } from '../../lab/runRecord.js';
-import type { Prng } from '../../lab/sim/prng.js';
+import type { RevisionCall } from '../../lab/kit/linearizability/index.js';
+import type { RunMs } from '../../lab/kit/runRecord.js';
+import type { Prng } from '../../lab/kit/prng.js';
 import type { ServerAddress } from '../../src/config/clusterFile.js';
 import { TTL_MS_MIN, type ChangePage, type NamedRecord, type Step } from '../../src/protocol/records.js';
 import { numberIn, type RevisionFacts } from '../checks/facts.js';

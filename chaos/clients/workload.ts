@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Prng } from '../../lab/sim/prng.js';
-import { HistoryRecorder } from '../../lab/linearizability/index.js';
-import type { RunMs, RunOperation, ServerId } from '../../lab/runRecord.js';
+import type { Prng } from '../../lab/kit/prng.js';
+import { HistoryRecorder } from '../../lab/kit/linearizability/index.js';
+import type { RunMs, RunOperation, ServerId } from '../../lab/kit/runRecord.js';
 import { AttemptLog } from './attempts.js';
 
 /** The pause between two operations of a client. */

@@ -1,6 +1,6 @@
 import type { ServerAddress } from '../../src/config/clusterFile.js';
 import type { Dialect } from '../calls/server.js';
-import type { ServerId } from '../../lab/runRecord.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 
 /** The faults that are possible when the monkey owns the server processes. */
 export interface Processes {

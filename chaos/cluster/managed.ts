@@ -2,12 +2,12 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ServerId } from '../../lab/runRecord.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 import { NoAnswerError, NotSentError } from '../calls/outcome.js';
 import { Server } from '../calls/server.js';
 import { ClusterError, type Cluster, type Processes } from './cluster.js';
 import { choosePorts, type ClusterPorts } from './clusterPorts.js';
-import { ProcessGroup } from '../../lab/processes/processGroup.js';
+import { ProcessGroup } from '../../lab/kit/processes/processGroup.js';
 import { ProxiedCluster } from './proxiedCluster.js';
 
 /** Generous, because a busy machine starts servers slowly, and the run's clock has not started yet. */

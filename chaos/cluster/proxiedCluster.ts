@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { parseClusterFile, type ServerAddress } from '../../src/config/clusterFile.js';
-import type { ServerId } from '../../lab/runRecord.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 import type { MessageCounts } from './cluster.js';
-import { clusterFileText, LocalCluster, type ClusterLayout } from '../../lab/processes/localCluster.js';
-import type { ProcessGroup } from '../../lab/processes/processGroup.js';
-import { TcpProxy } from '../../lab/processes/tcpProxy.js';
+import { clusterFileText, LocalCluster, type ClusterLayout } from '../../lab/kit/processes/localCluster.js';
+import type { ProcessGroup } from '../../lab/kit/processes/processGroup.js';
+import { TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
 
 /**
  * A local cluster of the chaos monkey or the grader. Peers reach each server through a proxy that counts their

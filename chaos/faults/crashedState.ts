@@ -1,5 +1,5 @@
 import type { Server } from '../calls/server.js';
-import type { RunMs, ServerId } from '../../lab/runRecord.js';
+import type { RunMs, ServerId } from '../../lab/kit/runRecord.js';
 
 /** The part of a server's state that must not change while it is crashed. */
 export interface FrozenState {

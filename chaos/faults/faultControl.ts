@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isMethodMissing, RpcFault } from '../calls/outcome.js';
 import { ClusterError, type Cluster, type Processes } from '../cluster/cluster.js';
 import { Server } from '../calls/server.js';
-import type { RunMs, ServerId } from '../../lab/runRecord.js';
+import type { RunMs, ServerId } from '../../lab/kit/runRecord.js';
 import { FaultLedger } from './faultLedger.js';
 import { partitionCuts, type Cuts } from './links.js';
 import { frozenStateOf, type FrozenState, type CrashObservation } from './crashedState.js';

@@ -1,4 +1,4 @@
-import type { FaultKind, FaultSpan, RunMs, ServerId } from '../../lab/runRecord.js';
+import type { FaultKind, FaultSpan, RunMs, ServerId } from '../../lab/kit/runRecord.js';
 
 interface OpenSpan {
   readonly server: ServerId;

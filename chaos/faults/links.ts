@@ -1,4 +1,4 @@
-import type { ServerId } from '../../lab/runRecord.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 
 /** For each server, the servers that it does not hear. */
 export type Cuts = ReadonlyMap<ServerId, readonly ServerId[]>;

@@ -1,6 +1,6 @@
 import { majorityOf } from '../../src/raft/config.js';
-import type { Prng } from '../../lab/sim/prng.js';
-import type { ServerId } from '../../lab/runRecord.js';
+import type { Prng } from '../../lab/kit/prng.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 import type { Target } from '../scenarios/scenario.js';
 
 /** The servers to choose from when a step is due. */

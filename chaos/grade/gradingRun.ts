@@ -1,4 +1,4 @@
-import type { RunRecord } from '../../lab/runRecord.js';
+import type { RunRecord } from '../../lab/kit/runRecord.js';
 import type { Assertion, Consistency } from './assertions/assertion.js';
 import { StallWatch } from './machine.js';
 import type { Rubric } from './rubric.js';

@@ -1,5 +1,5 @@
 import { seconds } from '../format.js';
-import type { RunRecord } from '../../lab/runRecord.js';
+import type { RunRecord } from '../../lab/kit/runRecord.js';
 import type { AssignmentName } from './assertions/assertion.js';
 import { GradingRun, type GradingListener, type GradingOptions, type SteeringOutcome } from './gradingRun.js';
 import { measureAllowance } from './machine.js';

@@ -3,8 +3,8 @@
 import { Command, CommanderError } from 'commander';
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { DEFAULT_BUDGET_STEPS } from '../../lab/linearizability/wgl.js';
-import type { CheckResult } from '../../lab/runRecord.js';
+import { DEFAULT_BUDGET_STEPS } from '../../lab/kit/linearizability/wgl.js';
+import type { CheckResult } from '../../lab/kit/runRecord.js';
 import { expandHomePaths } from '../../src/config/homePaths.js';
 import { messageOf } from '../../src/util/errors.js';
 import { UsageError, whole } from '../flags.js';

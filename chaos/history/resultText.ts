@@ -1,4 +1,4 @@
-import type { CheckResult } from '../../lab/runRecord.js';
+import type { CheckResult } from '../../lab/kit/runRecord.js';
 import { coloured } from '../../src/cli/shared/table.js';
 import { escaped } from '../../src/config/savedText.js';
 import { shortened } from '../report/words.js';

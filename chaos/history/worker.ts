@@ -1,7 +1,7 @@
 // The worker thread of `surfstore check-history`: it parses and checks one history.
 import { parentPort, workerData } from 'node:worker_threads';
-import { decodeHistory, HistoryFormatError } from '../../lab/linearizability/index.js';
-import type { CheckResult } from '../../lab/runRecord.js';
+import { decodeHistory, HistoryFormatError } from '../../lab/kit/linearizability/index.js';
+import type { CheckResult } from '../../lab/kit/runRecord.js';
 import { checkLinearizability } from '../checks/linearizable.js';
 
 export interface Job {

@@ -3,7 +3,7 @@ import { listed } from '../../src/util/format.js';
 import { seconds } from '../format.js';
 import type { SeenStatus } from '../calls/answers.js';
 import type { Note } from '../notes.js';
-import type { RunRecord } from '../../lab/runRecord.js';
+import type { RunRecord } from '../../lab/kit/runRecord.js';
 
 type Statuses = Extract<Note, { kind: 'statuses' }>;
 

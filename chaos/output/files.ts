@@ -1,9 +1,9 @@
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { encodeHistory } from '../../lab/linearizability/index.js';
+import { encodeHistory } from '../../lab/kit/linearizability/index.js';
 import { renderReport } from '../report/index.js';
 import { REPLAY_FILE, replayPage } from '../report/replay.js';
-import type { RunRecord } from '../../lab/runRecord.js';
+import type { RunRecord } from '../../lab/kit/runRecord.js';
 import { logNameOf } from '../cluster/proxiedCluster.js';
 import { UsageError } from '../flags.js';
 import { junitXml } from './junit.js';

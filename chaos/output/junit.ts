@@ -1,4 +1,4 @@
-import type { RunRecord } from '../../lab/runRecord.js';
+import type { RunRecord } from '../../lab/kit/runRecord.js';
 
 /** One test case. `skipped`: there was nothing to check. */
 interface JunitCase {

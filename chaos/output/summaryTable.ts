@@ -1,5 +1,5 @@
 import { coloured, table, wrapped } from '../../src/cli/shared/table.js';
-import { statusOf, statusWords, type CheckResult, type RunRecord } from '../../lab/runRecord.js';
+import { statusOf, statusWords, type CheckResult, type RunRecord } from '../../lab/kit/runRecord.js';
 
 const DETAILS_MAX = 12;
 const STYLES = { pass: 'green', fail: 'red', unknown: 'yellow', skipped: 'dim' } as const;

@@ -1,4 +1,4 @@
-import type { ApplicationRecord, RunRecord } from '../../lab/runRecord.js';
+import type { ApplicationRecord, RunRecord } from '../../lab/kit/runRecord.js';
 import { counted } from '../../src/util/format.js';
 import { COMMAND_LOG } from '../application/commandOutput.js';
 import { commandSucceeds } from '../checks/commandSucceeds.js';

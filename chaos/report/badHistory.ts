@@ -1,6 +1,6 @@
 import { counted } from '../../src/util/format.js';
 import { scaledDuration, seconds } from '../format.js';
-import type { CheckResult, FaultSpan, RunMs, RunOperation, RunRecord } from '../../lab/runRecord.js';
+import type { CheckResult, FaultSpan, RunMs, RunOperation, RunRecord } from '../../lab/kit/runRecord.js';
 import {
   faultBands,
   axisPx,

@@ -1,5 +1,5 @@
 import { scaledDuration, seconds } from '../format.js';
-import { type RunMs, type RunRecord, faultKinds, type FaultSpan } from '../../lab/runRecord.js';
+import { type RunMs, type RunRecord, faultKinds, type FaultSpan } from '../../lab/kit/runRecord.js';
 import { markup, type Markup, trusted } from './markup.js';
 import { stopwatchTime } from './words.js';
 import type { Period } from './summary.js';

@@ -1,5 +1,5 @@
 import { counted } from '../../src/util/format.js';
-import type { RunRecord } from '../../lab/runRecord.js';
+import type { RunRecord } from '../../lab/kit/runRecord.js';
 import { outputBesideFaults } from './application.js';
 import { badHistories } from './badHistory.js';
 import { callTables, electionTable, faultTable } from './tables.js';

@@ -1,4 +1,4 @@
-import type { FaultKind, FaultSpan, RunRecord } from '../../lab/runRecord.js';
+import type { FaultKind, FaultSpan, RunRecord } from '../../lab/kit/runRecord.js';
 import { counted } from '../../src/util/format.js';
 
 /** What the run set out to show. The sentence of a random run lists the faults that were enabled, so it is replaced. */

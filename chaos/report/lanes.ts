@@ -1,6 +1,6 @@
 import { counted } from '../../src/util/format.js';
 import { scaledDuration } from '../format.js';
-import type { FaultSpan, RunRecord, RunMs, ServerId, StatusSample, Step } from '../../lab/runRecord.js';
+import type { FaultSpan, RunRecord, RunMs, ServerId, StatusSample, Step } from '../../lab/kit/runRecord.js';
 import {
   axisPx,
   chart,

@@ -1,5 +1,5 @@
 import { counted } from '../../src/util/format.js';
-import type { RunOperation, RunMs } from '../../lab/runRecord.js';
+import type { RunOperation, RunMs } from '../../lab/kit/runRecord.js';
 import { markup, type Markup } from './markup.js';
 import { latencyMs, outcomeClass, type OutcomeClass } from './summary.js';
 import { fraction, type TimeAxis, fitsFrom, percent } from './chart.js';

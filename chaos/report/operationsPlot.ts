@@ -1,7 +1,7 @@
 import { counted } from '../../src/util/format.js';
 import { count, scaledDuration, withSeparators } from '../format.js';
-import { isFileOperation } from '../../lab/linearizability/index.js';
-import type { RunOperation, RunRecord } from '../../lab/runRecord.js';
+import { isFileOperation } from '../../lab/kit/linearizability/index.js';
+import type { RunOperation, RunRecord } from '../../lab/kit/runRecord.js';
 import {
   faultBands,
   axisPx,

@@ -1,5 +1,5 @@
 import { deflateRawSync } from 'node:zlib';
-import type { RunOperation, RunRecord, ReplayedCall, Replay } from '../../lab/runRecord.js';
+import type { RunOperation, RunRecord, ReplayedCall, Replay } from '../../lab/kit/runRecord.js';
 import { injectedFaults, purposeOf } from './injected.js';
 import { isWrite, outcomeClass } from './summary.js';
 import { replyInWords, shortened } from './words.js';

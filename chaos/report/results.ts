@@ -6,7 +6,7 @@ import {
   type CheckResult,
   type CheckStatus,
   type RunRecord,
-} from '../../lab/runRecord.js';
+} from '../../lab/kit/runRecord.js';
 import { electionLimitMs } from './tables.js';
 import { type Period, overallResult, type Summary } from './summary.js';
 import { injectedFaults, purposeOf } from './injected.js';

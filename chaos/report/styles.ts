@@ -1,4 +1,4 @@
-import type { RunRecord } from '../../lab/runRecord.js';
+import type { RunRecord } from '../../lab/kit/runRecord.js';
 import { plotWidthsPx } from './chart.js';
 import { markup, type Markup } from './markup.js';
 

@@ -1,5 +1,5 @@
 import { majorityOf } from '../../src/raft/config.js';
-import { statusOf } from '../../lab/runRecord.js';
+import { statusOf } from '../../lab/kit/runRecord.js';
 import type {
   CheckResult,
   Election,
@@ -8,7 +8,7 @@ import type {
   FaultSpan,
   RunOperation,
   ServerId,
-} from '../../lab/runRecord.js';
+} from '../../lab/kit/runRecord.js';
 import { quantiles, type Quantiles } from '../format.js';
 
 type OverallResult = 'pass' | 'fail' | 'unknown';

@@ -1,6 +1,6 @@
 import { counted } from '../../src/util/format.js';
 import { count, quantiles, type Quantiles, scaledDuration } from '../format.js';
-import type { RunOperation, RunRecord, Election } from '../../lab/runRecord.js';
+import type { RunOperation, RunRecord, Election } from '../../lab/kit/runRecord.js';
 import { type TimeAxis, share } from './chart.js';
 import { markup, type Markup } from './markup.js';
 import { clock, callInWords, replyInWords, serverName, faultInWords } from './words.js';

@@ -1,5 +1,5 @@
 import { count, rounded, scaledDuration } from '../format.js';
-import type { RunRecord } from '../../lab/runRecord.js';
+import type { RunRecord } from '../../lab/kit/runRecord.js';
 import {
   faultBands,
   axisPx,

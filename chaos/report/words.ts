@@ -1,6 +1,6 @@
 import { counted } from '../../src/util/format.js';
 import { seconds } from '../format.js';
-import type { FaultKind, FaultSpan, RunOperation, ServerId } from '../../lab/runRecord.js';
+import type { FaultKind, FaultSpan, RunOperation, ServerId } from '../../lab/kit/runRecord.js';
 import { outcomeClass } from './summary.js';
 
 const SHORT_NAME_MAX = 14;

@@ -3,7 +3,7 @@ import { Client } from '../clients/client.js';
 import type { ClientLog } from '../clients/workload.js';
 import type { FaultControl } from '../faults/faultControl.js';
 import type { Note } from '../notes.js';
-import type { RunMs, ServerId } from '../../lab/runRecord.js';
+import type { RunMs, ServerId } from '../../lab/kit/runRecord.js';
 
 const WITH_RETRIES = { timeoutMs: 3_000, retryMs: 2_000 };
 const ONE_TRY = { timeoutMs: 3_000, retryMs: 0 };

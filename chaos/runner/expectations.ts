@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../clients/client.js';
 import type { ExpectationResult } from '../notes.js';
-import type { RunMs, ServerId } from '../../lab/runRecord.js';
+import type { RunMs, ServerId } from '../../lab/kit/runRecord.js';
 import type { Expectation } from '../scenarios/scenario.js';
 import type { Leadership } from './leadership.js';
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { majorityOf } from '../../src/raft/config.js';
 import type { FaultLedger } from '../faults/faultLedger.js';
-import type { ServerId } from '../../lab/runRecord.js';
+import type { ServerId } from '../../lab/kit/runRecord.js';
 import type { Watcher } from '../watch/watcher.js';
 
 const POLL_INTERVAL_MS = 20;

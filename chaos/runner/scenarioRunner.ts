@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Prng } from '../../lab/sim/prng.js';
+import type { Prng } from '../../lab/kit/prng.js';
 import { bridgeGroups, groupsText, partitionCuts, type Cuts } from '../faults/links.js';
 import { NoAnswerError, NotSentError, RpcFault } from '../calls/outcome.js';
 import { ClusterError } from '../cluster/cluster.js';
 import type { FaultControl } from '../faults/faultControl.js';
 import { resolveTarget } from '../faults/targets.js';
-import type { RunMs, ServerId, Step as RecordedStep } from '../../lab/runRecord.js';
+import type { RunMs, ServerId, Step as RecordedStep } from '../../lab/kit/runRecord.js';
 import type { Step, Target } from '../scenarios/scenario.js';
 import type { Evaluator } from './evaluator.js';
 import type { Expectations } from './expectations.js';

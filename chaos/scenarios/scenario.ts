@@ -1,4 +1,4 @@
-import type { FaultKind, ServerId } from '../../lab/runRecord.js';
+import type { FaultKind, ServerId } from '../../lab/kit/runRecord.js';
 import { counted } from '../../src/util/format.js';
 
 /**

@@ -1,5 +1,5 @@
 import { majorityOf } from '../../src/raft/config.js';
-import type { FaultSpan, RunMs, ServerId } from '../../lab/runRecord.js';
+import type { FaultSpan, RunMs, ServerId } from '../../lab/kit/runRecord.js';
 
 /** Which servers were up and could hear each other, during a period in which the monkey changed nothing. */
 export class Conditions {

@@ -1,4 +1,4 @@
-import type { Election, FaultSpan, RunMs, ServerId, StatusSample } from '../../lab/runRecord.js';
+import type { Election, FaultSpan, RunMs, ServerId, StatusSample } from '../../lab/kit/runRecord.js';
 import { conditionsOf, type Conditions } from './conditions.js';
 
 /** A period in which the servers could have had a leader and had none. */

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeenStatus } from '../calls/answers.js';
 import { Server } from '../calls/server.js';
 import type { Cluster } from '../cluster/cluster.js';
-import type { RunMs, ServerId, StatusSample } from '../../lab/runRecord.js';
+import type { RunMs, ServerId, StatusSample } from '../../lab/kit/runRecord.js';
 
 const POLL_INTERVAL_MS = 75;
 /**

@@ -6,8 +6,8 @@ import { stopEverything, temporaryFolder } from '../cluster/cluster.js';
 import { surfstore } from '../cluster/program.js';
 import { buildGo } from '../etcd/goPrograms.js';
 import { install, SKIPPED, type Package } from '../etcd/installation.js';
-import type { RunRecord } from '../runRecord.js';
-import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
+import type { RunRecord } from '../kit/runRecord.js';
+import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 
 interface Counter {
   readonly name: string;

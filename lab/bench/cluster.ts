@@ -1,8 +1,8 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { LocalCluster } from '../processes/localCluster.js';
-import type { ProcessGroup } from '../processes/processGroup.js';
+import { LocalCluster } from '../kit/processes/localCluster.js';
+import type { ProcessGroup } from '../kit/processes/processGroup.js';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { freePorts } from '../../src/wire/net/freePorts.js';
 import type { LoopDelay } from './loopDelay.js';

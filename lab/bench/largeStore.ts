@@ -10,11 +10,11 @@ import { connect, createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
-import type { ProcessGroup } from '../processes/processGroup.js';
+import type { ProcessGroup } from '../kit/processes/processGroup.js';
 import { MetadataClient, SurfStoreClient, type FileStep } from '../../src/client/index.js';
 import { STEPS_MAX } from '../../src/protocol/records.js';
 import { hashOf } from '../../src/sync/folder/fileSystem.js';
-import { wholeNumber } from '../sim/flagValues.js';
+import { wholeNumber } from '../kit/flagValues.js';
 import { BenchCluster, main } from './cluster.js';
 import { atEnd, cpuMicros, runAndCleanUp, startProcess, temporaryDirectory } from './processes.js';
 

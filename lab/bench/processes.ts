@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ProcessGroup } from '../processes/processGroup.js';
+import { ProcessGroup } from '../kit/processes/processGroup.js';
 
 /** The unit of CPU times under Linux. */
 const MICROS_PER_TICK = 10_000;

@@ -5,7 +5,7 @@ import {
   type FileState,
   type RecordedCall,
   type Verdict,
-} from '../linearizability/index.js';
+} from '../kit/linearizability/index.js';
 
 export type FileMap = ReadonlyMap<string, FileInfo>;
 

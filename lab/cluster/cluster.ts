@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import { clusterFileText, LocalCluster, type PeerRoute } from '../processes/localCluster.js';
+import { clusterFileText, LocalCluster, type PeerRoute } from '../kit/processes/localCluster.js';
 import { LEVEL } from '../../src/protocol/command.js';
 import {
   XmlRpcClient,

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SurfStoreClient } from '../../src/client/index.js';
-import { Prng } from '../sim/prng.js';
+import { Prng } from '../kit/prng.js';
 import { atEnd, type Cluster } from './cluster.js';
 import { until, within } from './waiting.js';
 

@@ -1,6 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
-import { ProcessGroup } from '../processes/processGroup.js';
+import { ProcessGroup } from '../kit/processes/processGroup.js';
 import { within } from './waiting.js';
 
 /** The root of the source tree. */
@@ -12,7 +12,7 @@ export const surfstoreCommand: readonly string[] = [
   join(root, 'dist', 'src', 'cli', 'main.js'),
 ];
 
-export type { ExitStatus } from '../processes/processGroup.js';
+export type { ExitStatus } from '../kit/processes/processGroup.js';
 
 export interface ProgramOptions {
   readonly env?: Readonly<Record<string, string>>;

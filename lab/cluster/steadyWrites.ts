@@ -1,5 +1,5 @@
 import { ClientError, type SurfStoreClient } from '../../src/client/index.js';
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 import type { Cluster } from './cluster.js';
 import { LoadRunner } from './loadRunner.js';
 import { until } from './waiting.js';

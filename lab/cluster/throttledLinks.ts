@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { TcpProxy } from '../processes/tcpProxy.js';
+import { TcpProxy } from '../kit/processes/tcpProxy.js';
 import type { PeerRoute } from './cluster.js';
 import { ProxyMesh } from './proxyMesh.js';
 

@@ -3,7 +3,7 @@ import { EtcdCluster } from '../bench/peers/etcd.js';
 import { BENCH_KEY } from '../bench/protocols/conversation.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections } from '../cluster/cluster.js';
 import { until } from '../cluster/waiting.js';
-import { Prng } from '../sim/prng.js';
+import { Prng } from '../kit/prng.js';
 import { DIFFERENCES, isAvoided } from './differences.js';
 import type { Message } from './messages.js';
 import { LONG_TTL, RandomCalls } from './randomCalls.js';

@@ -3,7 +3,7 @@ import { atEnd, runAndCleanUp } from '../bench/processes.js';
 import { stopEverything } from '../cluster/cluster.js';
 import { runPlan } from '../robustness/run.js';
 import { scenarios } from '../robustness/scenarios.js';
-import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
+import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { checkClients } from './clients.js';
 import { checkCompare } from './compare.js';
 import { checkEtcdctl } from './etcdctl.js';

@@ -1,4 +1,4 @@
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 import type { Message } from './messages.js';
 
 /** At most 12, because etcd's sort is stable only for so few. Two of them have another order in UTF-16 than in UTF-8. */

@@ -1,5 +1,5 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { wholeNumber } from '../sim/flagValues.js';
+import { wholeNumber } from '../kit/flagValues.js';
 import { goals, type Goal } from './goals.js';
 import {
   allowedKinds,

@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto';
 import { raftPage } from '../../src/config/builtFiles.js';
 import { shellWord } from '../../src/config/ownCommand.js';
-import { exitOnBadUsage } from '../sim/flagValues.js';
+import { exitOnBadUsage } from '../kit/flagValues.js';
 import { randomModel } from './randomModel.js';
 import { BranchCoverage } from './coverage.js';
 import { renamingsOf } from './digest.js';

@@ -1,4 +1,4 @@
-import { Prng } from '../sim/prng.js';
+import { Prng } from '../kit/prng.js';
 import {
   directoryStarts,
   diskKinds,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { ConnectionError, FRAME, HEAD_BYTES } from '../../src/wire/http2/frames.js';
 import { HpackDecoder } from '../../src/wire/http2/hpack.js';
-import { Prng } from '../sim/prng.js';
+import { Prng } from '../kit/prng.js';
 import { EchoPeer, frame, OPENING } from './rawPeer.js';
 import { randomBytes, splitAtRandom, validTraffic } from './traffic.js';
 

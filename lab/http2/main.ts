@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
+import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { CONNECTIONS_PER_SEED, fuzz } from './fuzz.js';
 
 /** The limit on the heap, which the command line sets, does not cover buffers. */

@@ -1,7 +1,7 @@
 // Random valid traffic of a client. nghttp2 compresses the headers, with Huffman codes and its dynamic table.
 import { connect } from 'node:http2';
 import { FLAG, FRAME, SETTING } from '../../src/wire/http2/frames.js';
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 import { type Frame, frame, RawPeer, setting, word } from './rawPeer.js';
 
 export function randomBytes(prng: Prng, length: number): Buffer {

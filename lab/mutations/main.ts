@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { Prng } from '../sim/prng.js';
+import { Prng } from '../kit/prng.js';
 import { explorable } from './harmless.js';
 import { allMutations } from './data/index.js';
 import type { Mutation } from './mutation.js';

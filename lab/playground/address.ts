@@ -1,5 +1,5 @@
 import { effect, signal } from '@preact/signals';
-import type { Replay } from '../runRecord.js';
+import type { Replay } from '../kit/runRecord.js';
 import { readTraceLink, TRACE_PREFIX } from '../explore/traceLink.js';
 import { canPageReplay, readRunLink, RUN_PREFIX } from '../sim/runLink.js';
 import { unpack } from '../../src/protocol/pageLinks.js';

@@ -9,7 +9,7 @@ import {
   sessionIn,
 } from '../../src/protocol/command.js';
 import { encodeOpenSession, encodePut } from '../../src/server/stateMachine/commandText.js';
-import { type KeyOperation, checkKeyValues } from '../linearizability/index.js';
+import { type KeyOperation, checkKeyValues } from '../kit/linearizability/index.js';
 import { CLIENTS, type OnClient } from './actions.js';
 import type { CallPicture, ClientView } from './view.js';
 

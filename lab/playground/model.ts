@@ -1,5 +1,5 @@
 import { computed, signal } from '@preact/signals';
-import type { Replay } from '../runRecord.js';
+import type { Replay } from '../kit/runRecord.js';
 import { linkToRun, type LinkedRun } from '../sim/runLink.js';
 import { seconds } from '../../src/dashboard/format.js';
 import type { Action } from './actions.js';

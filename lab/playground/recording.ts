@@ -1,4 +1,4 @@
-import type { Replay } from '../runRecord.js';
+import type { Replay } from '../kit/runRecord.js';
 import type { NodeId } from '../../src/raft/types.js';
 import type { LinkedRun } from '../sim/runLink.js';
 import type { WorldSetup } from './setup.js';

@@ -1,4 +1,4 @@
-import type { Replay } from '../runRecord.js';
+import type { Replay } from '../kit/runRecord.js';
 import type { NodeId } from '../../src/raft/types.js';
 import { Recording, type Frame } from './recording.js';
 import { seconds } from '../../src/dashboard/format.js';

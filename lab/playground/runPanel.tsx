@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { statusOf, statusWords, type Replay } from '../runRecord.js';
+import { statusOf, statusWords, type Replay } from '../kit/runRecord.js';
 import { bugOf } from '../sim/bugs.js';
 import type { Plan } from '../sim/plan.js';
 import { seconds } from '../../src/dashboard/format.js';

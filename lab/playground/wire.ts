@@ -1,5 +1,5 @@
 import type { Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 import { SimNetwork } from '../sim/simNetwork.js';
 import type { VirtualTime } from '../sim/simHost.js';
 import type { OnLink, OnMessage } from './actions.js';

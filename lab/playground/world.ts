@@ -1,7 +1,7 @@
 import type { EntryId, Message, NodeId } from '../../src/raft/types.js';
 import { entryLabel } from '../../src/server/stateMachine/commandText.js';
 import { hashOf, Trace } from '../sim/trace.js';
-import { Prng } from '../sim/prng.js';
+import { Prng } from '../kit/prng.js';
 import { bugOf } from '../sim/bugs.js';
 import { Safety, SafetyViolation, type Property } from '../sim/safety.js';
 import { SimDisk } from '../sim/simDisk.js';

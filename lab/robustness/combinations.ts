@@ -1,5 +1,5 @@
 // Plans that come from the lists of workloads and faults, so that a new entry in either list needs no scenario.
-import { Prng } from '../sim/prng.js';
+import { Prng } from '../kit/prng.js';
 import { faults } from './faults/index.js';
 import type { Plan } from './plan.js';
 import { workloads } from './workloads/index.js';

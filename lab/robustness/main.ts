@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import { redirectWarnings } from '../../src/client/cluster/ignoredArguments.js';
-import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
+import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { runBatch } from './batch.js';
 import { matrix, randomPlan, transientFaults } from './combinations.js';
 import { faults } from './faults/index.js';

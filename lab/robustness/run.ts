@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../src/util/errors.js';
 import { stopEverything } from '../cluster/cluster.js';
-import { Prng } from '../sim/prng.js';
+import { Prng } from '../kit/prng.js';
 import { checkServers } from './checks/servers.js';
 import type { Fault, FaultContext } from './faults/fault.js';
 import { faults } from './faults/index.js';

@@ -5,7 +5,7 @@ import { HostFaults } from '../cluster/hostFaults.js';
 import type { Program } from '../cluster/program.js';
 import { ProxyMesh } from '../cluster/proxyMesh.js';
 import { within } from '../cluster/waiting.js';
-import { TcpProxy } from '../processes/tcpProxy.js';
+import { TcpProxy } from '../kit/processes/tcpProxy.js';
 import { Access } from './access.js';
 import type { Plan } from './plan.js';
 

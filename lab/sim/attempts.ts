@@ -3,7 +3,7 @@ import { ServiceError } from '../../src/protocol/errors.js';
 import type { PendingCall } from '../../src/node/pendingRequests.js';
 import { sessionIn, type CommandResult } from '../../src/protocol/command.js';
 import { encodeOpenSession } from '../../src/server/stateMachine/commandText.js';
-import type { Prng } from './prng.js';
+import type { Prng } from '../kit/prng.js';
 import { answerTo, commandOf, isWrite, type RequestOutcome, type Request } from './requests.js';
 import { SafetyViolation } from './safety.js';
 import type { SimProcess, SimServer } from './simServer.js';

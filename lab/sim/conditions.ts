@@ -3,7 +3,7 @@ import { SESSIONS_MAX } from '../../src/server/stateMachine/sessions.js';
 import { basicFaultKinds, type Fault } from './faults.js';
 import { moveWays, type FaultTimes, type Target } from './faultContext.js';
 import type { Plan, RevisionsPlan } from './plan.js';
-import type { Prng } from './prng.js';
+import type { Prng } from '../kit/prng.js';
 import { generateShape, shuffledIds } from './shapes.js';
 import type { NetworkBehaviour } from './simNetwork.js';
 

@@ -26,7 +26,7 @@ import {
   type FaultTimes,
   type Target,
 } from './faultContext.js';
-import type { Prng } from './prng.js';
+import type { Prng } from '../kit/prng.js';
 import { passesIn, shuffledIds, type Shape } from './shapes.js';
 
 /** Everything that the simulator knows about one kind of fault. */

@@ -1,7 +1,7 @@
 import { defaultConditions, withConditions, type Condition } from './conditions.js';
 import { generateFault, basicFaultKinds, type Fault, type FaultKind } from './faults.js';
 import type { ClientPlan, Plan, SnapshotPlan } from './plan.js';
-import { Prng } from './prng.js';
+import { Prng } from '../kit/prng.js';
 import type { DiskBehaviour } from './simDisk.js';
 import type { NetworkBehaviour } from './simNetwork.js';
 

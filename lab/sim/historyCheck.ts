@@ -7,7 +7,7 @@ import {
   type Verdict,
   keyValueModel,
   type KeyOperation,
-} from '../linearizability/index.js';
+} from '../kit/linearizability/index.js';
 import { isWrite, markOf, type RequestOutcome, type SimOperation } from './requests.js';
 import { SafetyViolation } from './safety.js';
 import { withoutPadding } from './simClient.js';

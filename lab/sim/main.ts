@@ -13,7 +13,7 @@ import { counted } from '../../src/util/format.js';
 import type { Condition } from './conditions.js';
 import { checkClientHistory } from './historyCheck.js';
 import { generatePlan } from './generatePlan.js';
-import { bugNamed, conditionsFlag, exitOnBadUsage, wholeNumber } from './flagValues.js';
+import { bugNamed, conditionsFlag, exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { runPlan, type RunOptions, type RunResult } from './run.js';
 import { canPageReplay, isPlan, linkToRun } from './runLink.js';
 import { shrinkPlan } from './shrink.js';

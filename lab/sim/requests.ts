@@ -6,7 +6,7 @@ import {
   encodeUpdateFile,
 } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import type { Prng } from './prng.js';
+import type { Prng } from '../kit/prng.js';
 
 /** The names under this prefix belong to the condition `revisions`, whose transactions have a checker of their own. */
 export const REVISION_PREFIX = 'rev/';

@@ -1,7 +1,7 @@
 import { ServiceError } from '../../src/protocol/errors.js';
 import { LEVEL } from '../../src/protocol/command.js';
 import { bugOf } from './bugs.js';
-import { Prng } from './prng.js';
+import { Prng } from '../kit/prng.js';
 import { SafetyViolation } from './safety.js';
 import type { ClientCounts } from './attempts.js';
 import { afterRollback, transferMs, catchUpMs } from './conditions.js';

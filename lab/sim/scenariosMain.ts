@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import type { Condition } from './conditions.js';
 import { playScenario, scenariosUnder, type Scenario } from './scenarios/index.js';
-import { conditionsFlag, exitOnBadUsage, wholeNumber } from './flagValues.js';
+import { conditionsFlag, exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 
 interface Flags {
   readonly seeds: number;

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../src/raft/types.js';
-import type { Prng } from './prng.js';
+import type { Prng } from '../kit/prng.js';
 
 /**
  * The topology of a partial partition. `order` lists every server once. When the fault begins, the leader swaps places

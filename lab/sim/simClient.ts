@@ -2,7 +2,7 @@ import { ClientSessions } from '../../src/protocol/clientSessions.js';
 import { RepeatedRequest, type ClientCounts, type ClientBehaviour, type ClientRoute } from './attempts.js';
 import { type KeyNames, isSuccess, type RequestOutcome, type Request } from './requests.js';
 import type { ClientPlan } from './plan.js';
-import type { Prng } from './prng.js';
+import type { Prng } from '../kit/prng.js';
 import type { SimServer } from './simServer.js';
 import type { VirtualTime } from './simHost.js';
 

@@ -9,7 +9,7 @@ import { definitionOfFault, type Fault } from './faults.js';
 import { healAll, isEstablished, type FaultContext, type FaultTimes } from './faultContext.js';
 import { Operator } from './operator.js';
 import type { Plan } from './plan.js';
-import { Prng } from './prng.js';
+import { Prng } from '../kit/prng.js';
 import { LevelReports } from './versions.js';
 import { Repetition } from './repetition.js';
 import { REMOVED_NAMES_MAX, tinyLimits } from './revisions/limits.js';

@@ -4,7 +4,7 @@ import { TermRuns } from '../../src/raft/termRuns.js';
 import type { Entry, EntryId, HardState, Identity, Snapshot, MemberStatus } from '../../src/raft/types.js';
 import { StagedSnapshots } from '../../src/server/storage/storage.js';
 import { nothingStored, type Storage, type StoredState } from '../../src/node/storage.js';
-import type { Prng } from './prng.js';
+import type { Prng } from '../kit/prng.js';
 import { SafetyViolation, type FormerDirectory } from './safety.js';
 import type { SimHost } from './simHost.js';
 import { fillsSlot, isConfiguration, votersIn } from './voters.js';

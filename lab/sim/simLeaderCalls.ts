@@ -5,7 +5,7 @@ import type { PendingCall } from '../../src/node/pendingRequests.js';
 import type { NodeId } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import { callBytes } from './simLink.js';
-import type { Prng } from './prng.js';
+import type { Prng } from '../kit/prng.js';
 import type { SimHost } from './simHost.js';
 
 /** The longest time until a connection on which something was lost is given up. */

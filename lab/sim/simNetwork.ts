@@ -9,7 +9,7 @@ import {
   type Transport,
 } from '../../src/node/transport.js';
 import { Exchange, mayBeLate, messageBytes, SimLink } from './simLink.js';
-import type { Prng } from './prng.js';
+import type { Prng } from '../kit/prng.js';
 import type { SimHost, VirtualTime } from './simHost.js';
 
 /** The behaviour of the network; times are in milliseconds, the rest are probabilities. */

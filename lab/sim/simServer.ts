@@ -18,7 +18,7 @@ import type { Command } from '../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState, StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/node/stateMachine.js';
-import type { Prng } from './prng.js';
+import type { Prng } from '../kit/prng.js';
 import { levelToOpen, versionOfLevel, versionWithoutLevels, type ServerVersion } from './versions.js';
 import type { FormerDirectory, WatchedServer } from './safety.js';
 import { DISK_FAILURE, type DiskCopy, type SimDisk } from './simDisk.js';

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isCursorRefused, KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { TTL_MS_MAX } from '../../src/protocol/records.js';
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 import { corruptions } from './backupCorruptions.js';
 import { atEnd, Cluster, LONG_TIMEOUT_MS, slowElections, temporaryFolder } from '../cluster/cluster.js';
 import { LoadRunner } from '../cluster/loadRunner.js';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 import {
   atEnd,
   Cluster,
@@ -8,7 +8,7 @@ import {
   stopEverything,
   type PeerRoute,
 } from '../cluster/cluster.js';
-import { TcpProxy, portOf } from '../processes/tcpProxy.js';
+import { TcpProxy, portOf } from '../kit/processes/tcpProxy.js';
 import { RoleLog, roleLogFlags } from '../cluster/roleLog.js';
 import { SteadyWrites } from '../cluster/steadyWrites.js';
 import { pause, timed, until } from '../cluster/waiting.js';

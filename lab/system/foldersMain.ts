@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander';
-import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
+import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { FoldersRun, type FoldersPlan } from './folders/foldersRun.js';
 import { stopEverything } from '../cluster/cluster.js';
 

@@ -3,8 +3,8 @@
  * and its figures as one line of JSON. It exits with 1 if a guarantee was violated.
  */
 import { Command, Option } from 'commander';
-import { Prng } from '../sim/prng.js';
-import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
+import { Prng } from '../kit/prng.js';
+import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { messageOf } from '../../src/util/errors.js';
 import { type BackupOptions, BackupRun } from './backup.js';
 import { bounds, runBound } from './bounds.js';

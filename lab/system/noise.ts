@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { majorityOf } from '../../src/raft/config.js';
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import type { ProxyMesh } from '../cluster/proxyMesh.js';
 import { NoiseProxy } from './noiseProxy.js';

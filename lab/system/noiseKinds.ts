@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 import type { Cluster } from '../cluster/cluster.js';
 import type { ProxyMesh } from '../cluster/proxyMesh.js';
 import type { NoiseProxy } from './noiseProxy.js';

@@ -1,6 +1,6 @@
 import { freePorts } from '../cluster/ports.js';
 import { ProxyMesh } from '../cluster/proxyMesh.js';
-import { TcpProxy, type ProxyConnection } from '../processes/tcpProxy.js';
+import { TcpProxy, type ProxyConnection } from '../kit/processes/tcpProxy.js';
 
 /** A follower calls this method to probe whether its leader is alive, after the leader's connection has closed. */
 const PROBE_METHOD = 'surfstore.isCrashed';

@@ -16,7 +16,7 @@ import { isOutside } from '../../src/protocol/treeNames.js';
 import { atEnd, Cluster, LONG_TIMEOUT_MS, temporaryFile, temporaryFolder } from '../cluster/cluster.js';
 import { Program, surfstoreCommand } from '../cluster/program.js';
 import { timed, until } from '../cluster/waiting.js';
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 
 export interface RescueOptions {
   readonly files: number;

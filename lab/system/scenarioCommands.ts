@@ -4,8 +4,8 @@ import { rollingReleases } from '../robustness/faults/upgrade.js';
 import type { Plan } from '../robustness/plan.js';
 import { runAndExit } from '../robustness/report.js';
 import { scenarios } from '../robustness/scenarios.js';
-import { wholeNumber } from '../sim/flagValues.js';
-import { Prng } from '../sim/prng.js';
+import { wholeNumber } from '../kit/flagValues.js';
+import { Prng } from '../kit/prng.js';
 
 type Flags<Own = object> = Partial<Omit<Plan, keyof Own>> & Own;
 

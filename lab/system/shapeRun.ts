@@ -1,4 +1,4 @@
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, ELECTION_MS, stopEverything } from '../cluster/cluster.js';
 import { Starvation } from '../cluster/starvation.js';

@@ -1,4 +1,4 @@
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 import { Cluster, ELECTION_MS, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { slowSyncs } from '../cluster/slowSyncs.js';
 import { timed, until } from '../cluster/waiting.js';

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { IGNORE_FILE, isOutside } from '../../src/protocol/treeNames.js';
-import type { Prng } from '../sim/prng.js';
+import type { Prng } from '../kit/prng.js';
 
 const FOLDERS = ['', '', 'src', 'src/lib', 'docs'];
 const FILES = ['main.c', 'util.c', 'notes.txt', 'café.txt', 'key', 'run.log', 'keep.log'];

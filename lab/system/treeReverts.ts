@@ -27,7 +27,7 @@ import { messageOf } from '../../src/util/errors.js';
 import { atEnd, Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../cluster/cluster.js';
 import { HostFaults } from '../cluster/hostFaults.js';
 import { until } from '../cluster/waiting.js';
-import { Prng } from '../sim/prng.js';
+import { Prng } from '../kit/prng.js';
 import { RandomTree } from './treeDamage.js';
 
 const TREES_PER_SERVER = 100;

@@ -3,7 +3,7 @@ import { callsAnswered } from '../../chaos/checks/callsAnswered.js';
 import { noMajorityNoAnswer } from '../../chaos/checks/noMajorityNoAnswer.js';
 import { oneLeaderAtATime } from '../../chaos/checks/leaders.js';
 import type { Attempt } from '../../chaos/clients/attempts.js';
-import type { FaultSpan } from '../../lab/runRecord.js';
+import type { FaultSpan } from '../../lab/kit/runRecord.js';
 import { facts, follows, leads } from './support/facts.js';
 
 describe('chaos: the checks of answers and leaders', () => {

@@ -7,7 +7,7 @@ import { readHistoryFile } from '../../chaos/history/historyFile.js';
 import { resultText } from '../../chaos/history/resultText.js';
 import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { root } from '../../lab/cluster/program.js';
-import { decodeHistory, encodeHistory } from '../../lab/linearizability/index.js';
+import { decodeHistory, encodeHistory } from '../../lab/kit/linearizability/index.js';
 import { messageOf } from '../../src/util/errors.js';
 import { append, get, put } from '../lab/linearizability/support/build.js';
 

@@ -12,7 +12,7 @@ import { nothingLost } from '../../chaos/checks/nothingLost.js';
 import { replicasEqual } from '../../chaos/checks/replicasEqual.js';
 import { crashedStateUnchanged } from '../../chaos/checks/crashedStateUnchanged.js';
 import type { Attempt } from '../../chaos/clients/attempts.js';
-import type { FaultSpan, RunOperation } from '../../lab/runRecord.js';
+import type { FaultSpan, RunOperation } from '../../lab/kit/runRecord.js';
 import { facts, keyed, leads, saw, updated } from './support/facts.js';
 
 describe('chaos: checks', () => {

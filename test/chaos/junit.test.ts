@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { junitXml } from '../../chaos/output/junit.js';
 import { summaryTable } from '../../chaos/output/summaryTable.js';
-import type { CheckResult, RunRecord } from '../../lab/runRecord.js';
+import type { CheckResult, RunRecord } from '../../lab/kit/runRecord.js';
 
 const nasty = `<a href="x">&'\n\u0000 ]]> \u{1f412}`;
 

@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net';
 import { ClientLog } from '../../chaos/clients/workload.js';
 import { KeyClient, KeyPool } from '../../chaos/clients/keyClient.js';
-import { Prng } from '../../lab/sim/prng.js';
+import { Prng } from '../../lab/kit/prng.js';
 
 type Answer = (response: ServerResponse) => void;
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { FaultSpan, StatusSample } from '../../lab/runRecord.js';
+import type { FaultSpan, StatusSample } from '../../lab/kit/runRecord.js';
 import { conditionsOf } from '../../chaos/watch/conditions.js';
 import { electionsOf, leaderGaps } from '../../chaos/watch/leaderGaps.js';
 import { follows, leads } from './support/facts.js';

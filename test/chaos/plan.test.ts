@@ -5,7 +5,7 @@ import { bridgeGroups, partitionCuts } from '../../chaos/faults/links.js';
 import { planFrom } from '../../chaos/runPlan.js';
 import { scenarios } from '../../chaos/scenarios/index.js';
 import type { Step } from '../../chaos/scenarios/scenario.js';
-import { Prng } from '../../lab/sim/prng.js';
+import { Prng } from '../../lab/kit/prng.js';
 
 const plan = (seed: number, changes: object = {}): Step[] =>
   generateSteps(new Prng(seed), {

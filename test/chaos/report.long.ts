@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { renderReport } from '../../chaos/report/index.js';
-import type { RunOperation, RunRecord } from '../../lab/runRecord.js';
+import type { RunOperation, RunRecord } from '../../lab/kit/runRecord.js';
 import {
   checks,
   emptyRecord,

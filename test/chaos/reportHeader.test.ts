@@ -3,7 +3,7 @@ import { runChecks } from '../../chaos/checks/index.js';
 import { summaryTable } from '../../chaos/output/summaryTable.js';
 import { injectedFaults } from '../../chaos/report/injected.js';
 import { resultHeader, resultWord, runDetails } from '../../chaos/report/results.js';
-import type { CheckResult, FaultSpan, StatusSample } from '../../lab/runRecord.js';
+import type { CheckResult, FaultSpan, StatusSample } from '../../lab/kit/runRecord.js';
 import { facts } from './support/facts.js';
 import { passingRecord } from './support/sampleRecords.js';
 

@@ -12,7 +12,7 @@ import { escapeText, markup } from '../../chaos/report/markup.js';
 import { clock, callInWords, replyInWords } from '../../chaos/report/words.js';
 import { termClasses } from '../../chaos/report/styles.js';
 import { fraction, plotWidthsPx, ticks, wholeRun } from '../../chaos/report/chart.js';
-import type { FaultSpan, RunOperation, RunRecord } from '../../lab/runRecord.js';
+import type { FaultSpan, RunOperation, RunRecord } from '../../lab/kit/runRecord.js';
 import {
   emptyRecord,
   failingRecord,

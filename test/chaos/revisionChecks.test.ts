@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import type { Increment, RevisionFacts } from '../../chaos/checks/facts.js';
 import { runChecks } from '../../chaos/checks/index.js';
-import type { RevisionCall } from '../../lab/linearizability/index.js';
-import type { CheckResult, VerdictName } from '../../lab/runRecord.js';
+import type { RevisionCall } from '../../lab/kit/linearizability/index.js';
+import type { CheckResult, VerdictName } from '../../lab/kit/runRecord.js';
 import type { KeyRecord } from '../../src/protocol/records.js';
 import { facts } from './support/facts.js';
 

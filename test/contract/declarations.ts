@@ -12,13 +12,13 @@ interface PackageJson {
 const results = [
   {
     name: 'result.json of chaos',
-    file: 'lab/runRecord.ts',
+    file: 'lab/kit/runRecord.ts',
     type: 'RunRecord',
     except: ['operations'],
   },
   {
     name: 'history.jsonl of chaos',
-    file: 'lab/linearizability/history.ts',
+    file: 'lab/kit/linearizability/history.ts',
     type: 'Operation',
     except: [],
   },

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { assignments } from '../../chaos/grade/assertions/assignments.js';
 import { scenarios } from '../../chaos/scenarios/index.js';
 import { errorTable, leaderHint } from '../../src/protocol/errors.js';
-import { encodeHistory } from '../../lab/linearizability/index.js';
+import { encodeHistory } from '../../lab/kit/linearizability/index.js';
 import { FAULT_CODES } from '../../src/wire/xmlrpc/index.js';
 import { root } from '../../lab/cluster/program.js';
 

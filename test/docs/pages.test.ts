@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parse } from 'yaml';
-import { checkHistory, decodeHistory } from '../../lab/linearizability/index.js';
+import { checkHistory, decodeHistory } from '../../lab/kit/linearizability/index.js';
 import { blocksOf, brokenLinks, readPages, root, wideLines, type Block, type Page } from './markdown.js';
 
 /** Languages of blocks that are run (test/docs/commands.long.ts), that are parsed, and that are only shown. */

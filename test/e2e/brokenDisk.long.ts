@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Prng } from '../../lab/sim/prng.js';
+import { Prng } from '../../lab/kit/prng.js';
 import type { ParsedValue } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { copyDataDir } from '../../lab/cluster/dataCopies.js';

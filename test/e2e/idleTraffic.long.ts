@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { atEnd, Cluster, stopEverything, type PeerRoute } from '../../lab/cluster/cluster.js';
-import { TcpProxy, portOf } from '../../lab/processes/tcpProxy.js';
+import { TcpProxy, portOf } from '../../lab/kit/processes/tcpProxy.js';
 import { OpenCall } from '../../lab/cluster/waiting.js';
 
 const WINDOW_MS = 3_500;

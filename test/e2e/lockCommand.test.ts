@@ -10,7 +10,7 @@ import {
   writeClusterFile,
 } from '../../lab/cluster/cluster.js';
 import { endProgramsWithTheirTest, Program, surfstore, surfstoreCommand } from '../../lab/cluster/program.js';
-import { TcpProxy } from '../../lab/processes/tcpProxy.js';
+import { TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 /** Runs its arguments as a job, in a process group of its own that is not orphaned. */

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { clusterFileText } from '../../lab/processes/localCluster.js';
+import { clusterFileText } from '../../lab/kit/processes/localCluster.js';
 import {
   LONG_TIMEOUT_MS,
   slowElections,

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { clusterFileText } from '../../lab/processes/localCluster.js';
+import { clusterFileText } from '../../lab/kit/processes/localCluster.js';
 import {
   atEnd,
   LONG_TIMEOUT_MS,

@@ -7,7 +7,7 @@ import {
   writeClusterFile,
   type PeerRoute,
 } from '../../lab/cluster/cluster.js';
-import { TcpProxy, portOf } from '../../lab/processes/tcpProxy.js';
+import { TcpProxy, portOf } from '../../lab/kit/processes/tcpProxy.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';

@@ -12,7 +12,7 @@ import {
   writeClusterFile,
   type PeerRoute,
 } from '../../lab/cluster/cluster.js';
-import { TcpProxy, portOf } from '../../lab/processes/tcpProxy.js';
+import { TcpProxy, portOf } from '../../lab/kit/processes/tcpProxy.js';
 import { surfstore } from '../../lab/cluster/program.js';
 
 describe('a cluster behind a TCP load balancer with round robin', function () {

@@ -1,4 +1,4 @@
-import { Prng } from '../../lab/sim/prng.js';
+import { Prng } from '../../lab/kit/prng.js';
 import { Cluster, ELECTION_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { DurableLoad } from '../support/durableLoad.js';
 import { until, within } from '../../lab/cluster/waiting.js';

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { FAULT_CODES, XmlRpcClient, XmlRpcFault, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { atEnd, Cluster, quickElections, stopEverything, type PeerRoute } from '../../lab/cluster/cluster.js';
-import { TcpProxy, portOf } from '../../lab/processes/tcpProxy.js';
+import { TcpProxy, portOf } from '../../lab/kit/processes/tcpProxy.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 

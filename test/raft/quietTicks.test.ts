@@ -4,7 +4,7 @@ import { NOTHING } from '../../src/raft/output.js';
 import { defaultConditions, withConditions } from '../../lab/sim/conditions.js';
 import { generatePlan } from '../../lab/sim/generatePlan.js';
 import { checkClientHistory } from '../../lab/sim/historyCheck.js';
-import { Prng } from '../../lab/sim/prng.js';
+import { Prng } from '../../lab/kit/prng.js';
 import { runPlan } from '../../lab/sim/run.js';
 
 const SEEDS = [11, 12, 13, 14, 15, 16];

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Connections } from '../../src/client/cluster/connections.js';
 import { ClientError, type SurfStoreClient } from '../../src/client/index.js';
 import { asBoolean, asFileMap } from '../../src/client/cluster/values.js';
-import type { Prng } from '../../lab/sim/prng.js';
+import type { Prng } from '../../lab/kit/prng.js';
 import type { ParsedValue, XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { ClientHistory, type FileMap, type Figures } from '../../lab/cluster/clientHistory.js';
 import { atEnd, type Cluster } from '../../lab/cluster/cluster.js';

@@ -4,7 +4,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { S3Location } from '../../src/server/blocks/s3BlockStore.js';
-import type { Prng } from '../../lab/sim/prng.js';
+import type { Prng } from '../../lab/kit/prng.js';
 
 const PAGE_MAX = 7;
 

@@ -3,7 +3,7 @@ import type { Input } from '../../src/raft/output.js';
 import type { Entry, Message, NodeId } from '../../src/raft/types.js';
 import { newCore } from './coreHarness.js';
 import { overTheWire } from './overTheWire.js';
-import type { Prng } from '../../lab/sim/prng.js';
+import type { Prng } from '../../lab/kit/prng.js';
 import type { SimDisk } from '../../lab/sim/simDisk.js';
 import { SafetyViolation, Safety, type WatchedServer } from '../../lab/sim/safety.js';
 import { nothingStored, type StoredState } from '../../src/node/storage.js';

@@ -1,6 +1,6 @@
 import type { StorageBatch } from '../../src/raft/output.js';
 import type { Snapshot } from '../../src/raft/types.js';
-import { Prng } from '../../lab/sim/prng.js';
+import { Prng } from '../../lab/kit/prng.js';
 import { SimDisk } from '../../lab/sim/simDisk.js';
 import { SimHost, VirtualTime } from '../../lab/sim/simHost.js';
 import type { Storage, StoredState } from '../../src/node/storage.js';

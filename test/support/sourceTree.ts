@@ -117,7 +117,7 @@ export class Tree {
       this.write(`${page}/main.tsx`, `document.title = '${page}';\n`);
     }
     mkdirSync(this.path('lab/sim'));
-    for (const name of ['lab/runRecord.ts', 'lab/sim/plan.ts']) this.write(name, 'export {};\n');
+    for (const name of ['lab/kit/runRecord.ts', 'lab/sim/plan.ts']) this.write(name, 'export {};\n');
     this.write('lab/playground/style.css', 'body { margin: 0 }\n');
     for (const name of ['index.html', 'icon.svg', 'worker.ts']) this.write(`src/dashboard/${name}`, '');
   }

@@ -1,4 +1,4 @@
-import { checkFiles, type FileOperation, type FileState } from '../../../lab/linearizability/index.js';
+import { checkFiles, type FileOperation, type FileState } from '../../../lab/kit/linearizability/index.js';
 import { contentIn, isAnsweredMap, updatesIn, versionIn, type Update } from './answers.js';
 import type { Call } from './callHistory.js';
 

@@ -1,4 +1,4 @@
-import { checkKeyValues, type Operation } from '../../../lab/linearizability/index.js';
+import { checkKeyValues, type Operation } from '../../../lab/kit/linearizability/index.js';
 import { operationText } from '../../checks/linearizable.js';
 import { sentence } from '../../format.js';
 import type { StepResults } from '../steps/step.js';

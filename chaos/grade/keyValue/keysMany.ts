@@ -6,8 +6,8 @@ import {
   isAnswered,
   type KvAppend,
   type KvGet,
-} from '../../../lab/linearizability/index.js';
-import { Prng } from '../../../lab/sim/prng.js';
+} from '../../../lab/kit/linearizability/index.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { comparedLists } from '../output/comparedLists.js';
 import type { Step, StepResults } from '../steps/step.js';
 import type { Reply } from '../subject/reply.js';

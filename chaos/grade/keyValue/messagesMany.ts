@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listed } from '../../../src/util/format.js';
 import { seconds } from '../../format.js';
-import { HistoryRecorder, isAnswered, type KvPut } from '../../../lab/linearizability/index.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { HistoryRecorder, isAnswered, type KvPut } from '../../../lab/kit/linearizability/index.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import type { Consistency } from '../assertions/assertion.js';
 import { StepEnded } from '../steps/rpcHarness.js';
 import type { Step, StepResults } from '../steps/step.js';

@@ -1,5 +1,5 @@
 // Sequences of crashes in which one forgotten rule of figure 2 loses data. In each, `a` is the first leader.
-import type { Prng } from '../../../lab/sim/prng.js';
+import type { Prng } from '../../../lab/kit/prng.js';
 import { majorityOf } from '../../../src/raft/config.js';
 import { StepEnded } from '../steps/rpcHarness.js';
 import type { Subject } from '../subject/subject.js';

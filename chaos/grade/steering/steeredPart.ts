@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { ClusterError } from '../../cluster/cluster.js';
 import type { GradingRun, SteeringOutcome } from '../gradingRun.js';
 import { provableIds } from '../history/proofs.js';

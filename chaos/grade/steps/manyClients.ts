@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { createFolder, writeRun } from '../../output/files.js';
 import { runChaos } from '../../run.js';
-import type { CheckResult, VerdictName } from '../../../lab/runRecord.js';
+import type { CheckResult, VerdictName } from '../../../lab/kit/runRecord.js';
 import type { Step as ScenarioStep } from '../../scenarios/scenario.js';
 import type { GradingRun } from '../gradingRun.js';
 import { lossRules, rules } from '../history/rules.js';

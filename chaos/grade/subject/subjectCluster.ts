@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { freePorts } from '../../../src/wire/net/freePorts.js';
 import { ClusterError, type Cluster, type Processes } from '../../cluster/cluster.js';
 import { ProxiedCluster } from '../../cluster/proxiedCluster.js';
-import type { ServerId } from '../../../lab/runRecord.js';
+import type { ServerId } from '../../../lab/kit/runRecord.js';
 import { UsageError } from '../../flags.js';
 import { scriptAdvice } from './scripts.js';
 import { FLUSH_HINT, isErrorLine, ServerLog } from './serverLog.js';

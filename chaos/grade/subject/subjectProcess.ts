@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { readFileSync, readdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ProcessGroup } from '../../../lab/processes/processGroup.js';
+import { ProcessGroup } from '../../../lab/kit/processes/processGroup.js';
 import { type Confinement, confinedCommand, confinedEnvironment } from './confinement.js';
 
 const POLL_MS = 25;

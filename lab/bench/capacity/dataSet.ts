@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { Prng } from '../../sim/prng.js';
+import { Prng } from '../../kit/prng.js';
 import type { Answer } from './kvConnection.js';
 
 const VALUE_BYTES = { min: 2_000, max: 5_000 };

@@ -8,7 +8,7 @@ import { messageOf } from '../../../src/util/errors.js';
 import { stopEverything } from '../../cluster/cluster.js';
 import { readPod } from '../../cluster/pod.js';
 import { install, SKIPPED } from '../../etcd/installation.js';
-import { exitOnBadUsage, wholeNumber } from '../../sim/flagValues.js';
+import { exitOnBadUsage, wholeNumber } from '../../kit/flagValues.js';
 import { atEnd, runAndCleanUp } from '../processes.js';
 import { figure, markdownTable } from '../tables.js';
 import { prepareEtcd, prepareSurfStore } from './contenders.js';

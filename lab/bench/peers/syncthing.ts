@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../../cluster/ports.js';
-import type { ProcessGroup } from '../../processes/processGroup.js';
+import type { ProcessGroup } from '../../kit/processes/processGroup.js';
 import { startProcess, temporaryDirectory } from '../processes.js';
 
 /** Turns off everything that would contact another host. */

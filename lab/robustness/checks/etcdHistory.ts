@@ -1,6 +1,6 @@
 // Judges what the clients in workloads/go/steady.go have recorded.
 import assert from 'node:assert/strict';
-import { checkKeyValues, type KeyOperation } from '../../linearizability/index.js';
+import { checkKeyValues, type KeyOperation } from '../../kit/linearizability/index.js';
 
 export const COUNTER_KEY = 'etcd/counter';
 export const MARKER_KEY = 'etcd/marker';

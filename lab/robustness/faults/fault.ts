@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Operator } from '../operator.js';
 import type { Plan } from '../plan.js';
 import type { Testbed } from '../testbed.js';

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadataClient } from '../../../src/client/index.js';
 import type { TransactionOutcome } from '../../../src/protocol/records.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import { Operator } from '../operator.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from '../workloads/libraryClients.js';

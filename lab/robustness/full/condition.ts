@@ -1,6 +1,6 @@
 // The condition `full`: a small heap, a store at its limit, and a history whose budget does not fit into that heap.
 import { MetadataClient } from '../../../src/client/index.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Operator } from '../operator.js';
 import type { Plan } from '../plan.js';
 import type { Testbed } from '../testbed.js';

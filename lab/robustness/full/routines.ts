@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryFolder } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { OPERATION_MS, type Load } from '../workloads/workload.js';
 

@@ -3,7 +3,7 @@ import { ClientError, KeyValueClient } from '../../../src/client/index.js';
 import { LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import { until } from '../../cluster/waiting.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import { checkList, type Append, type ListRead } from '../checks/lists.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf, mayCancel } from './libraryClients.js';

@@ -4,7 +4,7 @@ import { ClientError, SurfStoreClient } from '../../../src/client/index.js';
 import { keyOf } from '../../../src/protocol/blocks.js';
 import { forEachOf } from '../../../src/util/concurrency.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from './libraryClients.js';
 import { OPERATION_MS, type Counts, type Load, type Workload } from './workload.js';

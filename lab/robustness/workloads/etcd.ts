@@ -9,7 +9,7 @@ import { Program } from '../../cluster/program.js';
 import { buildGo } from '../../etcd/goPrograms.js';
 import { install } from '../../etcd/installation.js';
 import { outputOf, whileRunning } from '../../etcd/store.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import { COUNTER_KEY, judge, MARKER_KEY } from '../checks/etcdHistory.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from './libraryClients.js';

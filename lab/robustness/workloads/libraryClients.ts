@@ -5,7 +5,7 @@ import {
   type SurfStoreClientOptions,
 } from '../../../src/client/index.js';
 import { atEnd } from '../../cluster/cluster.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 
 const CANCELED_SHARE = 0.05;

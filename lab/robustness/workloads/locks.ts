@@ -6,7 +6,7 @@ import { temporaryFile } from '../../cluster/cluster.js';
 import { HostFaults } from '../../cluster/hostFaults.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import type { Program } from '../../cluster/program.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
 

@@ -4,7 +4,7 @@ import { temporaryFile } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import { Program } from '../../cluster/program.js';
 import { install } from '../../etcd/installation.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { buildGoClients, etcd, writeAccess } from './etcd.js';
 import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';

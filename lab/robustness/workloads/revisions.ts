@@ -4,8 +4,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, isConflict, MetadataClient } from '../../../src/client/index.js';
 import type { NamedRecord, Step } from '../../../src/protocol/records.js';
 import { LoadRunner, type Operation } from '../../cluster/loadRunner.js';
-import { checkRevisions, type RevisionCall, type RevisionOperation } from '../../linearizability/index.js';
-import type { Prng } from '../../sim/prng.js';
+import {
+  checkRevisions,
+  type RevisionCall,
+  type RevisionOperation,
+} from '../../kit/linearizability/index.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf, mayCancel } from './libraryClients.js';
 import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';

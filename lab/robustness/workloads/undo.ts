@@ -13,7 +13,7 @@ import { liveRecord } from '../../../src/protocol/records.js';
 import { Reverter } from '../../../src/revert/reverter.js';
 import { DATE_EVERY_MS } from '../../../src/server/stateMachine/historyDates.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from './libraryClients.js';
 import { OPERATION_MS, slowdown, type Workload } from './workload.js';

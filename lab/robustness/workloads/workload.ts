@@ -1,6 +1,6 @@
 import { LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
 import type { LoadRunner } from '../../cluster/loadRunner.js';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 
 /** The limit for one operation of a client, which may consist of several calls that each wait through an outage. */

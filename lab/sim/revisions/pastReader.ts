@@ -1,6 +1,6 @@
 // A client that lists a prefix at a past revision, and then follows every change. The expected answers come from the
 // whole states of the reference, not from its history.
-import { canonicalJson } from '../../linearizability/index.js';
+import { canonicalJson } from '../../kit/linearizability/index.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import type { ChangePage, NamedRecord } from '../../../src/protocol/records.js';
 import type { ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';

@@ -1,4 +1,4 @@
-import { canonicalJson } from '../../linearizability/index.js';
+import { canonicalJson } from '../../kit/linearizability/index.js';
 import { Deadline } from '../../../src/node/deadline.js';
 import { SINGLE, type CommandResult } from '../../../src/protocol/command.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
@@ -15,7 +15,7 @@ import type { Command, KeyValueChange } from '../../../src/server/stateMachine/c
 import { commandOf, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { completed } from '../../../src/util/slices/sliced.js';
 import type { RevisionsPlan } from '../plan.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import { SafetyViolation } from '../safety.js';
 import type { SimCluster } from '../simCluster.js';
 import type { VirtualTime } from '../simHost.js';

@@ -1,11 +1,11 @@
-import { checkRevisions, type RevisionOperation } from '../../linearizability/index.js';
+import { checkRevisions, type RevisionOperation } from '../../kit/linearizability/index.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { decodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { errorOf } from '../../../src/util/errors.js';
 import { catchUpMs, transferMs } from '../conditions.js';
 import type { HistoryPlan, Plan, RevisionsPlan } from '../plan.js';
-import { Prng } from '../prng.js';
+import { Prng } from '../../kit/prng.js';
 import { REVISION_PREFIX } from '../requests.js';
 import { SafetyViolation } from '../safety.js';
 import type { ClusterCopy, SimCluster } from '../simCluster.js';

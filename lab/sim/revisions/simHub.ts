@@ -1,6 +1,6 @@
 import type { Defer } from '../../../src/node/clock.js';
 import { WatchHub } from '../../../src/server/revisions/watchHub.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { SimProcess } from '../simServer.js';
 
 /** The production `WatchHub` of a simulated process. */

@@ -1,5 +1,5 @@
 // The clients that change the store. Each runs until the faults end, and then finishes its last transaction.
-import type { RevisionCall, RevisionOperation } from '../../linearizability/index.js';
+import type { RevisionCall, RevisionOperation } from '../../kit/linearizability/index.js';
 import {
   TTL_MS_MIN,
   type NamedRecord,
@@ -8,7 +8,7 @@ import {
   type Step,
 } from '../../../src/protocol/records.js';
 import { recordOf } from '../../../src/server/stateMachine/changeFeed.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import { REVISION_PREFIX } from '../requests.js';
 import { checkRecord, stateShown, type RevisionClient } from './revisionClient.js';
 

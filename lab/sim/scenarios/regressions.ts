@@ -1,5 +1,5 @@
 import type { NodeId, RequestMessage } from '../../../src/raft/types.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Scenario } from './scenario.js';
 import { succeeded, type ScenarioCall } from './calls.js';
 import type { ScenarioWorld } from './world.js';

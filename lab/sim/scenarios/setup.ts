@@ -1,6 +1,6 @@
 import { generateDisk, noSnapshots, SESSIONS_PLENTY } from '../generatePlan.js';
 import type { ClientPlan, Plan, SnapshotPlan } from '../plan.js';
-import { Prng } from '../prng.js';
+import { Prng } from '../../kit/prng.js';
 import type { DiskBehaviour } from '../simDisk.js';
 import type { NetworkBehaviour } from '../simNetwork.js';
 

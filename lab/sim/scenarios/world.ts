@@ -3,7 +3,7 @@ import type { CoreStatus } from '../../../src/raft/status.js';
 import type { NodeId, RequestMessage } from '../../../src/raft/types.js';
 import type { Plan } from '../plan.js';
 import type { Shape } from '../shapes.js';
-import { Prng } from '../prng.js';
+import { Prng } from '../../kit/prng.js';
 import type { Run } from '../run.js';
 import { SafetyViolation } from '../safety.js';
 import type { JsonValue, RequestId } from '../../../src/protocol/command.js';

@@ -1,4 +1,4 @@
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import { SimHost, type VirtualTime } from '../simHost.js';
 import { Crash } from './memoryFileSystem.js';
 

@@ -1,6 +1,6 @@
 import { BlockCallError } from '../../../src/cli/operate/blockCalls.js';
 import { collectGarbage } from '../../../src/cli/operate/verifyBlocks.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import { SimHost, type VirtualTime } from '../simHost.js';
 import type { SimBlocks } from './simBlocks.js';
 import type { Wire } from './wire.js';

@@ -1,5 +1,5 @@
 import type { Profile } from '../../../src/protocol/treeNames.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { DriveTraits } from './drive.js';
 
 /** Faults of real folders, disks and machines. A run may have any combination of them. */

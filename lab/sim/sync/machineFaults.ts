@@ -1,5 +1,5 @@
 import { OWN_FOLDER } from '../../../src/protocol/treeNames.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { VirtualTime } from '../simHost.js';
 import type { SyncFault } from './faults.js';
 import type { SimFolder } from './simFolder.js';

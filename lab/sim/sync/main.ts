@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander';
-import { exitOnBadUsage, wholeNumber } from '../flagValues.js';
+import { exitOnBadUsage, wholeNumber } from '../../kit/flagValues.js';
 import { syncFaultKinds, type SyncFault } from './faults.js';
 import { generateSyncPlan } from './syncPlan.js';
 import { runSyncPlan, type SyncRunResult } from './syncRun.js';

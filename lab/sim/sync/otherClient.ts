@@ -5,7 +5,7 @@ import { type MoveStore, tryMove } from '../../../src/client/api/move.js';
 import { contentIn } from '../../../src/protocol/hashLists.js';
 import { IGNORE_FILE } from '../../../src/protocol/treeNames.js';
 import { MapCache } from '../../../src/sync/remote/mapCache.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Trace } from '../trace.js';
 import type { AttributeLedger } from './attributeLedger.js';
 import { ClientProcess } from './clientProcess.js';

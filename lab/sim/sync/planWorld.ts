@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { Prng } from '../prng.js';
+import { Prng } from '../../kit/prng.js';
 import {
   isSame,
   plan,

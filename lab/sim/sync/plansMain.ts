@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import fc from 'fast-check';
-import { exitOnBadUsage, wholeNumber } from '../flagValues.js';
+import { exitOnBadUsage, wholeNumber } from '../../kit/flagValues.js';
 import { checkTriple, triples } from './planWorld.js';
 
 // Checks the sync planner on many random triples of trees. A failing triple is shrunk and printed. See

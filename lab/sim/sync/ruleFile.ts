@@ -1,7 +1,7 @@
 import { IGNORE_FILE } from '../../../src/protocol/treeNames.js';
 import type { IgnoreRules } from '../../../src/sync/folder/ignoreRules.js';
 import type { SyncOptions } from '../../../src/sync/syncOptions.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { SimFolder } from './simFolder.js';
 import { matches } from './simRules.js';
 import type { UserNames } from './simUser.js';

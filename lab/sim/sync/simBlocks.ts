@@ -20,7 +20,7 @@ import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 import { referencedBlocks } from '../../../src/server/blocks/referencedBlocks.js';
 import { BlockService } from '../../../src/server/service/blockService.js';
 import { GarbageCollectionService } from '../../../src/server/service/garbageCollectionService.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { SimCluster } from '../simCluster.js';
 import type { SimHost, VirtualTime } from '../simHost.js';
 import { simLogOf } from '../simLog.js';

@@ -1,5 +1,5 @@
 import { INDEX_FILE, isAttributesEntry, type Profile } from '../../../src/protocol/treeNames.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { Trace } from '../trace.js';
 import { systemCodeOf } from '../../../src/sync/folder/fileSystem.js';
 import type { LeftFile } from '../../../src/sync/plan/names.js';

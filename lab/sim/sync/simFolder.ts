@@ -8,7 +8,7 @@ import {
   type NewFile,
   type OpenFile,
 } from '../../../src/sync/folder/fileSystem.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 
 /** Receives the events of files. */
 export interface FolderWatch {

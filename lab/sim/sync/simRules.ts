@@ -1,4 +1,4 @@
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { UserNames } from './simUser.js';
 
 /** The ignore rule of one folder, which its user adds and removes between syncs. */

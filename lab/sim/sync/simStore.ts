@@ -18,7 +18,7 @@ import {
   encodeUpdateFile,
 } from '../../../src/server/stateMachine/commandText.js';
 import type { PendingCall } from '../../../src/node/pendingRequests.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { VirtualTime } from '../simHost.js';
 import type { SimProcess } from '../simServer.js';
 import {

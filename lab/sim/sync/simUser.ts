@@ -1,5 +1,5 @@
 import { foldedName } from '../../../src/protocol/treeNames.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { AttributeLedger } from './attributeLedger.js';
 import type { SyncFault } from './faults.js';
 import type { Ledger } from './ledger.js';

@@ -1,5 +1,5 @@
 import { IncrementalState } from '../../../src/sync/watch/incremental.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { SyncFault } from './faults.js';
 import { isVisible } from './memoryFileSystem.js';
 

@@ -1,7 +1,7 @@
 import type { Profile } from '../../../src/protocol/treeNames.js';
 import { generatePlan, SESSIONS_PLENTY } from '../generatePlan.js';
 import type { Plan } from '../plan.js';
-import { Prng } from '../prng.js';
+import { Prng } from '../../kit/prng.js';
 import type { DriveTraits } from './drive.js';
 import { generateDrive, randomSyncFaults, type SyncFault } from './faults.js';
 import type { BlocksBehaviour } from './simBlocks.js';

@@ -3,7 +3,7 @@ import { contentIn } from '../../../src/protocol/hashLists.js';
 import { isAttributesEntry, isIgnoreFile } from '../../../src/protocol/treeNames.js';
 import { encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
 import { hashOf } from '../../../src/sync/folder/fileSystem.js';
-import { Prng } from '../prng.js';
+import { Prng } from '../../kit/prng.js';
 import type { RunResult } from '../run.js';
 import { SafetyViolation } from '../safety.js';
 import { SimCluster } from '../simCluster.js';

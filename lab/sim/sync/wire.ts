@@ -1,6 +1,6 @@
 import { ServiceError } from '../../../src/protocol/errors.js';
 import type { PendingCall } from '../../../src/node/pendingRequests.js';
-import type { Prng } from '../prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { SimHost, VirtualTime } from '../simHost.js';
 import type { SimProcess, SimServer } from '../simServer.js';
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Prng } from '../../sim/prng.js';
+import { Prng } from '../../kit/prng.js';
 import { Cluster, temporaryFolder } from '../../cluster/cluster.js';
 import { Program, surfstoreCommand } from '../../cluster/program.js';
 import { within } from '../../cluster/waiting.js';

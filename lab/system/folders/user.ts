@@ -10,7 +10,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import type { Prng } from '../../sim/prng.js';
+import type { Prng } from '../../kit/prng.js';
 import type { FolderView, Ledger } from './ledger.js';
 
 const MIB = 1024 * 1024;

@@ -8,8 +8,8 @@ import { Endpoints } from '../../../chaos/application/endpoints.js';
 import { ManagedCluster, serverProgram } from '../../../chaos/cluster/managed.js';
 import { slowElections, stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
 import { until } from '../../../lab/cluster/waiting.js';
-import type { ClientFaultKind } from '../../../lab/runRecord.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import type { ClientFaultKind } from '../../../lab/kit/runRecord.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { signatureOf } from '../../../src/server/api/etcd/transport/schema.js';
 import { serializeMethodCall, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 

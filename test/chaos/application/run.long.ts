@@ -12,7 +12,7 @@ import {
 } from '../../../lab/cluster/cluster.js';
 import { surfstore } from '../../../lab/cluster/program.js';
 import { until } from '../../../lab/cluster/waiting.js';
-import type { RunRecord } from '../../../lab/runRecord.js';
+import type { RunRecord } from '../../../lab/kit/runRecord.js';
 
 function run(command: string, ...flags: string[]) {
   const out = temporaryFolder();

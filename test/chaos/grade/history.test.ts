@@ -4,7 +4,7 @@ import { CallHistory, type Call } from '../../../chaos/grade/history/callHistory
 import { findProofs } from '../../../chaos/grade/history/proofs.js';
 import { rules } from '../../../chaos/grade/history/rules.js';
 import { CallLimit } from '../../../chaos/grade/subject/callLimit.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 
 const FAULT = Symbol('a fault');
 type Exchange = readonly [

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { durationText, type GradeResult } from '../../../chaos/grade/result.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { mistakes, rankingProblems, subjects } from './matrix.js';
 
 // Grades the servers of test/chaos/grade/servers and ours. Reports whether each broken server failed an expected

@@ -1,6 +1,6 @@
 import type { RunFacts } from '../../../chaos/checks/facts.js';
-import type { RunOperation, StatusSample } from '../../../lab/runRecord.js';
-import type { RecordedValue } from '../../../lab/linearizability/index.js';
+import type { RunOperation, StatusSample } from '../../../lab/kit/runRecord.js';
+import type { RecordedValue } from '../../../lab/kit/linearizability/index.js';
 
 /** A run of three servers, 60 s long, in which nothing happened. */
 export function facts(changes: Partial<RunFacts> = {}): RunFacts {

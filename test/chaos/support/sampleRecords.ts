@@ -1,5 +1,11 @@
-import type { CheckResult, FaultSpan, RunOperation, RunRecord, VerdictName } from '../../../lab/runRecord.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import type {
+  CheckResult,
+  FaultSpan,
+  RunOperation,
+  RunRecord,
+  VerdictName,
+} from '../../../lab/kit/runRecord.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { calls, elections, faults, samples, steps } from './sampleRun.js';
 
 // Runs that never happened, made up so that the report has everything to show. The same seed gives the same record.

@@ -1,5 +1,5 @@
-import type { Election, FaultSpan, RunOperation, StatusSample, Step } from '../../../lab/runRecord.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import type { Election, FaultSpan, RunOperation, StatusSample, Step } from '../../../lab/kit/runRecord.js';
+import { Prng } from '../../../lab/kit/prng.js';
 
 // The minute of the sample records: what was done to five servers, what they said, and what their clients saw.
 

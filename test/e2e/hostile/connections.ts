@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { connectRaw, post } from '../../support/xmlrpcServer.js';
 import { callXml, faultCodeOf, ping, send } from '../../support/http.js';
 import { until, within } from '../../../lab/cluster/waiting.js';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { XmlRpcFault, type ParsedValue } from '../../../src/wire/xmlrpc/index.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { ELECTION_MS } from '../../../lab/cluster/cluster.js';
 import { garbage, heartbeat, corrupted, vote } from './forgery.js';
 import { until } from '../../../lab/cluster/waiting.js';

@@ -5,7 +5,7 @@ import { budgetOf, modelWith, type ClusterModel } from '../../../lab/explore/mod
 import { copyOf, fieldsIn } from '../../../lab/explore/objects.js';
 import { StateSpace, type HostState } from '../../../lab/explore/space.js';
 import { startOf } from '../../../lab/explore/starts.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 
 const everything = {
   terms: 2,

@@ -6,7 +6,7 @@ import {
   fileMapModel,
   searchLinearization,
   type FileOperation,
-} from '../../../lab/linearizability/index.js';
+} from '../../../lab/kit/linearizability/index.js';
 import { isLinearizable } from './support/bruteForce.js';
 import {
   randomHistory,

@@ -4,7 +4,7 @@ import {
   fileMapModel,
   searchLinearization,
   type FileOperation,
-} from '../../../lab/linearizability/index.js';
+} from '../../../lab/kit/linearizability/index.js';
 import { read, readMap, readVersion, update } from './support/build.js';
 
 /** Both checkers accept it. */

@@ -5,7 +5,7 @@ import {
   encodeHistory,
   HistoryFormatError,
   type Operation,
-} from '../../../lab/linearizability/index.js';
+} from '../../../lab/kit/linearizability/index.js';
 import { append, get, put, read, readMap, readVersion, update } from './support/build.js';
 import { fileStep, keyStep, simulateFiles, simulateKeys } from './support/simulated.js';
 

@@ -4,7 +4,7 @@ import {
   decodeHistory,
   encodeHistory,
   HistoryRecorder,
-} from '../../../lab/linearizability/index.js';
+} from '../../../lab/kit/linearizability/index.js';
 
 function recorder(): HistoryRecorder {
   let time = 0;

@@ -6,7 +6,7 @@ import {
   keyValueModel,
   searchLinearization,
   type KeyOperation,
-} from '../../../lab/linearizability/index.js';
+} from '../../../lab/kit/linearizability/index.js';
 import { append, get, put, read, update } from './support/build.js';
 import { keyStep, simulateKeys } from './support/simulated.js';
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { LinearizedSet } from '../../../lab/linearizability/wgl.js';
+import { LinearizedSet } from '../../../lab/kit/linearizability/wgl.js';
 
 describe('the set of placed operations', () => {
   it('has the same key if and only if it has the same members, whatever the order of changes', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import {
   checkFiles,
   checkKeyValues,
@@ -8,7 +8,7 @@ import {
   type FileOperation,
   type FileState,
   type KeyOperation,
-} from '../../../lab/linearizability/index.js';
+} from '../../../lab/kit/linearizability/index.js';
 
 interface Load {
   readonly operations: number;

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import {
   checkFiles,
   type FileOperation,
   type FileState,
   type Update,
-} from '../../../lab/linearizability/index.js';
+} from '../../../lab/kit/linearizability/index.js';
 import { fileStep, simulateFiles, type FileStep } from './support/simulated.js';
 
 /** The last step of every history here: what the map really was at the end. */

@@ -3,7 +3,7 @@ import {
   checkRevisions,
   type RevisionCall,
   type RevisionOperation,
-} from '../../../lab/linearizability/index.js';
+} from '../../../lab/kit/linearizability/index.js';
 import type { KeyRecord, RemovedRecord, Step } from '../../../src/protocol/records.js';
 
 /** A call, which by default runs alone, after the calls before it. */

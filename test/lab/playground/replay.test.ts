@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { replayOf, replayPage } from '../../../chaos/report/replay.js';
-import type { RunRecord } from '../../../lab/runRecord.js';
+import type { RunRecord } from '../../../lab/kit/runRecord.js';
 import type { Recording } from '../../../lab/playground/recording.js';
 import { recordingOf } from '../../../lab/playground/replayed.js';
 import { healthOf } from '../../../lab/playground/health.js';

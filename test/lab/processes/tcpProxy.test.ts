@@ -6,7 +6,7 @@ import { expect } from 'chai';
 import { atEnd, stopEverything } from '../../../lab/cluster/cluster.js';
 import { freePorts } from '../../../lab/cluster/ports.js';
 import { until } from '../../../lab/cluster/waiting.js';
-import { TcpProxy } from '../../../lab/processes/tcpProxy.js';
+import { TcpProxy } from '../../../lab/kit/processes/tcpProxy.js';
 
 async function echoBehindProxy(options: Parameters<typeof TcpProxy.start>[1] = {}): Promise<TcpProxy> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { checkKeyValues, type KeyOperation } from '../../../lab/linearizability/index.js';
+import { checkKeyValues, type KeyOperation } from '../../../lab/kit/linearizability/index.js';
 import { checkList, type Append, type ListRead } from '../../../lab/robustness/checks/lists.js';
 
 const a = { item: 'a', invokedAt: 0, returnedAt: 1 };

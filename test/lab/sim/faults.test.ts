@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { allConditions } from '../../../lab/sim/conditions.js';
 import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import { generateFault, basicFaultKinds, describeFault, isFault } from '../../../lab/sim/faults.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 
 describe('the table of faults', () => {
   const times = { atMs: 1, forMs: 2 };

@@ -3,7 +3,7 @@ import type { Entry } from '../../../src/raft/types.js';
 import { contentsOf } from '../../../lab/sim/effects.js';
 import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 import { isExplainedBy, type PlacedOperation } from '../../../lab/sim/historyCheck.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { sessionIn, SINGLE, type CommandResult, type RequestId } from '../../../src/protocol/command.js';
 import {
   encodeAppend,
@@ -13,7 +13,7 @@ import {
   encodeUpdateFile,
 } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import type { KeyOperation } from '../../../lab/linearizability/index.js';
+import type { KeyOperation } from '../../../lab/kit/linearizability/index.js';
 
 const SEEDS = 60;
 const ENTRIES = 150;

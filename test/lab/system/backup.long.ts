@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { stopEverything } from '../../../lab/cluster/cluster.js';
 import { BackupRun } from '../../../lab/system/backup.js';
 

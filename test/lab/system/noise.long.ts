@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { randomInt } from 'node:crypto';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { stopEverything } from '../../../lab/cluster/cluster.js';
 import { falseElections, NoiseRun } from '../../../lab/system/noise.js';
 import { noiseKinds } from '../../../lab/system/noiseKinds.js';

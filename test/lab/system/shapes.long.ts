@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { randomInt } from 'node:crypto';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { stopEverything } from '../../../lab/cluster/cluster.js';
 import { connectedMajority, shapes, type Shape } from '../../../lab/system/shape.js';
 import { runShapes } from '../../../lab/system/shapeRun.js';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { randomInt } from 'node:crypto';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { Cluster, ELECTION_MS, stopEverything } from '../../../lab/cluster/cluster.js';
 import { SteadyWrites } from '../../../lab/cluster/steadyWrites.js';
 import { slowSyncs, whyNoSlowSyncs } from '../../../lab/cluster/slowSyncs.js';

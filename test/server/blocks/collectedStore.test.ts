@@ -10,7 +10,7 @@ import {
 } from '../../../src/server/blocks/collectedStore.js';
 import { DirectoryBlockStore } from '../../../src/server/blocks/directoryBlockStore.js';
 import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 
 const keyOf = (text: string): string => createHash('sha256').update(text).digest('hex');
 

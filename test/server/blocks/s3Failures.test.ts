@@ -6,7 +6,7 @@ import { BlocksUnavailableError } from '../../../src/server/blocks/clusterBlocks
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 import { S3BlockStore, type S3Location } from '../../../src/server/blocks/s3BlockStore.js';
 import type { S3HttpOptions } from '../../../src/server/blocks/s3Http.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { FakeS3, type InjectedFault } from '../../support/fakeS3.js';
 import { all, blockStoreSuite, gate, rejection } from './suite.js';
 

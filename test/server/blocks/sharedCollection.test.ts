@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import type { SweepResult } from '../../../src/server/blocks/blockStore.js';
 import { S3BlockStore } from '../../../src/server/blocks/s3BlockStore.js';
 import { collectShared, type SharedCollection } from '../../../src/server/blocks/collectedStore.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { FakeS3 } from '../../support/fakeS3.js';
 
 const hashOf = (text: string): string => createHash('sha256').update(text).digest('hex');

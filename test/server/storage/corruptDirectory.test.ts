@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../src/node/storage.js';

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Prng } from '../../../lab/sim/prng.js';
+import type { Prng } from '../../../lab/kit/prng.js';
 
 /** All files of a directory and those below it, by their paths within it, in order. */
 export function filesOf(directory: string): string[] {

@@ -1,5 +1,5 @@
 import type { Entry } from '../../../src/raft/types.js';
-import type { Prng } from '../../../lab/sim/prng.js';
+import type { Prng } from '../../../lab/kit/prng.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../src/node/storage.js';

@@ -1,4 +1,4 @@
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { SimDisk } from '../../../lab/sim/simDisk.js';
 import { SimHost, VirtualTime } from '../../../lab/sim/simHost.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { SnapshotAbandoned } from '../../../src/node/storage.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { HELD_BYTES_MAX } from '../../../src/server/storage/recovery.js';

@@ -1,4 +1,4 @@
-import type { Prng } from '../../../lab/sim/prng.js';
+import type { Prng } from '../../../lab/kit/prng.js';
 
 /**
  * How the test's route treats a request, which its path says: it acts after reading the body, or without reading it, or

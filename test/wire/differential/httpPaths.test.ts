@@ -6,7 +6,7 @@ import { expect } from 'chai';
 import type { Route } from '../../../src/server/api/apis.js';
 import { readBody } from '../../../src/wire/http/body.js';
 import type { ServerRequest } from '../../../src/wire/http/message.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import {
   closeServers,
   connectRaw,

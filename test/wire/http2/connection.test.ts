@@ -4,7 +4,7 @@ import { until } from '../../../lab/cluster/waiting.js';
 import { fuzz } from '../../../lab/http2/fuzz.js';
 import { echoOf, EchoPeer, frame, OPENING, RawPeer, setting, word } from '../../../lab/http2/rawPeer.js';
 import { splitAtRandom, validTraffic } from '../../../lab/http2/traffic.js';
-import { Prng } from '../../../lab/sim/prng.js';
+import { Prng } from '../../../lab/kit/prng.js';
 import { ERROR, FLAG, FRAME, INT31_MAX, PREFACE, SETTING } from '../../../src/wire/http2/frames.js';
 import { encodeFields } from '../../../src/wire/http2/hpack.js';
 

@@ -35,7 +35,7 @@ const (
 
 var started = time.Now()
 
-// perform records one operation in the format of lab/linearizability.
+// perform records one operation in the format of lab/kit/linearizability.
 func perform(client *clientv3.Client, line record, operation clientv3.Op) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -3,7 +3,7 @@ import {
   type FileState,
   type RecordedValue,
   type Operation,
-} from '../../../../lab/linearizability/index.js';
+} from '../../../../lab/kit/linearizability/index.js';
 
 /**
  * Tries every choice of operations with an unknown outcome that took effect, in every order, and executes it.

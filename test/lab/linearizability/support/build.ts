@@ -8,7 +8,7 @@ import type {
   ReadMap,
   ReadVersion,
   Update,
-} from '../../../../lab/linearizability/index.js';
+} from '../../../../lab/kit/linearizability/index.js';
 
 /** When an operation was called and when it returned. */
 export type Span = readonly [invokedAt: number, returnedAt: number | null];

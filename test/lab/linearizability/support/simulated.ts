@@ -1,11 +1,11 @@
 import fc from 'fast-check';
-import { Prng } from '../../../../lab/sim/prng.js';
+import { Prng } from '../../../../lab/kit/prng.js';
 import type {
   FileOperation,
   FileState,
   KeyOperation,
   RecordedValue,
-} from '../../../../lab/linearizability/index.js';
+} from '../../../../lab/kit/linearizability/index.js';
 
 /** How a call is to go: it takes effect at its own instant, in the order of the list. */
 export interface FileStep {

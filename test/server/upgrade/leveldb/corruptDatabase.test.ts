@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { migrate } from '../../../../src/server/upgrade/leveldb/migrate.js';
-import { Prng } from '../../../../lab/sim/prng.js';
+import { Prng } from '../../../../lab/kit/prng.js';
 import { WriteAheadLog } from '../../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../../src/node/storage.js';

@@ -5,7 +5,7 @@ import type {
   Records,
   Step,
   TransactionOutcome,
-} from '../../src/protocol/records.js';
+} from '../../../src/protocol/records.js';
 import { canonicalJson } from './canonicalJson.js';
 import { violation, type Verdict } from './history.js';
 

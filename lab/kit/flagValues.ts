@@ -1,6 +1,6 @@
 import { type CommanderError, InvalidArgumentError, Option } from 'commander';
-import { bugs } from './bugs.js';
-import { allConditions, defaultConditions, type Condition } from './conditions.js';
+import { bugs } from '../sim/bugs.js';
+import { allConditions, defaultConditions, type Condition } from '../sim/conditions.js';
 
 /** For `exitOverride`: the message is printed, and bad usage ends the program with 2, as everywhere in this project. */
 export function exitOnBadUsage({ exitCode }: CommanderError): never {
