@@ -1,9 +1,9 @@
 // The program behind `surfstore sim --open LINK`.
 import { CommandError, EXIT } from '../src/cli/shared/command.js';
 import { messageOf } from '../src/util/errors.js';
-import { History } from './playground/history.js';
-import { readLink } from './playground/permalink.js';
-import { properties } from './playground/reasons.js';
+import { History } from './playground/model/history.js';
+import { readLink } from './playground/model/permalink.js';
+import { properties } from './playground/model/reasons.js';
 import { checkClientHistory } from './sim/historyCheck.js';
 import { runPlan } from './sim/run.js';
 import { readRunLink, RUN_PREFIX } from './sim/runLink.js';

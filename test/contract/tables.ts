@@ -71,7 +71,7 @@ export function environmentLines(): string[] {
 export function formatLines(): string[] {
   const links = [
     constantIn('src/protocol/pageLinks.ts', 'PREFIX'),
-    constantIn('lab/playground/permalink.ts', 'MOMENT_PREFIX'),
+    constantIn('lab/playground/model/permalink.ts', 'MOMENT_PREFIX'),
     constantIn('lab/sim/runLink.ts', 'RUN_PREFIX'),
     constantIn('lab/explore/traceLink.ts', 'TRACE_PREFIX'),
   ];

@@ -12,7 +12,7 @@ import {
 import { Scorecard, type AssertionResult, type Status } from '../../../chaos/grade/scorecard.js';
 import { UsageError } from '../../../chaos/flags.js';
 import { root } from '../../../lab/cluster/program.js';
-import { readLink } from '../../../lab/playground/permalink.js';
+import { readLink } from '../../../lab/playground/model/permalink.js';
 
 const { surfstore } = assignments;
 const { assertions } = surfstore;

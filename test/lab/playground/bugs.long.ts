@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { bugs } from '../../../lab/sim/bugs.js';
-import { History } from '../../../lab/playground/history.js';
-import { filmOf, readingMs } from '../../../lab/playground/film.js';
-import { bugDemoFor, bugDemos } from '../../../lab/playground/bugDemos.js';
-import { Script } from '../../../lab/playground/script.js';
+import { History } from '../../../lab/playground/model/history.js';
+import { filmOf, readingMs } from '../../../lab/playground/model/film.js';
+import { bugDemoFor, bugDemos } from '../../../lab/playground/lessons/bugDemos.js';
+import { Script } from '../../../lab/playground/model/script.js';
 
 describe('bugs that are planted in the servers', () => {
   it('all have a demo and a unique id', () => {

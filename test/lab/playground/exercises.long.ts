@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
 import type { BrowserContextOptions, Download, Locator, Page } from 'playwright-core';
-import { tour } from '../../../lab/playground/tour.js';
+import { tour } from '../../../lab/playground/lessons/tour.js';
 import { axeProblems, behind, button, RaftPage } from './raftPage.js';
 
 /** More steps of the Tab key than there are places to stop at. */

@@ -2,11 +2,11 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import type { ClusterLogs, ServerLog, ShownLog } from '../../../src/protocol/sample.js';
 import { entryLabel } from '../../../src/server/stateMachine/commandText.js';
-import { History } from '../../../lab/playground/history.js';
+import { History } from '../../../lab/playground/model/history.js';
 import { startFrom } from '../../../src/dashboard/fromCluster.js';
-import { linkTo, readLink } from '../../../lab/playground/permalink.js';
+import { linkTo, readLink } from '../../../lab/playground/model/permalink.js';
 import { linkToStart, type Start } from '../../../src/protocol/pageLinks.js';
-import { World } from '../../../lab/playground/world.js';
+import { World } from '../../../lab/playground/model/world.js';
 import { EVENTS_MAX, placed, rawActions, setups } from './randomRuns.js';
 
 /** A server of a world as a server of a running cluster shows itself, with the last `tail` entries of its log. */

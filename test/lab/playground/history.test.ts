@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { History } from '../../../lab/playground/history.js';
+import { History } from '../../../lab/playground/model/history.js';
 import { EVENTS_MAX, placed, rawActions, setups } from './randomRuns.js';
 
 describe('the history of a world', () => {

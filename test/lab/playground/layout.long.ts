@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
-import { EXERCISES, stories } from '../../../lab/playground/stories.js';
+import { EXERCISES, stories } from '../../../lab/playground/lessons/stories.js';
 import { behind, button, RaftPage } from './raftPage.js';
 
 /** The labels of servers that a message would touch anywhere on a link. */

@@ -1,15 +1,15 @@
 import { existsSync } from 'node:fs';
 import { expect } from 'chai';
-import { filmOf, paceOf, readingMs } from '../../../lab/playground/film.js';
-import { History } from '../../../lab/playground/history.js';
-import { FREE_PLAY, PageModel } from '../../../lab/playground/model.js';
-import { messageFields, messageName } from '../../../lab/playground/messageText.js';
-import { reasons } from '../../../lab/playground/reasons.js';
-import { Script } from '../../../lab/playground/script.js';
-import { StoryRun } from '../../../lab/playground/storyRun.js';
-import { tour } from '../../../lab/playground/tour.js';
-import { healthOf } from '../../../lab/playground/health.js';
-import { lineAt, linesOf, KEY_EVENT } from '../../../lab/playground/narration.js';
+import { filmOf, paceOf, readingMs } from '../../../lab/playground/model/film.js';
+import { History } from '../../../lab/playground/model/history.js';
+import { FREE_PLAY, PageModel } from '../../../lab/playground/model/model.js';
+import { messageFields, messageName } from '../../../lab/playground/model/messageText.js';
+import { reasons } from '../../../lab/playground/model/reasons.js';
+import { Script } from '../../../lab/playground/model/script.js';
+import { StoryRun } from '../../../lab/playground/lessons/storyRun.js';
+import { tour } from '../../../lab/playground/lessons/tour.js';
+import { healthOf } from '../../../lab/playground/model/health.js';
+import { lineAt, linesOf, KEY_EVENT } from '../../../lab/playground/model/narration.js';
 
 /** Five servers, of which server 0 leads. */
 function led(): Script {

@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
-import { linkTo } from '../../../lab/playground/permalink.js';
-import { filmOf } from '../../../lab/playground/film.js';
+import { linkTo } from '../../../lab/playground/model/permalink.js';
+import { filmOf } from '../../../lab/playground/model/film.js';
 import { simulateBug } from './failingRuns.js';
 
 const root = join(import.meta.dirname, '..', '..', '..');

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { linkTo, readLink, type LinkedMoment } from '../../../lab/playground/permalink.js';
+import { linkTo, readLink, type LinkedMoment } from '../../../lab/playground/model/permalink.js';
 
 const moment: LinkedMoment = {
   seed: 4_000_000_000,

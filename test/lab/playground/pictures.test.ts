@@ -1,14 +1,14 @@
 import { expect } from 'chai';
-import { filmOf } from '../../../lab/playground/film.js';
-import { History } from '../../../lab/playground/history.js';
-import { PageModel } from '../../../lab/playground/model.js';
-import { linkTo, readLink } from '../../../lab/playground/permalink.js';
-import { Script } from '../../../lab/playground/script.js';
-import { stories } from '../../../lab/playground/stories.js';
-import type { Story } from '../../../lab/playground/storyParts.js';
-import { StoryRun } from '../../../lab/playground/storyRun.js';
-import { tour } from '../../../lab/playground/tour.js';
-import type { Scene } from '../../../lab/playground/view.js';
+import { filmOf } from '../../../lab/playground/model/film.js';
+import { History } from '../../../lab/playground/model/history.js';
+import { PageModel } from '../../../lab/playground/model/model.js';
+import { linkTo, readLink } from '../../../lab/playground/model/permalink.js';
+import { Script } from '../../../lab/playground/model/script.js';
+import { stories } from '../../../lab/playground/lessons/stories.js';
+import type { Story } from '../../../lab/playground/lessons/storyParts.js';
+import { StoryRun } from '../../../lab/playground/lessons/storyRun.js';
+import { tour } from '../../../lab/playground/lessons/tour.js';
+import type { Scene } from '../../../lab/playground/model/view.js';
 import { entryLabel } from '../../../src/server/stateMachine/commandText.js';
 
 /** The picture under the first step whose heading or text begins with these words. */

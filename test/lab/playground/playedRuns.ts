@@ -1,5 +1,5 @@
-import { type PlacedAction, History } from '../../../lab/playground/history.js';
-import type { WorldSetup } from '../../../lab/playground/setup.js';
+import { type PlacedAction, History } from '../../../lab/playground/model/history.js';
+import type { WorldSetup } from '../../../lab/playground/model/setup.js';
 
 /** A run, and the positions at which it is looked at. */
 export interface PlayedRun {

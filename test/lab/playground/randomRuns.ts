@@ -1,6 +1,6 @@
 import fc from 'fast-check';
-import { actionKinds, CLIENTS, subjectOf, type Action } from '../../../lab/playground/actions.js';
-import type { PlacedAction } from '../../../lab/playground/history.js';
+import { actionKinds, CLIENTS, subjectOf, type Action } from '../../../lab/playground/model/actions.js';
+import type { PlacedAction } from '../../../lab/playground/model/history.js';
 
 /** Actions of a random run come within this many events. */
 export const EVENTS_MAX = 1200;

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import { linkToRun, readRunLink } from '../../../lab/sim/runLink.js';
-import { recordRun } from '../../../lab/playground/recorder.js';
-import type { Recording } from '../../../lab/playground/recording.js';
+import { recordRun } from '../../../lab/playground/model/recorder.js';
+import type { Recording } from '../../../lab/playground/model/recording.js';
 import { failingRun } from './failingRuns.js';
 
 /** Bugs, and the light that turns red: that of the rule by which the simulator notices the bug. */

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
-import { History } from '../../../lab/playground/history.js';
-import { readLink } from '../../../lab/playground/permalink.js';
-import type { Scene } from '../../../lab/playground/view.js';
+import { History } from '../../../lab/playground/model/history.js';
+import { readLink } from '../../../lab/playground/model/permalink.js';
+import type { Scene } from '../../../lab/playground/model/view.js';
 
 /**
  * Each link and its final state come from the code of that release, and must not be regenerated. In each run, the leader

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { replayOf, replayPage } from '../../../chaos/report/replay.js';
 import type { RunRecord } from '../../../lab/kit/runRecord.js';
-import type { Recording } from '../../../lab/playground/recording.js';
-import { recordingOf } from '../../../lab/playground/replayed.js';
-import { healthOf } from '../../../lab/playground/health.js';
+import type { Recording } from '../../../lab/playground/model/recording.js';
+import { recordingOf } from '../../../lab/playground/model/replayed.js';
+import { healthOf } from '../../../lab/playground/model/health.js';
 import { emptyRecord, failingRecord, longRecord, passingRecord } from '../../chaos/support/sampleRecords.js';
 
 describe('a run of the chaos monkey on the Raft page', function () {

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import { History } from '../../../lab/playground/history.js';
-import { leaderIn, Script } from '../../../lab/playground/script.js';
-import { stories } from '../../../lab/playground/stories.js';
-import type { Story } from '../../../lab/playground/storyParts.js';
-import { StoryRun } from '../../../lab/playground/storyRun.js';
-import { challenge, firstTour, tour } from '../../../lab/playground/tour.js';
-import type { Action } from '../../../lab/playground/actions.js';
+import { History } from '../../../lab/playground/model/history.js';
+import { leaderIn, Script } from '../../../lab/playground/model/script.js';
+import { stories } from '../../../lab/playground/lessons/stories.js';
+import type { Story } from '../../../lab/playground/lessons/storyParts.js';
+import { StoryRun } from '../../../lab/playground/lessons/storyRun.js';
+import { challenge, firstTour, tour } from '../../../lab/playground/lessons/tour.js';
+import type { Action } from '../../../lab/playground/model/actions.js';
 
 /** Plays a story as its texts say. */
 class Player {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { History } from '../../../lab/playground/history.js';
-import type { Mode } from '../../../lab/playground/setup.js';
-import type { World } from '../../../lab/playground/world.js';
+import { History } from '../../../lab/playground/model/history.js';
+import type { Mode } from '../../../lab/playground/model/setup.js';
+import type { World } from '../../../lab/playground/model/world.js';
 
 function leaderOf(world: World): number | undefined {
   return world.views().find(({ role }) => role === 'leader')?.id;

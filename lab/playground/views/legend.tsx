@@ -1,0 +1,35 @@
+import type { JSX } from 'preact';
+import { Prose } from '../../../src/dashboard/prose.js';
+import type { PageModel } from '../model/model.js';
+import { MessageSign, signOf, type Sign } from './ring.js';
+
+/** By the setup of a run, the signs that it has shown, under their words. */
+const seen = new WeakMap<object, Map<string, Sign>>();
+
+function wordsFor({ shape, hollow, no, pre }: Sign): string {
+  if (shape === 'vote' && pre) return 'PreVote';
+  if (shape === 'vote') return hollow ? (no ? 'vote refused' : 'vote granted') : 'RequestVote';
+  if (hollow) return no ? 'rejection' : 'reply';
+  return { append: 'AppendEntries', beat: 'heartbeat', snapshot: 'InstallSnapshot' }[shape];
+}
+
+/** The signs of the messages that have occurred. */
+export function Legend({ model }: { model: PageModel }): JSX.Element {
+  const { setup, world } = model;
+  const signs = seen.get(setup) ?? new Map<string, Sign>();
+  seen.set(setup, signs);
+  for (const sign of world.flights.map(({ message }) => signOf(message)))
+    if (!signs.has(wordsFor(sign))) signs.set(wordsFor(sign), sign);
+  return (
+    <ul class="legend" aria-label="Signs of the messages">
+      {[...signs].map(([text, sign]) => (
+        <li key={text}>
+          <svg viewBox="-12 -12 24 24" aria-hidden="true">
+            <MessageSign {...sign} />
+          </svg>
+          <Prose text={text} />
+        </li>
+      ))}
+    </ul>
+  );
+}
