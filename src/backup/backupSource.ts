@@ -2,6 +2,8 @@ import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { credentialsOf } from '../client/cluster/credentials.js';
 import { denialOf } from '../client/cluster/denials.js';
+import { readKind } from '../client/cluster/errorText.js';
+import { isServerErrorStatus, isTransientStatus } from '../client/cluster/failures.js';
 import { readyServer } from '../client/cluster/readyServer.js';
 import type { ServerAddress } from '../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
@@ -87,7 +89,7 @@ export class BackupSource {
       if (answer instanceof HttpError) return failureOf(answer);
       if (answer.status === 200 && keyOf(answer.body) === hash) return { block: answer.body };
       // The 404 of a proxy says nothing about the block.
-      return reasonIn(answer).startsWith('blockNotFound') ? { block: undefined } : failureOf(answer);
+      return readKind(reasonIn(answer)) === 'blockNotFound' ? { block: undefined } : failureOf(answer);
     });
     return found?.block;
   }
@@ -197,11 +199,11 @@ function failureOf(answer: HttpResponse | HttpError): Failure {
   if (denial !== undefined) return new Failure(denial.error.message, false);
   if (answer instanceof HttpError) return new Failure(answer.message);
   if (answer.status === 200) return new Failure('its answer is not what was asked for');
-  return new Failure(reasonIn(answer), answer.status >= 500 || [408, 429].includes(answer.status));
+  return new Failure(reasonIn(answer), isServerErrorStatus(answer.status) || isTransientStatus(answer.status));
 }
 
 function isOutOfReach(failures: readonly Failure[]): boolean {
-  return failures.some(({ reason }) => reason.startsWith('blockUnavailable'));
+  return failures.some(({ reason }) => readKind(reason) === 'blockUnavailable');
 }
 
 function reasonsOf(failures: readonly Failure[]): string {

@@ -63,6 +63,8 @@ export class ServiceError extends Error {
   override readonly name = 'ServiceError';
   readonly code: number;
   readonly outcome: FailureOutcome;
+  /** Whether a full store has caused the refusal, even if only for a moment. */
+  readonly isStoreFull: boolean;
 
   constructor(
     readonly kind: ErrorKind,
@@ -73,6 +75,7 @@ export class ServiceError extends Error {
     super(`${errorTable[kind].word}: ${explanation}`);
     this.code = errorTable[kind].code;
     this.outcome = errorTable[kind].outcome;
+    this.isStoreFull = kind === 'overloaded' && classifyRefusal(explanation) !== 'other';
   }
 }
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { Attempt } from '../../src/client/cluster/errors.js';
+import type { Attempt } from '../../src/client/cluster/failures.js';
 import { LeaderWatch } from '../../src/client/cluster/leaderWatch.js';
 import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { leading, ScriptedCluster, type Reply, type Script } from './cluster.js';

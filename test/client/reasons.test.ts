@@ -1,11 +1,6 @@
 import { expect } from 'chai';
-import {
-  ClientError,
-  isNothingListening,
-  lostCall,
-  serviceFailure,
-  type Failure,
-} from '../../src/client/cluster/errors.js';
+import { ClientError, isNothingListening } from '../../src/client/cluster/errors.js';
+import { lostCall, serviceFailure, type Failure } from '../../src/client/cluster/failures.js';
 import { ClientOperation } from '../../src/client/cluster/operation.js';
 import { ServiceError, type ErrorKind } from '../../src/protocol/errors.js';
 import { clientErrorOf } from './cluster.js';

@@ -147,7 +147,7 @@ export const readsAndClients: readonly Mutation[] = [
     source: 'hashicorp PR#561, Jepsen Redis-Raft',
     edits: [
       {
-        file: 'src/client/cluster/errors.ts',
+        file: 'src/client/cluster/failures.ts',
         find: "outcome: sent ? 'unknown' : 'notDone'",
         replace: "outcome: 'notDone'",
       },

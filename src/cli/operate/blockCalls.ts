@@ -1,6 +1,7 @@
 import type { SweepResult } from '../../server/blocks/blockStore.js';
 import { keyOf } from '../../protocol/blocks.js';
 import { credentialsOf } from '../../client/cluster/credentials.js';
+import { readKind } from '../../client/cluster/errorText.js';
 import type { ServerAddress } from '../../config/clusterFile.js';
 import type { ReplacedVersions, HistoryOutcome } from '../../server/service/garbageCollectionService.js';
 import { HttpClient, HttpError } from '../../wire/http/client.js';
@@ -122,7 +123,7 @@ export class BlockCalls {
       this.limits.longMs,
     );
     // The 404 of a proxy says nothing about the block.
-    if (response.status === 404 && reasonIn(response).startsWith('blockNotFound')) return undefined;
+    if (response.status === 404 && readKind(reasonIn(response)) === 'blockNotFound') return undefined;
     if (response.status !== 200) throw refusal(server, response);
     return keyOf(response.body) === hash ? response.body : undefined;
   }

@@ -9,14 +9,14 @@ import {
   type ServerInfo,
 } from '../../client/index.js';
 import { credentialsOf } from '../../client/cluster/credentials.js';
+import { kindOf } from '../../client/cluster/errors.js';
 import { MemberSurvey } from '../../client/cluster/memberSurvey.js';
-import { isNotChanged, memberIn } from '../../client/released/memberChanges.js';
+import { memberIn } from '../../client/released/memberChanges.js';
 import { parseAddress } from '../../config/address.js';
 import { areSameServers, clusterSizeMax, serverOf } from '../../config/clusterFile.js';
 import { shellWord } from '../../config/ownCommand.js';
 import { isPlaceholder } from '../../config/placeholder.js';
 import type { AccessLevel } from '../../config/tokensFile.js';
-import { FETCHING_BLOCKS } from '../../protocol/members.js';
 import { serverNames } from '../../health/clusterSummary.js';
 import { evenVotersWarning } from '../../health/notes.js';
 import { addressOf } from '../../wire/net/connections.js';
@@ -235,8 +235,8 @@ async function change(
       const reason = error.message
         .replace(/^notChanged: /, '')
         .replace(/accept the loss$/, 'add --accept-loss');
-      const isCopying = reason.includes(FETCHING_BLOCKS);
-      const limitMs = isCopying ? blocksMs : isNotChanged(error, 'changeInProgress') ? timeoutMs : 0;
+      const isCopying = kindOf(error) === 'fetchingBlocks';
+      const limitMs = isCopying ? blocksMs : kindOf(error) === 'changeInProgress' ? timeoutMs : 0;
       if (performance.now() - startedAt >= limitMs)
         throw new CommandError(error.outcome === 'notDone' ? `${failure}: ${reason}` : reason);
       if (isCopying) progress.show(`waiting: ${reason}`);
@@ -279,7 +279,7 @@ async function withMembers(
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     if (isUnsupported(error)) throw new CommandError(error.message.replace(/^levelTooLow: /, ''));
-    if (error.code !== 'denied' || !error.message.includes('notAllowed')) throw error;
+    if (error.code !== 'denied' || kindOf(error) !== 'notAllowed') throw error;
     throw new CommandError(
       `this command needs SURFSTORE_TOKEN with the permission ${needs}: ${error.message}`,
     );

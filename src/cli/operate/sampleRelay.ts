@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { parseServerAddress, parseServerAddresses } from '../../client/cluster/addresses.js';
 import type { Connections, RpcCall } from '../../client/cluster/connections.js';
 import { credentialsOf } from '../../client/cluster/credentials.js';
-import { lostCall, type Attempt, type AttemptLimits } from '../../client/cluster/errors.js';
+import { lostCall, type Attempt, type AttemptLimits } from '../../client/cluster/failures.js';
 import type { ServerInfo } from '../../client/index.js';
 import { isSameAddress, MemberSurvey } from '../../client/cluster/memberSurvey.js';
 import { FAULT_CODES, XmlRpcFault, type ParsedValue } from '../../wire/xmlrpc/index.js';

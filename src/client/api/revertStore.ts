@@ -2,7 +2,7 @@ import { hashListOf } from '../../protocol/hashLists.js';
 import type { FileStep } from '../../protocol/records.js';
 import type { RevertStore } from '../../revert/store.js';
 import { type BlockStore, ContentError, readContent, writeContent } from './contents.js';
-import { ClientError, isCompacted, isEpochMoved } from '../cluster/errors.js';
+import { ClientError, isCompacted, isEpochMoved, kindOf } from '../cluster/errors.js';
 
 /** Connects the planner of reverts to the library's client. */
 export function revertStore(client: RevertStore['client'], blocks: BlockStore): RevertStore {
@@ -20,7 +20,7 @@ export function revertStore(client: RevertStore['client'], blocks: BlockStore): 
       if (isCompacted(error)) return 'compacted';
       if (error.code === 'denied') return 'denied';
       if (isEpochMoved(error)) return 'epochMoved';
-      return error.message.startsWith('HTTP status 413') ? 'tooLarge' : undefined;
+      return kindOf(error) === 'requestTooLarge' ? 'tooLarge' : undefined;
     },
   };
 }

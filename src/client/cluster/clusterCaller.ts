@@ -7,7 +7,8 @@ import type { FailureOutcome } from '../../protocol/errors.js';
 import type { RequestId } from '../../protocol/command.js';
 import { FORWARD_HEADER } from '../../protocol/members.js';
 import { Denials } from './denials.js';
-import { type Attempt, type Carrier, ClientError, type Failure, serviceFailure } from './errors.js';
+import { ClientError } from './errors.js';
+import { type Attempt, type Carrier, type Failure, serviceFailure } from './failures.js';
 import { LeaderFinder, type ServerInfo } from './leaderFinder.js';
 import { LeaderWatch } from './leaderWatch.js';
 import {

@@ -16,6 +16,7 @@ import {
   type XmlRpcValue,
 } from '../../wire/xmlrpc/index.js';
 import { denialOf } from './denials.js';
+import { beginsWithWord, kindOfWord, readKind, readMissingFeature } from './errorText.js';
 import {
   errorPage,
   lostCall,
@@ -25,8 +26,7 @@ import {
   type AttemptLimits,
   type Carrier,
   type Failure,
-  kindOfWord,
-} from './errors.js';
+} from './failures.js';
 import { warnOnce } from './ignoredArguments.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { timerMs } from './operation.js';
@@ -116,7 +116,7 @@ function tooLarge(error: Error, advice: string): Failure {
 function failureOfFault(fault: XmlRpcFault): Failure {
   const kind = errorKindOf(fault.faultCode);
   // Other implementations use small codes for all sorts of errors.
-  if (kind !== undefined && fault.faultString.startsWith(errorTable[kind].word))
+  if (kind !== undefined && beginsWithWord(fault.faultString, kind))
     return serviceFailure(kind, fault, errorTable[kind].outcome);
   // An internal error may occur at any stage of a call; the other faults outside the table refuse the call itself.
   return refusal(fault, fault.faultCode === FAULT_CODES.INTERNAL_ERROR ? 'unknown' : 'notDone');
@@ -210,11 +210,6 @@ const HISTORY_PATHS = {
 
 /** The same for release 0.5. */
 const RETENTION_PATHS = { '/history/activity': 'bursts', '/history/preview-forget': 'versions' } as const;
-const RETENTION_MEMBER = /keephistory has no member "keys_for_ms"|getchanges has no member "partial"/;
-
-/** How release 0.4 refuses the members that later releases have added to its calls. */
-const NEWER_MEMBER =
-  /(?:getrecords has no member "at|getchanges has no member "(?:at|every_change)|on a file has no member "restore|on a key has no member "(?:lease|encoding|binary_name))"/;
 
 /** A member that every result of a path has. */
 const RESULT_MEMBERS = {
@@ -251,13 +246,14 @@ export class RecordConnections implements Carrier<RecordCall, MessageAnswer> {
     }
     if (page.status === 404 && path in RETENTION_PATHS)
       return { failure: olderServer(server, path, RETENTION_LEVEL) };
-    if (page.status === 400 && RETENTION_MEMBER.test(page.text))
+    const missing = page.status === 400 ? readMissingFeature(page.text) : undefined;
+    if (missing === 'retention')
       return {
         failure: olderServer(server, 'retention time for keys or partial reverts', RETENTION_LEVEL),
       };
     if (page.status === 404)
       return { failure: olderServer(server, path, path in HISTORY_PATHS ? HISTORY_LEVEL : REVISIONS_LEVEL) };
-    if (page.status === 400 && NEWER_MEMBER.test(page.text))
+    if (missing === 'history')
       return { failure: olderServer(server, 'history, leases or binary values', HISTORY_LEVEL) };
     if (page.status !== 200 && page.status !== 201) return { failure: failedCall(page) };
     const result = parsed(page.text);
@@ -306,12 +302,11 @@ function olderServer(server: ServerInfo, missing: string, level: number): Failur
 /** The service's errors are plain text that begins with the error's word. */
 function failedCall(page: Page): Failure {
   const error = new Error(page.text.trim());
-  const word = /^\w+(?=: )/.exec(error.message)?.[0];
-  const kind = word === undefined ? undefined : kindOfWord(word);
+  const kind = readKind(error.message);
   if (kind === undefined || kind === 'notAllowed') return failedPage(page);
   // A word such as `isCrashed` does not say whether the call had been accepted.
   const mayBeDone = Object.values(errorTable).some(
-    (each) => each.word === word && each.outcome === 'unknown',
+    (each) => each.word === errorTable[kind].word && each.outcome === 'unknown',
   );
   return serviceFailure(kind, error, mayBeDone ? 'unknown' : 'notDone');
 }

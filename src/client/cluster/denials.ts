@@ -4,11 +4,10 @@ import type { HttpResponse } from '../../wire/http/message.js';
 import { reasonIn } from '../../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { TOKEN_EXPOSED } from '../../wire/net/credentials.js';
-import { ClientError, type Failure } from './errors.js';
+import { ClientError } from './errors.js';
+import { hasOwnAdvice, isNotAllowedText, isTlsDemand } from './errorText.js';
+import type { Failure } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
-
-/** Matches a `notAllowed` message, optionally prefixed with the server's address and the HTTP status. */
-const DENIAL = /^(?:\S+:\d+: )?(?:HTTP status 40[13]: )?notAllowed: /;
 
 /** Advice, by the code of an `HttpError` or the status of a response. */
 const ADVICE: Readonly<Record<string, string>> = {
@@ -19,8 +18,6 @@ const ADVICE: Readonly<Record<string, string>> = {
   401: 'check SURFSTORE_TOKEN (option token)',
 };
 
-/** How nginx, and proxies written in Go, answer a plain request on a TLS port. */
-const PROXY_NEEDS_TLS = /HTTP request (?:was sent )?to (?:an )?HTTPS/;
 const PROXY_ADVICE = `the proxy needs TLS: set SURFSTORE_CA (option ca); if a token was set, ${TOKEN_EXPOSED}`;
 
 /**
@@ -31,12 +28,11 @@ const PROXY_ADVICE = `the proxy needs TLS: set SURFSTORE_CA (option ca); if a to
  */
 export function denialOf(error: Error, status?: number): Failure | undefined {
   const usual = ADVICE[status ?? (error instanceof HttpError ? error.code : '')];
-  const isPlainToProxy = status === 400 && PROXY_NEEDS_TLS.test(error.message);
+  const isPlainToProxy = status === 400 && isTlsDemand(error.message);
   // Without the `notAllowed` keyword, the status may come from a proxy or from another implementation.
-  const isDenied = status === undefined ? usual !== undefined : DENIAL.test(error.message);
+  const isDenied = status === undefined ? usual !== undefined : isNotAllowedText(error.message);
   if (!isDenied && !isPlainToProxy) return undefined;
-  // The text for an expired certificate has its own advice.
-  const advice = isPlainToProxy ? PROXY_ADVICE : error.message.includes('renew it') ? undefined : usual;
+  const advice = isPlainToProxy ? PROXY_ADVICE : hasOwnAdvice(error.message) ? undefined : usual;
   const told =
     advice === undefined
       ? error

@@ -2,12 +2,7 @@
 import { setMaxListeners } from 'node:events';
 import { areSameServers, ConfigError } from '../../config/clusterFile.js';
 import { HttpClient, HttpError } from '../../wire/http/client.js';
-import {
-  questionTo,
-  reasonIn,
-  requestWithIdleTimeout,
-  TRANSIENT_STATUSES,
-} from '../../wire/http/idleTimeoutRequest.js';
+import { questionTo, reasonIn, requestWithIdleTimeout } from '../../wire/http/idleTimeoutRequest.js';
 import type { HttpResponse } from '../../wire/http/message.js';
 import { addressOf, endpointOf, type Endpoint } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
@@ -21,6 +16,7 @@ import {
 import { credentialsOf, type CredentialOptions } from './credentials.js';
 import { Denials } from './denials.js';
 import { ClientError, nothingListeningAt } from './errors.js';
+import { isTransientStatus } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { ClientOperation, DEFAULT_BACKOFF, DEFAULT_DEADLINE_MS, type OperationOptions } from './operation.js';
 
@@ -270,7 +266,7 @@ export class Discovery {
 
 /** Whether the reply shows what kind of server has this address, so that asking again is pointless. */
 function isConclusive({ at, answer }: Reply): boolean {
-  if (answer instanceof HttpError || TRANSIENT_STATUSES.has(answer.status)) return false;
+  if (answer instanceof HttpError || isTransientStatus(answer.status)) return false;
   return !new Denials(1).addIfDenial(at, answer);
 }
 

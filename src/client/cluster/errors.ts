@@ -1,7 +1,10 @@
 import { shareAcrossBuilds } from '../../util/errors.js';
-import { type FailureOutcome, errorTable, leaderIn, type ErrorKind } from '../../protocol/errors.js';
+import type { ErrorKind, FailureOutcome } from '../../protocol/errors.js';
 import { addressOf, type Endpoint } from '../../wire/net/connections.js';
-import type { ServerInfo } from './leaderFinder.js';
+import { classifyMessage, type ClientErrorKind, CONFLICT, NOT_FOUND, NOTHING_LISTENING } from './errorText.js';
+
+/** The key of an error's kind. It is registered, because an error may come from the other build of the library. */
+const KIND = Symbol.for('surfstore.errorKind');
 
 /**
  * Why an operation failed:
@@ -49,9 +52,15 @@ export class ClientError extends Error {
     cause?: unknown,
   ) {
     super(message, { cause });
+    Object.defineProperty(this, KIND, { value: classifyMessage(this.message) });
   }
 }
 shareAcrossBuilds(ClientError, 'ClientError');
+
+/** @internal The kind of a `ClientError`; undefined for any other error. */
+export function kindOf(error: unknown): ClientErrorKind | undefined {
+  return error instanceof ClientError ? (Reflect.get(error, KIND) as ClientErrorKind | undefined) : undefined;
+}
 
 /**
  * Returns whether a call of a {@link MetadataClient}, or a call about the members, failed because the cluster must
@@ -82,21 +91,17 @@ export function isLeaseNotFound(error: unknown): boolean {
   return isRefusedWith(error, 'leaseNotFound');
 }
 
-const CONFLICT = 'conflict: ';
-
 /**
  * Returns whether a write failed because of its `ifRevision` or its `lock`, or a call of `lock` because the lock was
  * still held at its deadline.
  */
 export function isConflict(error: unknown): boolean {
-  return error instanceof ClientError && error.message.startsWith(CONFLICT);
+  return kindOf(error) === 'conflict';
 }
-
-const NOT_FOUND = 'notFound: ';
 
 /** Returns whether {@link Files.createReadStream} or {@link Files.move} failed because the file does not exist. */
 export function isNotFound(error: unknown): boolean {
-  return error instanceof ClientError && error.message.startsWith(NOT_FOUND);
+  return kindOf(error) === 'notFound';
 }
 
 export function fileNotFound(name: string): ClientError {
@@ -121,8 +126,6 @@ export function revisionMismatch(key: string, ifRevision: number | undefined, no
   return `the ${noun} ${JSON.stringify(key)} ${problem}; nothing was changed`;
 }
 
-const NOTHING_LISTENING = 'nothing is listening at ';
-
 /** The reason for a failure when every server has refused the connection. */
 export function nothingListeningAt(servers: readonly Endpoint[]): string {
   return `${NOTHING_LISTENING}${servers.map(addressOf).join(', ')}`;
@@ -130,134 +133,9 @@ export function nothingListeningAt(servers: readonly Endpoint[]): string {
 
 /** Whether an operation failed because no server is running at any of the client's addresses. */
 export function isNothingListening(error: unknown): boolean {
-  return error instanceof ClientError && error.message.includes(`; ${NOTHING_LISTENING}`);
+  return kindOf(error) === 'nothingListening';
 }
 
 function isRefusedWith(error: unknown, kind: ErrorKind): boolean {
-  return (
-    error instanceof ClientError &&
-    error.code === 'refused' &&
-    error.message.startsWith(`${errorTable[kind].word}: `)
-  );
-}
-
-/**
- * The remedy for a failure. `retry`: the same call again, here or elsewhere. `newSession`: the same call in another
- * session, if it was certainly not applied in this one. `none`: give up.
- */
-type Remedy = 'retry' | 'newSession' | 'none';
-
-/** How one attempt at one server ended without an answer. */
-export interface Failure {
-  readonly error: Error;
-  /** Whether this one attempt may have had an effect. */
-  readonly outcome: FailureOutcome;
-  readonly remedy: Remedy;
-  /** Whether the call was still waiting when its time was up. */
-  readonly timedOut: boolean;
-  /** Id of the leader, when the failure names it. */
-  readonly leader: number | undefined;
-  /** The kind of the service's refusal; absent when something else ended the attempt. */
-  readonly kind?: ErrorKind;
-  /** Whether the server rejected the client's token, or the client rejected the server's TLS setup. */
-  readonly isDenial?: boolean;
-}
-
-export type Attempt<Answer> = { readonly value: Answer } | { readonly failure: Failure };
-
-/** The time limits of an attempt. */
-export interface AttemptLimits {
-  /** Until the answer is complete. */
-  readonly timeoutMs: number;
-  /** Until the answer begins: a long answer may take longer to complete. */
-  readonly headMs: number;
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** The transport for calls to a cluster's servers. Each attempt ends in an answer or in a classified failure. */
-export interface Carrier<Call, Answer> {
-  /** @throws TypeError when the server's answer does not belong to this service */
-  attempt(server: ServerInfo, call: Call, limits: AttemptLimits): Promise<Attempt<Answer>>;
-  close(): void;
-}
-
-/** The failure for an error of the service. */
-export function serviceFailure(kind: ErrorKind, error: Error, outcome: FailureOutcome): Failure {
-  const remedy = remedyFor(kind);
-  return {
-    error,
-    // An attempt whose request id was refused had no effect, whatever the result of earlier attempts.
-    outcome: remedy === 'newSession' ? 'notDone' : outcome,
-    remedy,
-    timedOut: false,
-    leader: leaderIn(error.message)?.id,
-    kind,
-  };
-}
-
-/** The service received the call and refused it. */
-export function refusal(error: Error, outcome: FailureOutcome): Failure {
-  return { error, outcome, remedy: 'none', timedOut: false, leader: undefined };
-}
-
-/** No answer arrived. `sent: false` on the error means that no part of the call can have reached the server. */
-export function lostCall(error: Error): Failure {
-  const sent = !('sent' in error) || error.sent !== false;
-  const code = 'code' in error ? error.code : undefined;
-  return {
-    error,
-    outcome: sent ? 'unknown' : 'notDone',
-    remedy: 'retry',
-    timedOut: code === 'ETIMEDOUT' && sent,
-    leader: undefined,
-  };
-}
-
-/** An HTTP error page instead of an answer. A status from 400 to 499 means that the request was not executed. */
-export function errorPage(error: Error, status: number): Failure {
-  const isRefusal = status >= 400 && status < 500 && !TRANSIENT_STATUSES.includes(status);
-  return isRefusal ? refusal(error, 'notDone') : lostCall(error);
-}
-
-/** Temporary statuses: request timeout, too many requests. */
-const TRANSIENT_STATUSES: readonly number[] = [408, 429];
-
-/** The kind of error that a message's first word stands for. If several match, the first: they share a remedy. */
-export function kindOfWord(word: string): ErrorKind | undefined {
-  const kinds = Object.keys(errorTable) as ErrorKind[];
-  return kinds.find((kind) => errorTable[kind].word === word);
-}
-
-function remedyFor(kind: ErrorKind): Remedy {
-  switch (kind) {
-    case 'notLeader':
-    case 'crashed':
-    case 'crashedWhileWaiting':
-    case 'steppedDown':
-    case 'superseded':
-    case 'overloaded':
-    case 'failed':
-    case 'failedWhileWaiting':
-    case 'stopped':
-    case 'stoppedWhileWaiting':
-    case 'noLeader':
-    case 'timedOut':
-      return 'retry';
-    case 'sessionExpired':
-    case 'staleRequest':
-    case 'requestReused':
-      return 'newSession';
-    case 'blockNotFound':
-    case 'blockStoreFull':
-    case 'epochMoved':
-    case 'levelTooLow':
-    case 'cursorRefused':
-    case 'compacted':
-    case 'leaseNotFound':
-    case 'blockUnavailable':
-    case 'notHandedOver':
-    case 'notChanged':
-    case 'notAllowed':
-      return 'none';
-  }
+  return error instanceof ClientError && error.code === 'refused' && kindOf(error) === kind;
 }

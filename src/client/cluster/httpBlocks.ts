@@ -8,6 +8,7 @@ import { onAbort } from '../api/cancellation.js';
 import type { StoredBlocks } from '../api/contents.js';
 import { credentialsOf } from './credentials.js';
 import { Denials } from './denials.js';
+import { classifyStatus, isTransientStatus } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { MemberTracker } from './memberTracker.js';
 import { readyServer } from './readyServer.js';
@@ -18,7 +19,6 @@ import {
   membersOf,
   questionTo,
   reasonIn,
-  TRANSIENT_STATUSES,
   requestWithIdleTimeout,
 } from '../../wire/http/idleTimeoutRequest.js';
 import { addressOf, endpointOf } from '../../wire/net/connections.js';
@@ -137,7 +137,7 @@ export class HttpBlocks {
     for (const server of servers) {
       const answer = await this.ask(questionTo(server, '/blocks/stored', { hashes: [] }));
       if (denials.addIfDenial(server, answer)) continue;
-      if (answer instanceof HttpError || TRANSIENT_STATUSES.has(answer.status)) continue;
+      if (answer instanceof HttpError || isTransientStatus(answer.status)) continue;
       // Many XML-RPC servers answer every request with 200 and a fault.
       return answer.status === 200 && 'stored' in membersOf(answer);
     }
@@ -231,7 +231,7 @@ export class HttpBlocks {
     if (result !== undefined) return result;
     const { status } = answer;
     const reason = reasonIn(answer);
-    const isRefusal = (status >= 400 && status < 500 && !TRANSIENT_STATUSES.has(status)) || status === 507;
+    const isRefusal = classifyStatus(status) === 'refused' || status === 507;
     if (isRefusal) throw new StoreRefusal(`${addressOf(request)} refuses a block: ${reason}`);
     // The complaint of one server, such as a removed one, does not explain the wait for the next server.
     if (round === 0 && this.members.servers.length > 1) return undefined;

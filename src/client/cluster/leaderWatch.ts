@@ -1,7 +1,7 @@
 import { clearTimeout, performance, setTimeout } from '../../util/realTime.js';
 import type { HttpClient } from '../../wire/http/client.js';
 import { Connections } from './connections.js';
-import type { Attempt } from './errors.js';
+import type { Attempt } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 
 /**

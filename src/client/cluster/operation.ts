@@ -1,7 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import { clearTimeout, performance, setTimeout } from '../../util/realTime.js';
-import { classifyRefusal, type FailureOutcome } from '../../protocol/errors.js';
-import { abortError, ClientError, type Failure } from './errors.js';
+import type { FailureOutcome } from '../../protocol/errors.js';
+import { abortError, ClientError } from './errors.js';
+import type { Failure } from './failures.js';
 import { FAILS_WHEN_FULL, FOR_RENEWAL } from './internals.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { ServerFailures } from './serverFailures.js';
@@ -110,11 +111,7 @@ export class ClientOperation {
     if (!isCutShort) (this.failures ??= new ServerFailures(this.defaults.servers)).note(server, failure);
     if (this.effect === 'write' && failure.outcome === 'unknown') this.mayBeDone = true;
     if (failure.remedy !== 'retry') throw this.refused(failure);
-    if (
-      this.failsWhenFull &&
-      failure.kind === 'overloaded' &&
-      classifyRefusal(failure.error.message) === 'full'
-    )
+    if (this.failsWhenFull && failure.detail === 'full')
       throw this.refused({ ...failure, error: new Error(`the store is full: ${failure.error.message}`) });
     this.check();
   }

@@ -2,7 +2,8 @@ import { majorityOf } from '../../raft/config.js';
 import { codeOf } from '../../util/errors.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { ErrorKind } from '../../protocol/errors.js';
-import { nothingListeningAt, type Failure } from './errors.js';
+import { nothingListeningAt } from './errors.js';
+import type { Failure } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 
 /** Why an operation has had no answer, as text for the user. */
@@ -61,10 +62,8 @@ export class ServerFailures {
     if (failure !== undefined && stateOf(failure) === 'silent')
       return `server ${named ?? ''} leads, but does not answer: ${failure.error.message}`;
     if (failure?.isDenial === true) return `server ${named ?? ''} leads, but: ${failure.error.message}`;
-    for (const [id, { kind, error }] of failures) {
-      // A leader without a majority says `noLeader` to a read, and so does a server that knows no leader.
-      if (kind === 'timedOut' || (kind === 'noLeader' && error.message.includes('no majority has confirmed')))
-        return `server ${id} leads, but a majority does not confirm the call`;
+    for (const [id, { kind, error, detail }] of failures) {
+      if (detail === 'unconfirmed') return `server ${id} leads, but a majority does not confirm the call`;
       if (kind === 'overloaded' && (id === named || !isStillNamed || named === undefined))
         return `server ${id} ${id === named ? 'leads, but ' : ''}refuses the call: ${error.message}`;
     }

@@ -6,7 +6,7 @@ import { addressOf } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
 import { adminStatusIn } from './adminStatus.js';
 import { Discovery } from './discovery.js';
-import type { Failure } from './errors.js';
+import { type Failure, isServerErrorStatus } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { isSameAddress } from './memberSurvey.js';
 import { MemberTracker } from './memberTracker.js';
@@ -60,10 +60,9 @@ export class ServerList {
   followLeader(failures: ReadonlyMap<number, Failure>): void {
     this.members.suspect();
     if (this.isAsking || this.members.isFollowing) return;
-    for (const [at, { leader, error }] of failures) {
+    for (const [at, { leader, namedAddress: named }] of failures) {
       const server = this.servers.find(({ id }) => id === at);
       const known = this.servers.find(({ id }) => id === leader);
-      const named = namedAddressIn(error);
       if (server === undefined || known === undefined || named === undefined || this.foreign.has(named))
         continue;
       if (areSameServers([addressOf(known)], [named])) continue;
@@ -80,9 +79,8 @@ export class ServerList {
    * @param failures the last failure of the operation at each server, this refusal included
    */
   isLastResort(server: ServerInfo, failures: ReadonlyMap<number, Failure>): boolean {
-    const { kind, error } = failures.get(server.id) ?? {};
-    if (kind === undefined || kind === 'overloaded' || error === undefined) return false;
-    const named = namedAddressIn(error);
+    const { kind, namedAddress: named } = failures.get(server.id) ?? {};
+    if (kind === undefined || kind === 'overloaded') return false;
     if (named !== undefined && !this.servers.some((own) => areSameServers([addressOf(own)], [named])))
       return true;
     const isUnreachable = ({ id }: ServerInfo): boolean =>
@@ -100,7 +98,7 @@ export class ServerList {
     const question = questionTo(server, '/admin/status');
     const answer = await requestWithIdleTimeout(this.http, question, { silenceMs: SILENCE_MS });
     // A server that is busy or stopping may answer next time.
-    if (answer instanceof HttpError || answer.status >= 500) return;
+    if (answer instanceof HttpError || isServerErrorStatus(answer.status)) return;
     const status = adminStatusIn(answer, server);
     const theirs = status?.members.map((member) => (member.id === status.id ? server : member)) ?? [];
     const isInOrder = [this.servers, theirs].every((list) =>
@@ -117,9 +115,4 @@ export class ServerList {
       }),
     );
   }
-}
-
-/** The leader's address in a leader hint. */
-function namedAddressIn({ message }: Error): string | undefined {
-  return /server \d+ at (\S+:\d+)/.exec(message)?.[1];
 }

@@ -1,14 +1,13 @@
 // Reads and changes the members of a cluster through its leader.
-import { changeRefusals, ServiceError } from '../../protocol/errors.js';
+import { ServiceError } from '../../protocol/errors.js';
 import type { ClusterMember, ClusterMembers } from '../../protocol/members.js';
-import type { ChangeRefusal } from '../../raft/output.js';
 import { performance } from '../../util/realTime.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { FAULT_CODES, XmlRpcFault, type ParsedValue } from '../../wire/xmlrpc/index.js';
 import { parseServerAddress } from '../cluster/addresses.js';
 import type { ClusterCaller } from '../cluster/clusterCaller.js';
 import type { RpcCall } from '../cluster/connections.js';
-import { ClientError } from '../cluster/errors.js';
+import { ClientError, kindOf } from '../cluster/errors.js';
 import type { MemberChangeOptions, OperationOptions } from '../cluster/operation.js';
 import { asMembers, described } from '../cluster/values.js';
 
@@ -70,7 +69,7 @@ export async function changeMembers(
       return;
     } catch (error) {
       // An earlier attempt with an unknown outcome may have made the change, which somebody has reverted since.
-      const isStale = isNotChanged(error, 'staleConfiguration') && error.outcome === 'notDone';
+      const isStale = error instanceof ClientError && kindOf(error) === 'staleConfiguration' && error.outcome === 'notDone';
       if (!isStale || attempt === STALE_ATTEMPTS_MAX) throw error;
       const after = await readMembers(caller, undefined, limits());
       if (after.cluster !== before.cluster || isChangedByCommand(memberIn(before, id), memberIn(after, id)))
@@ -78,11 +77,6 @@ export async function changeMembers(
       before = after;
     }
   }
-}
-
-/** Whether the leader has refused a change for this reason. */
-export function isNotChanged(error: unknown, reason: ChangeRefusal): error is ClientError {
-  return error instanceof ClientError && error.message.includes(changeRefusals[reason]);
 }
 
 export function memberIn({ members }: ClusterMembers, id: number): ClusterMember | undefined {

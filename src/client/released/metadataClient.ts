@@ -27,7 +27,7 @@ import {
   type RecordCall,
 } from '../cluster/connections.js';
 import { credentialsOf } from '../cluster/credentials.js';
-import { ClientError } from '../cluster/errors.js';
+import { ClientError, kindOf } from '../cluster/errors.js';
 import { batchesOf, followPages, POLL_MS, type FollowedPage, type WatchBatch } from '../api/feed.js';
 import { LIMITS, warnInMethods, warnOnce } from '../cluster/ignoredArguments.js';
 import { CALLER, FOR_LOCK, HELD, RENEWALS } from '../cluster/internals.js';
@@ -538,12 +538,10 @@ async function readPage<Of extends NameSpace>(
     return page as unknown as ChangePage<RecordOf<Of>>;
   } catch (error) {
     const { name, ...byPrefix } = query;
-    const lacks = (member: string): boolean =>
-      error instanceof ClientError && error.message.includes(`has no member "${member}"`);
     // A cluster with a server of release 0.4 has no binary names.
-    if (binaryNames !== undefined && lacks('binary_names'))
+    if (binaryNames !== undefined && kindOf(error) === 'lacksBinaryNames')
       return readPage(caller, { ...query, binaryNames: undefined }, options);
-    if (!lacks('name') || name === undefined || query.prefix !== undefined) throw error;
+    if (kindOf(error) !== 'lacksName' || name === undefined || query.prefix !== undefined) throw error;
     // A server of release 0.4 selects only by prefix.
     const page = await readPage(caller, { ...byPrefix, prefix: name }, options);
     return { ...page, records: page.records.filter((record) => record.name === name) };

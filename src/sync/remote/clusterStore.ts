@@ -9,6 +9,7 @@ import { parseServerAddress, parseServerAddresses } from '../../client/cluster/a
 import { credentialsOf } from '../../client/cluster/credentials.js';
 import { Denials } from '../../client/cluster/denials.js';
 import { discoverServers } from '../../client/cluster/discovery.js';
+import { isEpochMoved } from '../../client/cluster/errors.js';
 import {
   ClientError,
   type ForgottenNames,
@@ -375,7 +376,7 @@ function doubled(statusMs: number): number {
 /** The result of an update that was definitely not applied, and would be refused again. Rethrows any other error. */
 function refusalOf(error: unknown): UpdateResult {
   if (!(error instanceof ClientError) || error.code !== 'refused' || error.outcome !== 'notDone') throw error;
-  if (error.message.startsWith('epochMoved')) return 'epochMoved';
+  if (isEpochMoved(error)) return 'epochMoved';
   return { reason: `the store refuses it: ${error.message}` };
 }
 

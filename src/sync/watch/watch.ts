@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { credentialsOf } from '../../client/cluster/credentials.js';
+import { isServerErrorStatus } from '../../client/cluster/failures.js';
 import { MetadataClient, type ServerInfo } from '../../client/index.js';
 import { MemberTracker } from '../../client/cluster/memberTracker.js';
 import { HttpClient, HttpError } from '../../wire/http/client.js';
@@ -177,7 +178,7 @@ async function askForChanges(
 ): Promise<{ readonly index: number; readonly changed: boolean } | 'silent' | 'unknown'> {
   const question = questionTo(server, `/changes?since=${since}`);
   const answer = await requestWithIdleTimeout(client, question, { silenceMs: QUESTION_MS });
-  if (answer instanceof HttpError || (answer.status >= 500 && answer.status !== 501)) return 'silent';
+  if (answer instanceof HttpError || (isServerErrorStatus(answer.status) && answer.status !== 501)) return 'silent';
   const { index, changed } = membersOf(answer);
   return typeof index === 'number' && typeof changed === 'boolean' ? { index, changed } : 'unknown';
 }

@@ -45,9 +45,6 @@ export async function isAnswered(
   return !((await requestWithIdleTimeout(client, request, idleTimeout)) instanceof HttpError);
 }
 
-/** Statuses of temporary failure, from a server or its proxy: they say nothing about what the server supports. */
-export const TRANSIENT_STATUSES: ReadonlySet<number> = new Set([408, 429, 502, 503, 504]);
-
 /** The size limit of error pages and other short answers. */
 const SHORT_BYTES_MAX = 1024 * 1024;
 

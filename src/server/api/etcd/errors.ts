@@ -1,4 +1,4 @@
-import { classifyRefusal, type ErrorKind, ServiceError } from '../../../protocol/errors.js';
+import { type ErrorKind, ServiceError } from '../../../protocol/errors.js';
 import { REMOVED_KEYS_MAX } from '../../../protocol/history.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { GRPC, GrpcError } from '../../../wire/grpc/status.js';
@@ -65,7 +65,6 @@ export function etcdErrorOf(error: unknown): GrpcError | undefined {
   if (error instanceof InputError) return new GrpcError(GRPC.invalidArgument, error.message);
   if (!(error instanceof ServiceError)) return undefined;
   if (error.outcome === 'unknown') return etcdError('timedOut');
-  const isFull = error.kind === 'overloaded' && classifyRefusal(error.message) !== 'other';
-  const name = isFull ? 'noSpace' : BY_KIND[error.kind];
+  const name = error.isStoreFull ? 'noSpace' : BY_KIND[error.kind];
   return name === undefined ? new GrpcError(GRPC.unavailable, error.message) : etcdError(name);
 }
