@@ -5,10 +5,11 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Connection } from '../../src/client/cluster/connection.js';
 import { FileContents } from '../../src/cli/shared/fileContents.js';
 import { MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { revertStore } from '../../src/client/api/revertStore.js';
-import { type ClusterConfig, readClusterFile } from '../../src/config/clusterFile.js';
+import { readClusterFile } from '../../src/config/clusterFile.js';
 import { SYNC_BLOCK_BYTES } from '../../src/protocol/blocks.js';
 import { HISTORY_BYTES } from '../../src/protocol/history.js';
 import { liveRecord } from '../../src/protocol/records.js';
@@ -50,15 +51,16 @@ export async function revertTrees(
     const host = new HostFaults();
     const cluster = await Cluster.start(1, { env: host.env, startMs: LONG_TIMEOUT_MS });
     const config = readClusterFile(cluster.configFile);
-    const options = { servers: config.servers, deadlineMs: LONG_TIMEOUT_MS };
-    const [client, files] = [new MetadataClient(options), new SurfStoreClient(options)];
-    const contents = new FileContents({ cluster: config, client: files }, LONG_TIMEOUT_MS);
-    for (const each of [client, files, contents]) atEnd(() => each.close());
+    const connection = new Connection({ servers: config.servers, deadlineMs: LONG_TIMEOUT_MS });
+    atEnd(() => connection.close());
+    const client = new MetadataClient(connection);
+    const session = { cluster: config, connection, client: new SurfStoreClient(connection) };
+    const contents = new FileContents(session, LONG_TIMEOUT_MS);
     await client.keepHistory({ files_bytes: HISTORY_BYTES });
     const length = Math.min(TREES_PER_SERVER, seeds - done);
     const trials = Array.from(
       { length },
-      (_, at) => new Trial(firstSeed + done + at, config, client, revertStore(client, contents.blocks)),
+      (_, at) => new Trial(firstSeed + done + at, connection, client, revertStore(client, contents.blocks)),
     );
     await forEachOf(trials, TREES_AT_ONCE, (trial) => trial.prepare());
     // The damage happens two hours later, and the user asks for the changes of the last hour.
@@ -98,7 +100,7 @@ class Trial {
 
   constructor(
     readonly seed: number,
-    private readonly config: ClusterConfig,
+    private readonly connection: Connection,
     private readonly client: MetadataClient,
     private readonly store: RevertStore,
   ) {
@@ -191,7 +193,7 @@ class Trial {
       const cache = new MapCache(files, prefix);
       const limiter = new Limiter(undefined, nowMs, () => Promise.resolve());
       const store = new ClusterStore({
-        servers: this.config.servers,
+        connection: this.connection,
         signal: AbortSignal.timeout(LONG_TIMEOUT_MS),
         limiter,
         cache,

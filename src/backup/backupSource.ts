@@ -1,17 +1,17 @@
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { credentialsOf } from '../client/cluster/credentials.js';
+import { Connection } from '../client/cluster/connection.js';
 import { denialOf } from '../client/cluster/denials.js';
 import { readKind } from '../client/cluster/errorText.js';
 import { isServerErrorStatus, isTransientStatus } from '../client/cluster/failures.js';
-import { readyServer } from '../client/cluster/readyServer.js';
-import type { ServerAddress } from '../config/clusterFile.js';
+import type { Rotation } from '../client/cluster/rounds.js';
+import type { ServerInfo } from '../client/index.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
 import { LEVEL } from '../protocol/command.js';
 import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
-import { HttpClient, HttpError, type HttpRequest } from '../wire/http/client.js';
+import { HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
-import { membersOf, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
+import { membersOf, questionTo, reasonIn } from '../wire/http/idleTimeoutRequest.js';
 import { type BackupSummary, summarizeBackup } from './backupSummary.js';
 import { BackupError } from '../protocol/backupFormat.js';
 
@@ -41,13 +41,16 @@ interface SourceOptions {
 
 /** A running cluster as the source of a backup. Any server will do; the one that answered last is asked first. */
 export class BackupSource {
-  private readonly client = new HttpClient({ credentials: credentialsOf() });
-  private first = 0;
+  private readonly connection: Connection;
+  private readonly rotation: Rotation;
 
   constructor(
-    private readonly servers: readonly ServerAddress[],
+    servers: readonly ServerInfo[],
     private readonly options: SourceOptions,
-  ) {}
+  ) {
+    this.connection = new Connection({ servers }, false);
+    this.rotation = this.connection.rotation();
+  }
 
   /**
    * Writes a linearizable copy of the state to a file, and verifies the file.
@@ -55,9 +58,7 @@ export class BackupSource {
    * @throws BackupError, or an error of the file system
    */
   async state(path: string): Promise<BackupSummary> {
-    const { client, servers } = this;
-    const preferred = servers[this.first];
-    if (preferred !== undefined) this.first = servers.indexOf(await readyServer(client, servers, preferred));
+    await this.rotation.preferReady(this.connection.pool);
     const outcome = await this.fromAny((server) => this.download(server, path));
     if (!Array.isArray(outcome)) return outcome;
     const kind = outcome.some(({ isTransient }) => isTransient) ? 'noLeader' : 'failed';
@@ -95,10 +96,10 @@ export class BackupSource {
   }
 
   close(): void {
-    this.client.close();
+    this.connection.close();
   }
 
-  private async download(server: ServerAddress, path: string): Promise<BackupSummary | Failure> {
+  private async download(server: ServerInfo, path: string): Promise<BackupSummary | Failure> {
     const answer = await this.receive(
       questionTo(server, `/admin/backup?timeout_ms=${READ_MS}&level_max=${LEVEL}`),
       path,
@@ -128,8 +129,7 @@ export class BackupSource {
     try {
       // A server that works answers within `READ_MS`, so a short timeout need not wait long for a frozen one.
       const silenceMs = Math.min(SILENCE_MS, Math.max(this.options.timeoutMs, 2 * READ_MS));
-      const answer = await requestWithIdleTimeout(
-        this.client,
+      const answer = await this.connection.pool.request(
         { ...request, bodyBytesMax: () => Infinity, onBody },
         { silenceMs, signal: writing.signal },
       );
@@ -153,7 +153,7 @@ export class BackupSource {
 
   /** Undefined when the blocks are unreachable and the user has allowed missing blocks. */
   private async aboutBlocks<T extends object>(
-    attempt: (server: ServerAddress) => Promise<T | Failure>,
+    attempt: (server: ServerInfo) => Promise<T | Failure>,
   ): Promise<T | undefined> {
     const isExcused = (failures: readonly Failure[]): boolean =>
       this.options.allowMissingBlocks && isOutOfReach(failures);
@@ -165,31 +165,27 @@ export class BackupSource {
   }
 
   /** Asks the servers in turn, round after round. Returns the first result, or the last failure of each server. */
-  private async fromAny<T extends object>(
-    attempt: (server: ServerAddress) => Promise<T | Failure>,
+  private fromAny<T extends object>(
+    attempt: (server: ServerInfo) => Promise<T | Failure>,
     isFinal: (failures: readonly Failure[]) => boolean = () => false,
   ): Promise<T | Failure[]> {
-    const { servers } = this;
+    const failures: Failure[] = [];
     let giveUpAt: number | undefined;
-    for (;;) {
-      const failures: Failure[] = [];
-      for (const server of [...servers.slice(this.first), ...servers.slice(0, this.first)]) {
-        const outcome = await attempt(server);
-        if (!(outcome instanceof Failure)) {
-          this.first = servers.indexOf(server);
-          return outcome;
-        }
-        failures[server.id] = outcome;
-        giveUpAt ??= performance.now() + this.options.timeoutMs;
-      }
+    const attemptAt = async (server: ServerInfo): Promise<T | undefined> => {
+      const outcome = await attempt(server);
+      if (!(outcome instanceof Failure)) return outcome;
+      failures[server.id] = outcome;
+      giveUpAt ??= performance.now() + this.options.timeoutMs;
+      return undefined;
+    };
+    return this.rotation.until<T | Failure[]>(attemptAt, undefined, async () => {
       const isHopeless = isFinal(failures) || !failures.some(({ isTransient }) => isTransient);
-      if (isHopeless || performance.now() >= (giveUpAt ?? 0)) return failures;
-      await sleep(PAUSE_MS);
-    }
+      return isHopeless || performance.now() >= (giveUpAt ?? 0) ? failures : sleep(PAUSE_MS, undefined);
+    });
   }
 
   private ask(request: HttpRequest): Promise<HttpResponse | HttpError> {
-    return requestWithIdleTimeout(this.client, request, { silenceMs: SILENCE_MS });
+    return this.connection.pool.request(request, { silenceMs: SILENCE_MS });
   }
 }
 

@@ -46,22 +46,20 @@ export type {
   ClusterLocation,
   SurfStoreClientOptions,
 } from './cluster/options.js';
-export { SurfStoreClient, type NamedUpdate } from './released/client.js';
+export { SurfStoreClient, type NamedUpdate } from './released/surfStoreClient.js';
 export {
   KeyValueClient,
   type DeleteOptions,
   type KeyValueClientOptions,
   type PutOptions,
-} from './released/client.js';
+} from './released/keyValueClient.js';
 export { hashesOf } from './cluster/values.js';
 export type { OperationOptions } from './cluster/operation.js';
 export {
   MetadataClient,
-  type ChangeQuery,
-  type HistoryQuery,
   type MetadataClientOptions,
-  type TransactionOptions,
 } from './released/metadataClient.js';
+export type { ChangeQuery, HistoryQuery, TransactionOptions } from './api/queries.js';
 export type { WatchBatch } from './api/feed.js';
 export type { Lease } from './api/lease.js';
 export type { FairLock, Lock, LockOptions } from './api/lock.js';

@@ -1,4 +1,5 @@
-import { HASHES_PER_QUESTION, storedAmong, type StoredBlocks } from '../client/api/contents.js';
+import { HASHES_PER_QUESTION, storedAmong } from '../client/api/contents.js';
+import type { StoredBlocks } from '../client/cluster/httpBlocks.js';
 import { hashListOf } from '../protocol/hashLists.js';
 import { isSameStat, hashOf } from './folder/fileSystem.js';
 import { forEachOf } from '../util/concurrency.js';

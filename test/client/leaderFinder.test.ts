@@ -40,20 +40,20 @@ describe('client: the search for the leader', () => {
 
   it('begins with the last known leader', () => {
     const finder = new LeaderFinder(serversOf(5));
-    finder.presume(3);
+    finder.prefer(3);
     for (let round = 0; round < 3; round += 1) expect(roundOf(finder)[0]).to.equal(3);
   });
 
   it('begins with the newer of two', () => {
     const finder = new LeaderFinder(serversOf(5));
-    finder.presume(3);
-    finder.presume(1);
+    finder.prefer(3);
+    finder.prefer(1);
     expect(roundOf(finder)[0]).to.equal(1);
   });
 
   it('goes to the server that a refusal names, next', () => {
     const finder = new LeaderFinder(serversOf(5));
-    expect(roundOf(finder, (id) => id === 0 && finder.presume(4)).slice(0, 2)).to.deep.equal([0, 4]);
+    expect(roundOf(finder, (id) => id === 0 && finder.prefer(4)).slice(0, 2)).to.deep.equal([0, 4]);
   });
 
   it('follows hint after hint', () => {
@@ -65,33 +65,33 @@ describe('client: the search for the leader', () => {
     ]);
     const order = roundOf(finder, (id) => {
       const hint = hints.get(id);
-      if (hint !== undefined) finder.presume(hint);
+      if (hint !== undefined) finder.prefer(hint);
     });
     expect(order.slice(0, 4)).to.deep.equal([0, 3, 1, 4]);
   });
 
   it('asks each server once in a round in which all name one another', () => {
     const finder = new LeaderFinder(serversOf(3));
-    const order = roundOf(finder, (id) => finder.presume((id + 2) % 3));
+    const order = roundOf(finder, (id) => finder.prefer((id + 2) % 3));
     expect(order).to.deep.equal([0, 2, 1]);
   });
 
   it('asks each server once in a round in which one names itself', () => {
     const finder = new LeaderFinder(serversOf(3));
-    expect(roundOf(finder, (id) => finder.presume(id))).to.have.members([0, 1, 2]);
+    expect(roundOf(finder, (id) => finder.prefer(id))).to.have.members([0, 1, 2]);
   });
 
   it('takes no hint to a server that is not of the cluster', () => {
     const finder = new LeaderFinder(serversOf(3));
-    finder.presume(1);
-    finder.presume(7);
-    finder.presume(-1);
+    finder.prefer(1);
+    finder.prefer(7);
+    finder.prefer(-1);
     expect(roundOf(finder)[0]).to.equal(1);
   });
 
   it('forgets a leader that turned out not to lead, but not another one', () => {
     const [kept, forgotten] = [new LeaderFinder(serversOf(3)), new LeaderFinder(serversOf(3))];
-    for (const finder of [kept, forgotten]) finder.presume(2);
+    for (const finder of [kept, forgotten]) finder.prefer(2);
     kept.forgetLeader(1);
     expect(roundOf(kept)).to.deep.equal([2, 0, 1]);
     forgotten.forgetLeader(2);
@@ -109,7 +109,7 @@ describe('client: the search for the leader', () => {
             const hint = pending.shift();
             if (hint === undefined) return;
             if (hint % 2 === 0) finder.forgetLeader(id);
-            finder.presume(hint);
+            finder.prefer(hint);
           });
           expect([...order].sort((a, b) => a - b)).to.deep.equal(serversOf(count).map(({ id }) => id));
         }

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { Attempt } from '../../src/client/cluster/failures.js';
 import { LeaderWatch } from '../../src/client/cluster/leaderWatch.js';
+import { ConnectionPool } from '../../src/client/cluster/pool.js';
 import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { leading, ScriptedCluster, type Reply, type Script } from './cluster.js';
 
@@ -13,7 +14,7 @@ const cutOff: Reply = {
 };
 const never = new Promise<never>(() => undefined);
 let cluster: ScriptedCluster;
-let watch: LeaderWatch;
+let pool: ConnectionPool;
 
 /** Starts servers whose status is that of a script, and has an attempt at the first of them watched. */
 async function watched(
@@ -21,15 +22,15 @@ async function watched(
   ...scripts: readonly Script[]
 ): Promise<Attempt<string>> {
   cluster = await ScriptedCluster.of(...scripts);
-  watch = new LeaderWatch(cluster.servers);
+  pool = new ConnectionPool();
   const [first] = cluster.servers;
   if (first === undefined) throw new Error('a cluster has a first server');
-  return watch.over(first, attempt);
+  return new LeaderWatch(cluster.servers, pool).over(first, attempt);
 }
 
 describe('client: a server that is silent', () => {
   afterEach(async () => {
-    watch.close();
+    pool.close();
     await cluster.close();
   });
 

@@ -1,8 +1,9 @@
 import { expect } from 'chai';
 import { createServer } from 'node:http';
+import { Connection } from '../../src/client/cluster/connection.js';
 import { discoverServers } from '../../src/client/cluster/discovery.js';
 import { isUnsupported, SurfStoreClient, type ServerInfo } from '../../src/client/index.js';
-import { MemberTracker } from '../../src/client/cluster/memberTracker.js';
+import type { MemberTracker } from '../../src/client/cluster/memberTracker.js';
 import { currentMembers } from '../../src/cli/shared/clusterArgument.js';
 import { changeRefusals, leaderHint } from '../../src/protocol/errors.js';
 import { MEMBERS_HEADER } from '../../src/protocol/members.js';
@@ -91,8 +92,9 @@ describe('client: members', function () {
 
   /** A client whose list the test can see. */
   function connect(...servers: readonly ServerInfo[]): void {
-    tracker = MemberTracker.of(servers, undefined);
-    client = new SurfStoreClient({ servers: tracker.servers, backoff: { minMs: 2, maxMs: 4 } });
+    const connection = new Connection({ servers, backoff: { minMs: 2, maxMs: 4 } });
+    tracker = connection.members;
+    client = new SurfStoreClient(connection);
   }
   const ports = (): number[] => tracker.servers.map(({ port }) => port);
 
@@ -103,7 +105,6 @@ describe('client: members', function () {
   });
   afterEach(async () => {
     client.close();
-    tracker.close();
     await closeServers();
   });
 

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, slowElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { Connection } from '../../src/client/cluster/connection.js';
 import type { Session } from '../../src/cli/shared/command.js';
 import { FileContents } from '../../src/cli/shared/fileContents.js';
 import { SurfStoreClient } from '../../src/client/index.js';
@@ -22,7 +23,8 @@ describe('put, cat and rm, with the address of one server as the default cluster
     ({ cluster } = await Cluster.startWithLeader(3, { flags: slowElections }));
     folder = temporaryFolder();
     const config = readClusterFile(cluster.configFile);
-    session = { cluster: config, client: new SurfStoreClient({ servers: config.servers }) };
+    const connection = new Connection({ servers: config.servers });
+    session = { cluster: config, connection, client: new SurfStoreClient(connection) };
   });
   after(async () => {
     session.client.close();

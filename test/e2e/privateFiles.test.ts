@@ -1,13 +1,24 @@
 import { expect } from 'chai';
 import { describeTree } from '../../lab/system/rescue.js';
+import { Connection } from '../../src/client/cluster/connection.js';
 import { ClientBlocks } from '../../src/client/api/clientBlocks.js';
+import { Client } from '../../src/client/api/connect.js';
 import { ContentError } from '../../src/client/api/contents.js';
-import { moveFile, type MoveStore, tryMove } from '../../src/client/api/move.js';
+import { type MoveStore, tryMove } from '../../src/client/api/move.js';
 import { HistoryServer } from './historyServer.js';
 
 describe('what is private', function () {
   this.timeout(180_000);
   const server = new HistoryServer();
+  let connection: Connection;
+  let files: Client['files'];
+
+  before(() => {
+    const servers = [{ id: 0, host: 'localhost', port: server.port }];
+    connection = new Connection({ servers, token: server.env['ADMIN_TOKEN'] });
+    ({ files } = new Client(connection));
+  });
+  after(() => connection.close());
   const syncOf = (prefix: string, folder = '.'): string =>
     `surfstore sync ${folder} --tree --prefix app/${prefix}/ >/dev/null`;
   const isStored = async (name: string): Promise<boolean> =>
@@ -117,7 +128,7 @@ describe('what is private', function () {
         describeTree(`${server.folder}/a`).find((line) => line.startsWith(name)),
       );
       await server.output('surfstore mv app/moved/old.key app/moved/new.key');
-      await moveFile(server.client, 'app/moved/run', 'app/moved/bin/run', {});
+      await files.move('app/moved/run', 'app/moved/bin/run');
       expect(await server.output('surfstore cat app/moved/.surfattributes')).not.to.match(/old|run/);
       await server.output([a, b, a, b, a].join('; '));
       for (const folder of ['a', 'b'])
@@ -133,7 +144,7 @@ describe('what is private', function () {
       await server.output(`chmod 600 *; touch -d 2020-01-01 *; ${sync} --allow mass-deletion`);
       const expected = describeTree(server.folder).map((line) => line.replace('from', 'to'));
       await Promise.all(
-        expected.map((_line, at) => moveFile(server.client, `app/many/from${at}`, `app/many/to${at}`, {})),
+        expected.map((_line, at) => files.move(`app/many/from${at}`, `app/many/to${at}`)),
       );
       await server.output(sync);
       expect(describeTree(server.folder)).to.deep.equal(expected);
@@ -153,22 +164,21 @@ describe('what is private', function () {
 
     it('stays where it is if the block store is full, but only if it is private', async () => {
       await server.output(`echo 1 | tee key open; chmod 600 key; chmod 644 open; ${syncOf('full')}`);
-      const blocks = new ClientBlocks(server.client);
+      const blocks = new ClientBlocks(connection);
       const full: MoveStore = {
         ...blocks.with({}),
         putBlock: () => Promise.reject(new ContentError('no room')),
-        getFiles: async (files) => (await server.client.getRecords({ files })).files,
+        getFiles: async (names) => (await server.client.getRecords({ files: names })).files,
         transact: (steps) => server.client.transact(steps),
       };
       const move = (name: string) => tryMove(full, `app/full/${name}`, `app/full/${name}2`).catch(String);
       expect(await move('open')).to.be.a('number');
       expect(await move('key')).to.match(/was not renamed, because it may be private.*no room/);
-      blocks.close();
     });
 
     it('cannot give permissions to another file through its name', async () => {
       await server.output(`echo 1 | tee key other; chmod 600 key; ${syncOf('forged')}`);
-      await moveFile(server.client, 'app/forged/other', 'app/forged/z\n777 - - key', {});
+      await files.move('app/forged/other', 'app/forged/z\n777 - - key');
       expect(await server.output('surfstore cat app/forged/.surfattributes')).not.to.include('777 ');
     });
   });

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Connections } from '../../src/client/cluster/connections.js';
+import { ConnectionPool } from '../../src/client/cluster/pool.js';
 import { ClientError, type SurfStoreClient } from '../../src/client/index.js';
 import { asBoolean, asFileMap } from '../../src/client/cluster/values.js';
 import type { Prng } from '../../lab/kit/prng.js';
@@ -34,7 +34,7 @@ export class DurableLoad {
   private readonly files: readonly string[];
   private readonly padding: string;
   private readonly runner: LoadRunner;
-  private readonly connections = new Connections();
+  private readonly connections = new ConnectionPool();
 
   private constructor(
     private readonly cluster: Cluster,

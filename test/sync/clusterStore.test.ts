@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { setMaxListeners } from 'node:events';
 import { createServer } from 'node:http';
+import { Connection } from '../../src/client/cluster/connection.js';
 import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
 import { ClusterStore } from '../../src/sync/remote/clusterStore.js';
 import { hashOf } from '../../src/sync/folder/fileSystem.js';
@@ -53,7 +54,7 @@ function optionsFor(port: number): ConstructorParameters<typeof ClusterStore>[0]
   const signal = AbortSignal.timeout(60_000);
   setMaxListeners(0, signal);
   return {
-    servers: [{ id: 0, host: '127.0.0.1', port }],
+    connection: new Connection({ servers: [{ id: 0, host: '127.0.0.1', port }] }),
     signal,
     limiter: new Limiter(
       undefined,

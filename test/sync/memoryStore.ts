@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { StoredBlocks } from '../../src/client/api/contents.js';
+import type { StoredBlocks } from '../../src/client/cluster/httpBlocks.js';
 import { contentIn, hashListOf } from '../../src/protocol/hashLists.js';
 import type { Content } from '../../src/sync/plan/plan.js';
 import {

@@ -2,6 +2,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
+import { Connection } from '../../src/client/cluster/connection.js';
 import { SyncSchedule, watchStore, type WatchTimes } from '../../src/sync/watch/watch.js';
 import { until } from '../support/xmlrpcServer.js';
 
@@ -122,7 +123,9 @@ describe('a watch', () => {
     }).listen(0, '127.0.0.1');
     await until(() => listener.listening);
     const servers = [{ id: 0, host: '127.0.0.1', port: (listener.address() as AddressInfo).port }];
-    await watchStore(servers, () => events.push('sync'), ended.signal, cache);
+    const connection = new Connection({ servers });
+    await watchStore(connection, () => events.push('sync'), ended.signal, cache);
+    connection.close();
     listener.close();
     expect(events.join(', ')).to.equal(
       'sync, p/ first, p/ quiet, sync, p/ refused, sync, poll, sync, p/ second',
@@ -144,7 +147,9 @@ describe('a watch', () => {
       port: (each.address() as AddressInfo).port,
     }));
     const ended = new AbortController();
-    await watchStore(servers, () => ended.abort(), ended.signal);
+    const connection = new Connection({ servers });
+    await watchStore(connection, () => ended.abort(), ended.signal);
+    connection.close();
     for (const listener of listeners) listener.close();
     expect(asked).to.deep.equal([503, 200]);
   });

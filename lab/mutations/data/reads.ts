@@ -122,7 +122,7 @@ export const readsAndClients: readonly Mutation[] = [
     source: 'ra#145, curvine#676',
     edits: [
       {
-        file: 'src/client/cluster/clusterCaller.ts',
+        file: 'src/client/cluster/caller.ts',
         find: 'const attempt = await this.attempt(server, callFor(request), operation);',
         replace:
           "if (operation.outcome === 'unknown') request = { clientId: 'another', sequence: 1 };\n      const attempt = await this.attempt(server, callFor(request), operation);",

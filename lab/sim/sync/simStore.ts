@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { StoredBlocks } from '../../../src/client/api/contents.js';
-import { StoreRefusal } from '../../../src/client/cluster/httpBlocks.js';
+import { StoreRefusal, type StoredBlocks } from '../../../src/client/cluster/httpBlocks.js';
 import { ClientError, type ChangePage, type RecordOf } from '../../../src/client/index.js';
 import { SINGLE } from '../../../src/protocol/command.js';
 import { hashListOf } from '../../../src/protocol/hashLists.js';

@@ -52,7 +52,7 @@ export function fileCommands(program: Command): void {
       (config: string, name: string, { timeout, output }: { timeout: number; output: 'text' | 'json' }) =>
         withClient(config, timeout, async (session) => {
           const file = await getFile(session, timeout, name);
-          if (file === undefined) throw await noSuchFile(session.cluster, name, 'get');
+          if (file === undefined) throw await noSuchFile(session, name, 'get');
           if (output === 'json') print(JSON.stringify(jsonFile([name, file])[1]));
           else print([String(file.version), ...hashes(file)].map((line) => terminalText(line)).join('\n'));
           if (output !== 'json' && isTombstone(file.hashList)) warn(TOMBSTONE_NOTE);
@@ -70,10 +70,10 @@ export function fileCommands(program: Command): void {
     )
     .option('--file <file>', 'read the hashes from this file, one on each line; - is stdin')
     .action((config: string, name: string, version: string, texts: string[], flags: Flags) =>
-      withClient(config, flags.timeout, async ({ cluster, client }) => {
+      withClient(config, flags.timeout, async (session) => {
         if (!/^-?\d{1,15}$/.test(version))
           throw new CommandError(`VERSION must be a whole number, got ${version}`, EXIT.usage);
-        const applied = await client.updateFile(
+        const applied = await session.client.updateFile(
           name,
           Number(version),
           await givenHashes(texts, flags, config),
@@ -81,7 +81,7 @@ export function fileCommands(program: Command): void {
         print(String(applied));
         suggest('update records only block hashes; to store the content of a file, use put');
         if (applied) return;
-        const stored = await storedVersion(cluster, name);
+        const stored = await storedVersion(session, name);
         const advice = stored === undefined ? '' : `, which is ${stored}: write version ${stored + 1}`;
         throw new CommandError(`version ${version} is not one above the stored version${advice}`);
       }),

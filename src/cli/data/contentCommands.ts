@@ -54,7 +54,7 @@ export function contentCommands(program: Command): void {
     .argument('<name>', 'file name', fileName)
     .action((config: string, name: string, { timeout }: Flags) =>
       withContents(config, timeout, async (contents) => {
-        if (!(await contents.delete(name))) throw await noSuchFile(contents.cluster, name, 'delete');
+        if (!(await contents.delete(name))) throw await noSuchFile(contents.session, name, 'delete');
       }),
     );
 }
@@ -124,7 +124,7 @@ async function* readInput(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> 
 async function cat(contents: FileContents, name: string, at: Moment | undefined): Promise<void> {
   const blocks = await contents.read(name, at);
   if (blocks === undefined)
-    throw at === undefined ? await noSuchFile(contents.cluster, name, 'get') : missingAt('files', name, at);
+    throw at === undefined ? await noSuchFile(contents.session, name, 'get') : missingAt('files', name, at);
   treatOutputAs('stream');
   await printBytes(blocks);
 }

@@ -76,9 +76,9 @@ function getCommand(kv: Command): void {
     .action((config: string, key: string, flags: Flags) => {
       if (flags.prefix === true) return printPrefix(config, key, flags);
       if ((flags.revision ?? flags.raw ?? flags.at) !== undefined) return printRecord(config, key, flags);
-      return withClientOf(KeyValueClient, config, flags.timeout, async ({ cluster, client }) => {
-        const value = await client.get(key);
-        if (value === undefined) throw await noSuchKey(cluster, key, 'cat');
+      return withClientOf(KeyValueClient, config, flags.timeout, async (session) => {
+        const value = await session.client.get(key);
+        if (value === undefined) throw await noSuchKey(session, key, 'cat');
         print(JSON.stringify(value));
       });
     });
@@ -161,8 +161,8 @@ function deleteCommand(kv: Command): void {
           print(`deleted ${counted(await client.deletePrefix(key, { all }), 'key')}`),
         );
       if (flags.ifRevision !== undefined) return transactOn(config, flags, { key, delete: true });
-      return withClientOf(KeyValueClient, config, timeout, async ({ cluster, client }) => {
-        if (!(await client.delete(key))) throw await noSuchKey(cluster, key, 'rm');
+      return withClientOf(KeyValueClient, config, timeout, async (session) => {
+        if (!(await session.client.delete(key))) throw await noSuchKey(session, key, 'rm');
       });
     });
 }
@@ -184,10 +184,10 @@ function condition(): Option {
 }
 
 function printRecord(config: string, key: string, { timeout, at, revision, raw }: Flags): Promise<void> {
-  return withClientOf(MetadataClient, config, timeout, async ({ cluster, client }) => {
-    const [record] = (await client.getRecords({ keys: [key], at })).keys;
+  return withClientOf(MetadataClient, config, timeout, async (session) => {
+    const [record] = (await session.client.getRecords({ keys: [key], at })).keys;
     if (record === undefined || 'removed' in record)
-      throw at === undefined ? await noSuchKey(cluster, key, 'cat') : missingAt('keys', key, at);
+      throw at === undefined ? await noSuchKey(session, key, 'cat') : missingAt('keys', key, at);
     const { value, encoding } = record;
     if (revision === true) print(String(record.revision));
     if (raw === true) {

@@ -1,7 +1,8 @@
 import { hostname } from 'node:os';
 import { Option, type Command } from 'commander';
 import { acquireFairLock } from '../../client/api/fairLock.js';
-import type { KeyRecord, Lock, MetadataClient } from '../../client/index.js';
+import { RecordCalls } from '../../client/api/recordCalls.js';
+import { type KeyRecord, type Lock, MetadataClient } from '../../client/index.js';
 import { isTimeout } from '../../client/api/lock.js';
 import { shown } from '../../config/savedText.js';
 import { exitCodeOf, onStopSignal } from '../../process/signals.js';
@@ -12,10 +13,11 @@ import {
   EXIT,
   parseDuration,
   parseTimeToLive,
+  type Session,
   warn,
+  withClientOf,
 } from '../shared/command.js';
 import { LockedCommand } from './lock/lockedCommand.js';
-import { withMetadataClient } from './revisionCommands.js';
 
 /** After a stop signal, the release of the lock may take this much longer. */
 const RELEASE_MS = 1_000;
@@ -50,12 +52,12 @@ export function lockCommand(program: Command): void {
       'the value of the key while the lock is held (default: host name and process id)',
     )
     .action((config: string, key: string, words: string[], flags: LockFlags) =>
-      withMetadataClient(config, flags.timeout, (client) => runLocked(client, key, words, flags)),
+      withClientOf(MetadataClient, config, flags.timeout, (session) => runLocked(session, key, words, flags)),
     );
 }
 
 async function runLocked(
-  client: MetadataClient,
+  { connection, client }: Session<MetadataClient>,
   key: string,
   words: readonly string[],
   { ttl, wait, fair = false, value: given }: LockFlags,
@@ -76,7 +78,7 @@ async function runLocked(
   const value = given ?? (fair ? own : [own]);
   const attempt = (deadlineMs: number | undefined): Promise<Lock> => {
     const options = { ttlMs: ttl, value, signal, onWait, onRenewal, deadlineMs };
-    return fair ? acquireFairLock(client, key, options) : client.lock(key, options);
+    return fair ? acquireFairLock(new RecordCalls(connection), key, options) : client.lock(key, options);
   };
   let lock: Lock;
   try {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { moveFile } from '../../client/api/move.js';
+import { Client } from '../../client/api/connect.js';
 import {
   MetadataClient,
   type JsonValue,
@@ -84,7 +84,7 @@ export function revisionCommands(program: Command): void {
     .argument('<old>', 'name of the file')
     .argument('<new>', 'its new name')
     .action((config: string, from: string, to: string, { timeout }: { timeout: number }) =>
-      withMetadataClient(config, timeout, (client) => rename(client, from, to)),
+      withClientOf(Client, config, timeout, ({ client }) => rename(client, from, to)),
     );
 }
 
@@ -120,9 +120,9 @@ function transactionIn(json: JsonValue): Transaction {
   );
 }
 
-async function rename(client: MetadataClient, from: string, to: string): Promise<void> {
+async function rename(client: Client, from: string, to: string): Promise<void> {
   if (from === to) throw new CommandError('the old name and the new name are the same', EXIT.usage);
-  await moveFile(client, from, to, {}).catch((error: unknown) => {
+  await client.files.move(from, to).catch((error: unknown) => {
     throw isConflict(error) || isNotFound(error)
       ? new CommandError(messageOf(error).replace(/^\w+: /, ''))
       : error;

@@ -11,8 +11,7 @@ import { ClientError, type ServerInfo } from '../../client/index.js';
 import { safetyCheckKinds, type SafetyCheckKind } from '../../sync/plan/safetyChecks.js';
 import { Limiter } from '../../sync/remote/blockTransport.js';
 import { parseServerAddresses } from '../../client/cluster/addresses.js';
-import { credentialsOf } from '../../client/cluster/credentials.js';
-import { MemberTracker } from '../../client/cluster/memberTracker.js';
+import { Connection } from '../../client/cluster/connection.js';
 import { ClusterStore, addressesOf, findServers } from '../../sync/remote/clusterStore.js';
 import { systemCodeOf, unlessRefused } from '../../sync/folder/fileSystem.js';
 import { FolderError, folderRegistry, lockFolder, openFolder } from '../../sync/folder/folder.js';
@@ -78,7 +77,7 @@ interface SyncJob extends SyncArguments {
   readonly cache: MapCache;
   /** The store of the last sync, if the next one may reuse it. */
   kept?: { readonly store: ClusterStore; readonly addresses: string } | undefined;
-  members?: MemberTracker;
+  connection?: Connection;
   /** A watch fetches missing files and releases paths only at its start: the flags are not meant for later changes. */
   hasSynced?: true;
   hasSkippedFolders?: true;
@@ -148,7 +147,7 @@ async function run(path: string, args: SyncArguments): Promise<void> {
       process.exitCode = await (flags.watch === true ? keepInSync : syncAndReport)(folder, job, stopper);
     } finally {
       job.kept?.store.close();
-      job.members?.close();
+      job.connection?.close();
       await release?.();
     }
   } catch (error) {
@@ -241,11 +240,11 @@ async function syncOnSchedule(
   const firstCode = await syncAndReport(folder, job, stopper);
   if (firstCode === SYNC_EXIT.brake || firstCode === SYNC_EXIT.interrupted) return firstCode;
   treatOutputAs('stream');
-  const servers = await serversFor(job, new NodeFileSystem(folder), stopper.signal, (reason) =>
+  const connection = await connectJob(job, new NodeFileSystem(folder), stopper.signal, (reason) =>
     stopper.waiting(reason),
   );
   const ended = new AbortController();
-  const storeWatch = watchStore(servers, () => schedule.changedThere(), ended.signal, job.cache);
+  const storeWatch = watchStore(connection, () => schedule.changedThere(), ended.signal, job.cache);
   let cancelRetry = (): void => undefined;
   try {
     let exitCode = firstCode;
@@ -283,19 +282,19 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
   const { blockSize, flags, cache, watch } = job;
   const files = new NodeFileSystem(folder);
   const onWaiting = (reason: string | undefined): void => stopper.waiting(reason);
-  const servers = await serversFor(job, files, stopper.signal, onWaiting);
+  const connection = await connectJob(job, files, stopper.signal, onWaiting);
   const limiter = new Limiter(
     flags.limit,
     () => performance.now(),
     (ms, signal) => sleep(ms, undefined, { signal }),
   );
   const newId = (): string => randomUUID();
-  const addresses = addressesOf(servers).join();
+  const addresses = addressesOf(connection.servers).join();
   if (job.kept?.addresses !== addresses) job.kept?.store.close();
   const store =
     job.kept?.addresses === addresses
       ? job.kept.store
-      : new ClusterStore({ servers, signal: stopper.signal, limiter, cache, onWaiting, newId });
+      : new ClusterStore({ connection, signal: stopper.signal, limiter, cache, onWaiting, newId });
   let isReusable = false;
   try {
     const rules = await ignoreRules(folder, job.rules);
@@ -308,7 +307,7 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       prefix: flags.prefix,
       otherSpellingOf: (prefix) =>
         store.hasFeed
-          ? otherSpellingInFeed(prefix, servers, stopper.signal)
+          ? otherSpellingInFeed(prefix, connection, stopper.signal)
           : otherSpellingInMap(prefix, store),
       profile: flags.tree === true ? 'tree' : 'classic',
       blockSize,
@@ -320,7 +319,7 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       ...rules,
       smallFilesAtOnce: flags.limit === undefined ? undefined : TRANSFERS_AT_ONCE,
       trashDays: flags.trashDays,
-      servers: addressesOf(servers),
+      servers: addressesOf(connection.servers),
       registry: folderRegistry(folder),
       nowMs: () => Date.now(),
       sleep,
@@ -350,19 +349,19 @@ function reportSkippedFolders(job: SyncJob, [first = '', ...others]: ReadonlySet
   job.hasSkippedFolders = true;
 }
 
-/** The servers for the next sync. The list follows the members, and is shared by all syncs and the watch of the store. */
-async function serversFor(
+/** The connection of all syncs and of the watch of the store, with the servers for the next sync. */
+async function connectJob(
   job: SyncJob,
   files: NodeFileSystem,
   signal: AbortSignal,
   onWaiting: (reason: string | undefined) => void,
-): Promise<readonly ServerInfo[]> {
+): Promise<Connection> {
   // After a change of the members, the server at the given address may be gone.
-  if (job.members?.isFollowing === true && !existsSync(job.server)) return job.members.servers;
-  const given = await givenServers(job.server, files, signal, onWaiting);
-  job.members ??= MemberTracker.of(given, credentialsOf());
-  job.members.give(given);
-  return job.members.servers;
+  if (job.connection?.members.isFollowing === true && !existsSync(job.server)) return job.connection;
+  const servers = await givenServers(job.server, files, signal, onWaiting);
+  job.connection ??= new Connection({ servers, forwarding: true });
+  job.connection.members.give(servers);
+  return job.connection;
 }
 
 async function givenServers(

@@ -1,17 +1,12 @@
 import type { SweepResult } from '../../server/blocks/blockStore.js';
 import { keyOf } from '../../protocol/blocks.js';
-import { credentialsOf } from '../../client/cluster/credentials.js';
+import { ConnectionPool } from '../../client/cluster/pool.js';
 import { readKind } from '../../client/cluster/errorText.js';
 import type { ServerAddress } from '../../config/clusterFile.js';
 import type { ReplacedVersions, HistoryOutcome } from '../../server/service/garbageCollectionService.js';
-import { HttpClient, HttpError } from '../../wire/http/client.js';
+import { HttpError } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';
-import {
-  isAnswered,
-  questionTo,
-  reasonIn,
-  requestWithIdleTimeout,
-} from '../../wire/http/idleTimeoutRequest.js';
+import { questionTo, reasonIn } from '../../wire/http/idleTimeoutRequest.js';
 import { endpointOf } from '../../wire/net/connections.js';
 import { pushAll } from '../../util/arrays.js';
 
@@ -76,7 +71,7 @@ export class BlockCallError extends Error {
  * has no deadline as long as its server answers liveness probes.
  */
 export class BlockCalls {
-  private readonly client = new HttpClient({ credentials: credentialsOf() });
+  private readonly pool = new ConnectionPool();
 
   /** @param limits the idle timeouts, which tests override */
   constructor(private readonly limits = { shortMs: SHORT_MS, longMs: LONG_MS }) {}
@@ -135,7 +130,7 @@ export class BlockCalls {
   }
 
   close(): void {
-    this.client.close();
+    this.pool.close();
   }
 
   private async json<T>(
@@ -158,14 +153,13 @@ export class BlockCalls {
     body: Buffer | undefined,
     silenceMs: number,
   ): Promise<HttpResponse> {
-    const { client } = this;
+    const { pool } = this;
     const headers: Record<string, string> = method === 'POST' ? { 'Content-Type': 'application/json' } : {};
     // The probe names no block, so a server whose object store hangs still answers. That server reports the problem
     // itself.
     const question = questionTo(server, '/blocks/stored?local=1', { hashes: [] });
-    const ping = (): Promise<boolean> => isAnswered(client, question, { silenceMs });
-    const outcome = await requestWithIdleTimeout(
-      client,
+    const ping = (): Promise<boolean> => pool.isAnswered(question, { silenceMs });
+    const outcome = await pool.request(
       {
         ...endpointOf(server),
         ...{ method, path, headers },

@@ -187,7 +187,7 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
   const { repair = false, from, blockSize: size, output, timeout } = flags;
   if (from !== undefined && !repair)
     throw new CommandError('--from needs --repair: it stores what the folder holds', EXIT.usage);
-  const run = async ({ cluster, client }: Session<SurfStoreClient>): Promise<void> => {
+  const run = async ({ cluster, connection, client }: Session<SurfStoreClient>): Promise<void> => {
     const files = await client.getFileInfoMap();
     const { id } = await client.findLeader();
     const { clusterLevel = 0 } = await client.status(id);
@@ -195,7 +195,7 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
     await withCalls(async (calls) => {
       const versions =
         leader !== undefined && clusterLevel >= HISTORY_LEVEL ? await oldVersions(calls, leader) : [];
-      const isRetained = versions.length > 0 && (await hasRetentionTime(cluster.servers, timeout));
+      const isRetained = versions.length > 0 && (await new MetadataClient(connection).getHistory()).files_for_ms > 0;
       const options = { repair, from, blockSize: size };
       const verifyOf = (current: typeof files, old: typeof versions): Promise<Verification> =>
         withProgress('verifying', 'blocks', (progress) =>
@@ -221,11 +221,6 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
 
 function isIntact({ broken, silent, failed, thin, repaired }: Verification, repair: boolean): boolean {
   return broken.length + silent.length + failed === 0 && thin <= (repair ? repaired : 0);
-}
-
-async function hasRetentionTime(servers: readonly ServerAddress[], deadlineMs: number): Promise<boolean> {
-  const client = new MetadataClient({ servers, deadlineMs });
-  return (await client.getHistory().finally(() => client.close())).files_for_ms > 0;
 }
 
 async function oldVersions(calls: BlockCalls, server: ServerAddress): Promise<ReplacedVersions['versions']> {

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Connections } from '../../client/cluster/connections.js';
-import { credentialsOf } from '../../client/cluster/credentials.js';
+import { ConnectionPool } from '../../client/cluster/pool.js';
 import { Denials } from '../../client/cluster/denials.js';
 import { ClientError } from '../../client/cluster/errors.js';
 import { serverOf, type ServerAddress } from '../../config/clusterFile.js';
@@ -10,7 +9,6 @@ import { ANSWER_MS, readSample, reasonOf, RESTART_CHECK_MS } from '../../server/
 import { HealthCheck, type SampleAnswer } from '../../health/healthCheck.js';
 import type { HealthStatus } from '../../protocol/sample.js';
 import { messageOf } from '../../util/errors.js';
-import { HttpClient } from '../../wire/http/client.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { FAULT_CODES, XmlRpcFault } from '../../wire/xmlrpc/index.js';
 import {
@@ -64,7 +62,7 @@ export function healthCommand(program: Command): void {
 
 async function run(config: string, { server, wait = 0, output }: HealthFlags): Promise<void> {
   const endsAt = performance.now() + wait;
-  const direct = new Connections(new HttpClient({ credentials: credentialsOf() }));
+  const direct = new ConnectionPool();
   const findMs = Math.max(FIND_MS, wait);
   const relay = await SampleRelay.open(config, findMs, direct).catch(rethrow);
   const listed = relay
@@ -147,7 +145,7 @@ function changedIndexOf(answer: SampleAnswer): number {
  * servers' health
  */
 async function askAll(
-  connections: Pick<Connections, 'attempt'>,
+  connections: Pick<ConnectionPool, 'attempt'>,
   { servers, newest }: FoundMembers,
 ): Promise<SampleAnswer[]> {
   const denials = new Denials(servers.length);
@@ -194,7 +192,7 @@ async function askAll(
  * times, and positions in the log can be compared only if they are from the same moment.
  */
 async function withRestartCheck(
-  connections: Pick<Connections, 'attempt'>,
+  connections: Pick<ConnectionPool, 'attempt'>,
   server: ServerAddress,
   answer: SampleAnswer,
 ): Promise<SampleAnswer> {

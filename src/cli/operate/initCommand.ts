@@ -1,10 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { Connections } from '../../client/cluster/connections.js';
-import { credentialsOf } from '../../client/cluster/credentials.js';
+import { ConnectionPool } from '../../client/cluster/pool.js';
 import type { ServerInfo } from '../../client/index.js';
 import { clusterReportIn, type ClusterReport } from '../../protocol/clusterReport.js';
-import { HttpClient } from '../../wire/http/client.js';
 import type { ParsedValue } from '../../wire/xmlrpc/index.js';
 import { pushAll } from '../../util/arrays.js';
 import { findCluster } from '../shared/clusterArgument.js';
@@ -23,7 +21,7 @@ export function initCommand(program: Command): void {
   ).action(async (config: string, { timeout }: { timeout: number }) => {
     const endsAt = performance.now() + timeout;
     const { servers } = await findCluster(config, timeout, { requiresAll: true });
-    const connections = new Connections(new HttpClient({ keepAlive: false, credentials: credentialsOf() }));
+    const connections = new ConnectionPool({ keepAlive: false });
     try {
       print(await bootstrap(connections, servers, endsAt));
     } finally {
@@ -33,7 +31,7 @@ export function initCommand(program: Command): void {
 }
 
 async function bootstrap(
-  connections: Connections,
+  connections: ConnectionPool,
   servers: readonly ServerInfo[],
   endsAt: number,
 ): Promise<string> {
@@ -68,7 +66,7 @@ async function bootstrap(
 
 /** @throws CommandError for a refusal that waiting cannot end */
 async function callAll(
-  connections: Connections,
+  connections: ConnectionPool,
   servers: readonly ServerInfo[],
   methodName: string,
 ): Promise<{ values: Map<number, ParsedValue>; problems: string[] }> {

@@ -8,7 +8,6 @@ import {
   type ClusterMembers,
   type ServerInfo,
 } from '../../client/index.js';
-import { credentialsOf } from '../../client/cluster/credentials.js';
 import { kindOf } from '../../client/cluster/errors.js';
 import { MemberSurvey } from '../../client/cluster/memberSurvey.js';
 import { memberIn } from '../../client/released/memberChanges.js';
@@ -251,7 +250,7 @@ async function change(
  */
 async function located({ servers, newest }: FoundMembers): Promise<readonly ServerInfo[]> {
   if (newest === undefined || newest.isReconfigured) return servers;
-  const survey = new MemberSurvey(credentialsOf());
+  const survey = new MemberSurvey();
   const members = await survey.locate(newest, servers).finally(() => survey.close());
   const listed = members.filter(({ id }) => servers.some((server) => server.id === id));
   return listed.length > 0 ? listed : servers;

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { parseServerAddress, parseServerAddresses } from '../../client/cluster/addresses.js';
-import type { Connections, RpcCall } from '../../client/cluster/connections.js';
-import { credentialsOf } from '../../client/cluster/credentials.js';
+import type { ConnectionPool, RpcCall } from '../../client/cluster/pool.js';
 import { lostCall, type Attempt, type AttemptLimits } from '../../client/cluster/failures.js';
 import type { ServerInfo } from '../../client/index.js';
 import { isSameAddress, MemberSurvey } from '../../client/cluster/memberSurvey.js';
@@ -14,7 +13,7 @@ const RELAY_MS = 2_000;
 /** Fetches the samples of all members through one address, such as a forwarded port. */
 export class SampleRelay {
   private constructor(
-    private readonly connections: Connections,
+    private readonly connections: ConnectionPool,
     readonly entry: ServerInfo,
   ) {}
 
@@ -22,7 +21,7 @@ export class SampleRelay {
   static async open(
     config: string,
     deadlineMs: number,
-    connections: Connections,
+    connections: ConnectionPool,
   ): Promise<SampleRelay | undefined> {
     const [given, second] = existsSync(config) ? [] : (parseServerAddresses(config) ?? []);
     if (given === undefined || second !== undefined) return undefined;
@@ -49,7 +48,7 @@ export class SampleRelay {
 
   /** The members at their own addresses. @param known is returned if the server does not answer */
   async members(known: FoundMembers): Promise<FoundMembers> {
-    const survey = new MemberSurvey(credentialsOf());
+    const survey = new MemberSurvey();
     const newest = await survey.newest([this.entry]).finally(() => survey.close());
     if (newest === undefined) return known;
     return {
@@ -60,7 +59,7 @@ export class SampleRelay {
     };
   }
 
-  /** Like `Connections.attempt`, for `surfstore.sample`. */
+  /** Like `ConnectionPool.attempt`, for `surfstore.sample`. */
   async attempt(
     { id }: ServerInfo,
     call: RpcCall,

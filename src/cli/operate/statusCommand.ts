@@ -7,6 +7,7 @@ import {
   type ServerStatus,
   type TracedStep,
 } from '../../client/index.js';
+import { readConnectionCode, readKind } from '../../client/cluster/errorText.js';
 import { serverOf, type ServerAddress } from '../../config/clusterFile.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { cutOffText } from '../../protocol/errors.js';
@@ -207,14 +208,14 @@ function reasonOf({ host }: ServerAddress, error: unknown): string {
     /^\S+:\d+: /,
     '',
   );
-  const [lookUp] = /\b(?:ENOTFOUND|EAI_[A-Z]+)\b/.exec(text) ?? [];
-  if (lookUp !== undefined)
-    return `the name ${host} cannot be found (${lookUp}): correct the cluster file, or the name service`;
-  return text.includes('ECONNREFUSED') ? NOT_RUNNING : text;
+  const code = readConnectionCode(text);
+  if (code === undefined) return text;
+  if (code === 'ECONNREFUSED') return NOT_RUNNING;
+  return `the name ${host} cannot be found (${code}): correct the cluster file, or the name service`;
 }
 
-function isOverloaded(reason: string | undefined): boolean {
-  return reason?.startsWith('overloaded:') === true;
+function isOverloaded(reason = ''): boolean {
+  return readKind(reason) === 'overloaded';
 }
 
 /** Whether one of the servers is a leader with a majority. */

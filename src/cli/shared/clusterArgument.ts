@@ -3,7 +3,6 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import type { Command } from 'commander';
 import { parseServerAddresses } from '../../client/cluster/addresses.js';
-import { credentialsOf } from '../../client/cluster/credentials.js';
 import { discoverServers } from '../../client/cluster/discovery.js';
 import type { ServerInfo } from '../../client/index.js';
 import { MemberSurvey, type MembersAnswer } from '../../client/cluster/memberSurvey.js';
@@ -74,7 +73,7 @@ export async function findMembers(...args: Parameters<typeof findCluster>): Prom
 /** The members according to these servers; the servers themselves, unless a command has changed the members. */
 export async function currentMembers({ servers }: ClusterConfig): Promise<FoundMembers> {
   await resolveNames(servers);
-  const survey = new MemberSurvey(credentialsOf());
+  const survey = new MemberSurvey();
   try {
     const first = await survey.newest(servers);
     if (first?.isReconfigured !== true) return { servers, newest: first };

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { SurfStoreClientOptions } from '../../client/index.js';
+import { Connection } from '../../client/cluster/connection.js';
 import type { ClusterConfig } from '../../config/clusterFile.js';
 import { escaped, TERMINAL_CONTROLS, terminalLines } from '../../config/savedText.js';
 import { escapedName } from '../../protocol/binaryNames.js';
@@ -26,9 +26,11 @@ export class CommandError extends Error {
   }
 }
 
-/** The cluster and the client of a command that talks to a running cluster. */
+/** The cluster, the connection and the client of a command that talks to a running cluster. */
 export interface Session<Client> {
   readonly cluster: ClusterConfig;
+  /** Any further client of the command shares it. */
+  readonly connection: Connection;
   readonly client: Client;
 }
 
@@ -55,24 +57,24 @@ export function addOutputFlags(command: Command, plain: 'table' | 'text' = 'tabl
 }
 
 /**
- * Runs the action with a client of its own.
+ * Runs the action with a connection, and a client on it.
  *
  * @param needs if given, the session's cluster holds the current members, and not the lines of the cluster file
  * @throws ClientError, ConfigError
  */
-export async function withClientOf<Client extends { close(): void }>(
-  kind: new (options: SurfStoreClientOptions) => Client,
+export async function withClientOf<Client>(
+  kind: new (connection: Connection) => Client,
   config: string,
   deadlineMs: number,
   action: (session: Session<Client>) => Promise<void>,
   needs?: { readonly requiresAll: boolean },
 ): Promise<void> {
   const cluster = await (needs === undefined ? findCluster : findMembers)(config, deadlineMs, needs);
-  const client = new kind({ servers: cluster.servers, deadlineMs, forwarding: true });
+  const connection = new Connection({ servers: cluster.servers, deadlineMs, forwarding: true });
   try {
-    await action({ cluster, client });
+    await action({ cluster, connection, client: new kind(connection) });
   } finally {
-    client.close();
+    connection.close();
   }
 }
 

@@ -1,9 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { setMaxListeners } from 'node:events';
 import { type BlockStore, ContentError, readContent, writeContent } from '../../client/api/contents.js';
 import { StoreRefusal } from '../../client/cluster/httpBlocks.js';
 import type { Moment, SurfStoreClient } from '../../client/index.js';
-import type { ClusterConfig } from '../../config/clusterFile.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import { Limiter } from '../../sync/remote/blockTransport.js';
 import { ClusterStore } from '../../sync/remote/clusterStore.js';
@@ -18,7 +16,6 @@ import { getFile } from './fileListing.js';
  * with other implementations of the assignment, and does not raise the feature level.
  */
 export class FileContents {
-  readonly cluster: ClusterConfig;
   /** The block store, with the timeout. */
   readonly blocks: BlockStore = {
     storedBlocks: (hashes) => this.limited(this.store.storedBlocks(hashes)),
@@ -30,13 +27,11 @@ export class FileContents {
   private waitReason: string | undefined;
 
   constructor(
-    private readonly session: Session<SurfStoreClient>,
+    readonly session: Session<SurfStoreClient>,
     private readonly timeoutMs: number,
   ) {
-    this.cluster = session.cluster;
-    setMaxListeners(0, this.timedOut.signal);
     this.store = new ClusterStore({
-      servers: this.cluster.servers,
+      connection: session.connection,
       signal: this.timedOut.signal,
       limiter: new Limiter(
         undefined,
@@ -50,7 +45,6 @@ export class FileContents {
 
   close(): void {
     this.timedOut.abort();
-    this.store.close();
   }
 
   /** The verified blocks of a file, or undefined if the file does not exist. @throws CommandError */

@@ -53,27 +53,24 @@ export async function getFile(
  * revision would raise the level of an in-memory cluster. That is accepted only if the map cannot be read.
  */
 async function readFiles(
-  { cluster, client }: Session<SurfStoreClient>,
+  session: Session<SurfStoreClient>,
   deadlineMs: number,
   at: Moment | undefined,
   byRevision: (client: MetadataClient) => Promise<Files>,
 ): Promise<Files> {
+  const { connection, client } = session;
   const { clusterLevel = 0, programLevel = 0 } =
-    (await anyStatus({ cluster, client }, deadlineMs)) ??
+    (await anyStatus(session, deadlineMs)) ??
     (await client.status((await client.findLeader()).id).catch(() => NO_LEVELS));
-  const metadata = new MetadataClient({ servers: cluster.servers, deadlineMs });
-  try {
-    if (at !== undefined || clusterLevel >= REVISIONS_LEVEL) return await byRevision(metadata);
-    return await client.getFileInfoMap().catch((error: unknown) => {
+  const metadata = new MetadataClient(connection);
+    if (at !== undefined || clusterLevel >= REVISIONS_LEVEL) return byRevision(metadata);
+    return client.getFileInfoMap().catch((error: unknown) => {
       if (programLevel < REVISIONS_LEVEL || !(error instanceof ClientError) || error.code !== 'refused')
         throw error;
       return byRevision(metadata).catch((other: unknown) =>
         Promise.reject(isUnsupported(other) ? error : (other as Error)),
       );
     });
-  } finally {
-    metadata.close();
-  }
 }
 
 /** The first status of a server that knows a leader. The leader itself may be out of reach. */

@@ -1,34 +1,31 @@
 // Errors for a name that does not exist. Files and keys are separate name spaces, which new users tend to confuse.
 import { KeyValueClient, SurfStoreClient, type MetadataClient } from '../../client/index.js';
-import type { ClusterConfig } from '../../config/clusterFile.js';
 import { NOUNS } from '../../protocol/records.js';
 import type { Scope } from '../../revert/plan.js';
-import { CommandError } from './command.js';
+import { CommandError, type Session } from './command.js';
 import { anyStatus } from './fileListing.js';
 
 /** A hint must not delay the error much. Other implementations may not support the call at all. */
-const HINT_MS = 2_000;
+const LIMITS = { deadlineMs: 2_000 };
 
 /** @param kvCommand the command for a key that corresponds to the failed one */
 export async function noSuchFile(
-  { servers }: ClusterConfig,
+  { connection }: Session<unknown>,
   name: string,
   kvCommand: 'get' | 'delete',
 ): Promise<CommandError> {
-  const client = new KeyValueClient({ servers, deadlineMs: HINT_MS, forwarding: true });
-  const value = await client.get(name).catch(() => undefined);
-  client.close();
+  const value = await new KeyValueClient(connection).get(name, LIMITS).catch(() => undefined);
   const hint = value === undefined ? '' : `, but there is a key of that name: use kv ${kvCommand}`;
   return new CommandError(`there is no file ${JSON.stringify(name)}${hint}`);
 }
 
 /** @param fileCommand the command for a file that corresponds to the failed one */
 export async function noSuchKey(
-  cluster: ClusterConfig,
+  session: Session<unknown>,
   key: string,
   fileCommand: 'cat' | 'rm',
 ): Promise<CommandError> {
-  const isFile = ((await storedVersion(cluster, key)) ?? 0) > 0;
+  const isFile = ((await storedVersion(session, key)) ?? 0) > 0;
   const hint = isFile ? `, but that name has been used for a file: for files, use ${fileCommand}` : '';
   return new CommandError(`there is no key ${JSON.stringify(key)}${hint}`);
 }
@@ -42,26 +39,25 @@ export async function otherSpaceHint(
   { of, name, isPrefix }: Pick<Scope, 'of' | 'name' | 'isPrefix'>,
   remedy: string,
 ): Promise<string> {
-  const [other, limits] = [of === 'files' ? 'keys' : 'files', { deadlineMs: HINT_MS }] as const;
+  const other = of === 'files' ? 'keys' : 'files';
   const found = await (
     isPrefix
-      ? client.getActivity({ of: other, prefix: name, limit: 1 }, limits).then(({ bursts }) => bursts)
-      : client.getVersions({ of: other, name, limit: 1 }, limits).then(({ versions }) => versions)
+      ? client.getActivity({ of: other, prefix: name, limit: 1 }, LIMITS).then(({ bursts }) => bursts)
+      : client.getVersions({ of: other, name, limit: 1 }, LIMITS).then(({ versions }) => versions)
   ).catch(() => []);
   if (found.length === 0) return `; for ${other}, ${remedy}`;
   return `; but the history has ${isPrefix ? `${other} with that prefix` : `a ${NOUNS[other]} of that name`}: ${remedy}`;
 }
 
 /** The version of a file on the leader if possible, for a message; undefined if it cannot be read quickly. */
-export async function storedVersion({ servers }: ClusterConfig, name: string): Promise<number | undefined> {
-  const client = new SurfStoreClient({ servers, deadlineMs: HINT_MS });
+export async function storedVersion(session: Session<unknown>, name: string): Promise<number | undefined> {
+  const client = new SurfStoreClient(session.connection);
+  const versionAt = (id: number): Promise<number> => client.versionAt(id, name, LIMITS);
   try {
-    const status = await anyStatus({ cluster: { servers }, client }, HINT_MS);
-    if (status === undefined) return await client.versionAt((await client.findLeader()).id, name);
-    return await client.versionAt(status.leader, name).catch(() => client.versionAt(status.id, name));
+    const status = await anyStatus({ ...session, client }, LIMITS.deadlineMs);
+    if (status === undefined) return await versionAt((await client.findLeader(LIMITS)).id);
+    return await versionAt(status.leader).catch(() => versionAt(status.id));
   } catch {
     return undefined;
-  } finally {
-    client.close();
   }
 }

@@ -1,14 +1,12 @@
 // Which clusters the servers of a cluster file belong to. A majority of the file proves nothing: two empty servers
 // outnumber the one that has the data.
-import { Connections } from '../../client/cluster/connections.js';
-import { credentialsOf } from '../../client/cluster/credentials.js';
+import { ConnectionPool } from '../../client/cluster/pool.js';
 import type { ServerInfo } from '../../client/index.js';
 import { shellWord } from '../../config/ownCommand.js';
 import { serverNames } from '../../health/clusterSummary.js';
 import { clusterReportIn, type ClusterReport } from '../../protocol/clusterReport.js';
 import { ANSWER_MS } from '../../server/peers/dashboardCalls.js';
 import { counted } from '../../util/format.js';
-import { HttpClient } from '../../wire/http/client.js';
 
 const MERGE =
   'stop the other servers, move their data directories aside, and start them with --join on empty ones; then add ' +
@@ -25,7 +23,7 @@ interface FileMismatch {
 
 /** The reports of the servers that answer under their own ids, and are not retired. */
 export async function askListed(servers: readonly ServerInfo[]): Promise<ClusterReport[]> {
-  const connections = new Connections(new HttpClient({ keepAlive: false, credentials: credentialsOf() }));
+  const connections = new ConnectionPool({ keepAlive: false });
   const call = { methodName: 'surfstore.status', params: [] };
   const ask = async (server: ServerInfo): Promise<ClusterReport[]> => {
     const attempt = await connections.attempt(server, call, { timeoutMs: ANSWER_MS, headMs: ANSWER_MS });

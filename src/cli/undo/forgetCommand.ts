@@ -6,7 +6,6 @@ import {
   MetadataClient,
   ClientError,
 } from '../../client/index.js';
-import type { ClusterConfig } from '../../config/clusterFile.js';
 import { counted } from '../../util/format.js';
 import { parseAge } from '../shared/age.js';
 import { clientCommand, print, withClientOf, warn } from '../shared/command.js';
@@ -22,8 +21,8 @@ export function forgetCommand(program: Command): void {
     .requiredOption('--older-than <duration>', 'how long ago at least, such as 90d', parseAge)
     .option('--dry-run', 'only count them')
     .action((config: string, { olderThan, dryRun = false, timeout }: ForgetFlags) =>
-      withClientOf(SurfStoreClient, config, timeout, async ({ client, cluster }) => {
-        const { versions, retained } = await preview(cluster, timeout, olderThan);
+      withClientOf(SurfStoreClient, config, timeout, async ({ client, connection }) => {
+        const { versions, retained } = await preview(new MetadataClient(connection), olderThan);
         const count = await client.forgetDeleted(olderThan, { isDryRun: dryRun });
         print(`${dryRun ? 'would forget' : 'forgot'} ${counted(count, 'deleted file')}`);
         if (versions > 0)
@@ -38,12 +37,7 @@ export function forgetCommand(program: Command): void {
     );
 }
 
-async function preview(
-  { servers }: ClusterConfig,
-  deadlineMs: number,
-  ageMs: number,
-): Promise<ForgetPreview> {
-  const client = new MetadataClient({ servers, deadlineMs });
+async function preview(client: MetadataClient, ageMs: number): Promise<ForgetPreview> {
   try {
     return await client.previewForget(ageMs);
   } catch (error) {
@@ -51,7 +45,5 @@ async function preview(
     if (isUnsupported(error) || (error instanceof ClientError && error.code === 'denied'))
       return { versions: 0, retained: 0 };
     throw error;
-  } finally {
-    client.close();
   }
 }

@@ -125,7 +125,7 @@ function withReverter(
       ? `--to ${output.plan?.to ?? 0}${partial === true ? ' --partial' : ''}`
       : `--from-backup ${shellWord(fromBackup)}`;
   return withContents(config, timeout, async (contents) => {
-    const client = new MetadataClient({ servers: contents.cluster.servers, deadlineMs: timeout });
+    const client = new MetadataClient(contents.session.connection);
     const reverter = new Reverter(revertStore(withLimits(client, {}), contents.blocks), request, output);
     let canUndo: boolean;
     try {
@@ -140,8 +140,6 @@ function withReverter(
           ? await otherSpaceHint(client, request, of === 'keys' ? 'omit --keys' : 'add --keys')
           : '';
       throw new CommandError(error.message + hint);
-    } finally {
-      client.close();
     }
     output.end(
       reverter.report,

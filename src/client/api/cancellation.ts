@@ -1,5 +1,5 @@
-import { setMaxListeners } from 'node:events';
 import { ClientError } from '../cluster/errors.js';
+import { onAbort } from '../cluster/operation.js';
 import type { Disposal } from './nodeTypes.js';
 
 /**
@@ -35,15 +35,6 @@ export function cancellable<Item>(
     };
   }
   return disposable(iterator, () => iterator.return(undefined));
-}
-
-/** Calls the listener when the signal is aborted, or at once if it has been. Returns a function that removes it. */
-export function onAbort(signal: AbortSignal, listener: () => void): () => void {
-  // Many calls may share a signal. Each removes its listener again, so Node has no leak to warn about.
-  setMaxListeners(0, signal);
-  if (signal.aborted) listener();
-  else signal.addEventListener('abort', listener);
-  return () => signal.removeEventListener('abort', listener);
 }
 
 /** Supports `await using`. */

@@ -1,9 +1,7 @@
-import { setMaxListeners } from 'node:events';
 import { type BlockStore, ContentError } from './contents.js';
+import type { Connection } from '../cluster/connection.js';
 import { ClientError } from '../cluster/errors.js';
 import { HttpBlocks, StoreRefusal } from '../cluster/httpBlocks.js';
-import { CALLER } from '../cluster/internals.js';
-import type { MetadataClient } from '../released/metadataClient.js';
 import { type OperationOptions, Semaphore } from '../cluster/operation.js';
 
 const REQUESTS_AT_ONCE = 256;
@@ -12,15 +10,12 @@ const SILENCE_MS = 5_000;
 
 /** Transfers blocks over the connections of a client. Each request is an operation with its own deadline. */
 export class ClientBlocks {
-  private readonly closed = new AbortController();
   /** Not the client's semaphore, so that transfers do not delay its other calls. */
   private readonly semaphore = new Semaphore(REQUESTS_AT_ONCE);
   private readonly http: HttpBlocks;
 
-  constructor(private readonly client: MetadataClient) {
-    const { servers, http } = client[CALLER];
-    setMaxListeners(0, this.closed.signal);
-    this.http = new HttpBlocks(servers, this.closed.signal, undefined, SILENCE_MS, http);
+  constructor(private readonly connection: Connection) {
+    this.http = new HttpBlocks(connection, undefined, SILENCE_MS);
   }
 
   with(limits: OperationOptions): BlockStore {
@@ -32,13 +27,8 @@ export class ClientBlocks {
     };
   }
 
-  close(): void {
-    if (!this.closed.signal.aborted) this.http.close();
-    this.closed.abort();
-  }
-
   private request<T>(limits: OperationOptions, send: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return this.client[CALLER].operate('read', limits, async (operation) => {
+    return this.connection.operations.run('read', limits, async (operation) => {
       const transfer = this.semaphore.pass(operation, async () => {
         await this.http.preferReady();
         return { value: await send(operation.signal) };

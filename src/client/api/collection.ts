@@ -9,7 +9,7 @@ import { abortError, conflict, revisionMismatch } from '../cluster/errors.js';
 import { FAILS_WHEN_FULL } from '../cluster/internals.js';
 import type { FairLock } from './lock.js';
 import { requireName, requireOptions } from './strictOptions.js';
-import type { MetadataClient } from '../released/metadataClient.js';
+import { type RecordCalls, watchRecords } from './recordCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
 
 /** The options of a read. */
@@ -55,7 +55,7 @@ export interface Progress {
 export abstract class Collection<Entry> {
   /** @internal */
   constructor(
-    /** @internal */ protected readonly client: MetadataClient,
+    /** @internal */ protected readonly client: RecordCalls,
     private readonly of: NameSpace,
   ) {}
 
@@ -133,7 +133,7 @@ export abstract class Collection<Entry> {
     const known = new Set<string>();
     /** The known names that a new listing has not confirmed yet. */
     let unconfirmed = new Set<string>();
-    for await (const { records, revision, isReset, isComplete } of this.client.watch(query)) {
+    for await (const { records, revision, isReset, isComplete } of watchRecords(this.client, query)) {
       if (isReset) unconfirmed = new Set(known);
       for (const { name } of records) unconfirmed.delete(name);
       const removal = (name: string): NamedRecord => ({ name, revision, removed: true });
@@ -162,9 +162,9 @@ export abstract class Collection<Entry> {
   }
 }
 
-/** Runs one step under the conditions of the options, and returns its revision. */
+/** @internal Runs one step under the conditions of the options, and returns its revision. */
 export async function writeStep(
-  client: MetadataClient,
+  client: RecordCalls,
   step: Step,
   options: WriteOptions,
   epoch?: number,
@@ -178,12 +178,12 @@ export async function writeStep(
   throw conflict('refused', revisionMismatch(name, ifRevision, noun));
 }
 
-/** Runs a transaction, but rejects if the lock is no longer held. */
+/** @internal Runs a transaction, but rejects if the lock is no longer held. */
 export async function transactUnder(
-  client: MetadataClient,
+  client: RecordCalls,
   { lock }: Pick<WriteOptions, 'lock'>,
-  ...[steps, options]: Parameters<MetadataClient['transact']>
-): ReturnType<MetadataClient['transact']> {
+  ...[steps, options]: Parameters<RecordCalls['transact']>
+): ReturnType<RecordCalls['transact']> {
   if (lock === undefined) return client.transact(steps, options);
   const { fence } = lock;
   const outcome = await client.transact([...fence, ...steps], options);
@@ -193,7 +193,7 @@ export async function transactUnder(
 }
 
 /** @internal The client for code that makes many calls, each with these limits. */
-export function withLimits(client: MetadataClient, limits: OperationOptions): RevertStore['client'] {
+export function withLimits(client: Pick<RecordCalls, keyof RevertStore['client']>, limits: OperationOptions): RevertStore['client'] {
   return {
     getChanges: (query) => client.getChanges(query, limits),
     getVersions: (query) => client.getVersions(query, limits),

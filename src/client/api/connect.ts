@@ -8,13 +8,15 @@ import { messageOf } from '../../util/errors.js';
 import { disposable } from './cancellation.js';
 import { ClientBlocks } from './clientBlocks.js';
 import { transactUnder, type WriteOptions, withLimits } from './collection.js';
+import { Connection } from '../cluster/connection.js';
 import { ClientError } from '../cluster/errors.js';
 import { acquireFairLock } from './fairLock.js';
 import { Files } from './files.js';
 import { Keys } from './keys.js';
 import type { Lease } from './lease.js';
 import type { FairLock, LockOptions } from './lock.js';
-import { MetadataClient, type TransactionOptions } from '../released/metadataClient.js';
+import type { TransactionOptions } from './queries.js';
+import { RecordCalls } from './recordCalls.js';
 import type { Disposal } from './nodeTypes.js';
 import type { OperationOptions } from '../cluster/operation.js';
 import type { ClientSettings, ClusterLocation } from '../cluster/options.js';
@@ -43,7 +45,7 @@ export function connect(addresses: ClusterLocation, options?: ClientSettings): C
 /** @hidden The released signature. */
 export function connect(addresses: ClusterLocation, options?: ClientSettings): Client;
 export function connect(addresses: ClusterLocation, options?: ClientSettings): Client {
-  const client = new Client(new MetadataClient(addresses, options));
+  const client = new Client(Connection.from([addresses, options]));
   return disposable(client, () => {
     client.close();
     return Promise.resolve();
@@ -58,13 +60,15 @@ export function connect(addresses: ClusterLocation, options?: ClientSettings): C
 export class Client {
   readonly keys: Keys;
   readonly files: Files;
+  private readonly client: RecordCalls;
   private readonly blocks: ClientBlocks;
 
   /** @internal */
-  constructor(private readonly client: MetadataClient) {
-    this.blocks = new ClientBlocks(client);
-    this.keys = new Keys(client, 'keys');
-    this.files = new Files(client, this.blocks);
+  constructor(connection: Connection) {
+    this.client = new RecordCalls(connection);
+    this.blocks = new ClientBlocks(connection);
+    this.keys = new Keys(this.client, 'keys');
+    this.files = new Files(this.client, this.blocks);
   }
 
   /** Applies up to 1,000 steps under one revision, or none of them if the condition of a step fails. */
@@ -141,7 +145,6 @@ export class Client {
 
   /** Ends all calls and watches, and closes the connections. Locks and leases that are still held then expire. */
   close(): void {
-    this.client.close();
-    this.blocks.close();
+    this.client.connection.close();
   }
 }

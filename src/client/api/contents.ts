@@ -3,6 +3,7 @@ import { BLOCK_BYTES_MAX, blockBytesFor, BLOCKS_MAX, blocksOf, keyOf } from '../
 import { contentIn } from '../../protocol/hashLists.js';
 import { forEachOf } from '../../util/concurrency.js';
 import { ClientError, isEpochMoved } from '../cluster/errors.js';
+import type { StoredBlocks } from '../cluster/httpBlocks.js';
 
 /** The number of blocks that are held in memory and transferred together. */
 const BLOCKS_AT_ONCE = 16;
@@ -23,12 +24,6 @@ export interface BlockStore {
   putBlock(hash: string, block: Uint8Array): Promise<void>;
   /** Undefined when no server has it. The bytes are not verified. */
   getBlock(hash: string): Promise<Uint8Array | undefined>;
-}
-
-/** Which of the given blocks are stored, and in which epoch of garbage collection, if the store has epochs. */
-export interface StoredBlocks {
-  readonly stored: ReadonlySet<string>;
-  readonly epoch: number | undefined;
 }
 
 /** How many blocks the store is asked for at once. */

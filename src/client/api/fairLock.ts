@@ -6,7 +6,7 @@ import { performance } from '../../util/realTime.js';
 import { disposable } from './cancellation.js';
 import { withLimits } from './collection.js';
 import { ClientError, isLeaseNotFound } from '../cluster/errors.js';
-import { CALLER, HELD, RENEWALS } from '../cluster/internals.js';
+import { LIMITS, warnOfOptions } from '../cluster/ignoredArguments.js';
 import { KeepAlive, USABLE_SHARE } from './keepAlive.js';
 import {
   type FairLock,
@@ -20,12 +20,12 @@ import {
   waitBriefly,
   warnIfPermanent,
 } from './lock.js';
-import type { MetadataClient } from '../released/metadataClient.js';
+import type { RecordCalls } from './recordCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
 
 /** Waits until the lock is acquired. A waiter that loses its lease, as in an outage, queues again. @throws ClientError */
 export async function acquireFairLock(
-  client: MetadataClient,
+  client: RecordCalls,
   name: string,
   options: LockOptions,
 ): Promise<FairLock> {
@@ -49,7 +49,7 @@ class Contender {
   private revocation: Promise<void> | undefined;
 
   constructor(
-    private readonly client: MetadataClient,
+    private readonly client: RecordCalls,
     private readonly name: string,
     private readonly lease: string,
     private readonly options: LockOptions,
@@ -64,7 +64,7 @@ class Contender {
         if (this.isHolder) options.onRenewal?.(leftMs);
       },
     };
-    this.keepAlive = new KeepAlive(target, client[HELD], sentAt);
+    this.keepAlive = new KeepAlive(target, client.connection.held, sentAt);
     // The lease of a holder that has lost the lock is left to expire, which gives the holder time to stop its work.
     this.keepAlive.signal.addEventListener('abort', () => void (this.isHolder || this.revoke()));
   }
@@ -160,6 +160,7 @@ class Contender {
     options.onRenewal?.(keepAlive.leftMs);
     this.isHolder = true;
     const release: Lock['release'] = async (limits) => {
+      warnOfOptions('Lock.release', limits, LIMITS);
       keepAlive.end('was released');
       const deletions = fence.map((step): KeyStep => ({ ...step, delete: true }));
       const { applied } = await client.transact(deletions, limits);
@@ -172,7 +173,7 @@ class Contender {
   private async renew(limits: OperationOptions): Promise<string | undefined> {
     const { client, lease, fence } = this;
     const [hasLease, records] = await Promise.all([
-      client[RENEWALS].add(lease),
+      client.renewals.add(lease),
       this.isHolder ? client.getRecords({ keys: fence.map(({ key }) => key) }, limits) : undefined,
     ]);
     const hasKeys = records?.keys.every(({ revision }, at) => revision === fence[at]?.ifRevision) ?? true;
@@ -182,6 +183,6 @@ class Contender {
   /** Also removes a key whose write is still in flight, because that write then fails. */
   private revoke(): Promise<void> {
     const members = `"id":${JSON.stringify(this.lease)}`;
-    return (this.revocation ??= this.client[CALLER].cleanUp({ path: '/leases/revoke', members }));
+    return (this.revocation ??= this.client.connection.records.cleanUp({ path: '/leases/revoke', members }));
   }
 }

@@ -1,15 +1,15 @@
 import { Readable } from 'node:stream';
 import { isUint8Array } from 'node:util/types';
 import type { FileRecord } from '../../protocol/records.js';
-import { cancellable, onAbort } from './cancellation.js';
+import { onAbort } from '../cluster/operation.js';
+import { cancellable } from './cancellation.js';
 import type { ClientBlocks } from './clientBlocks.js';
 import { Collection, type ReadOptions, type WriteOptions, writeStep } from './collection.js';
 import { FILE_BYTES_MAX, readContent, splitContent, writeContent } from './contents.js';
 import { abortError, fileNotFound } from '../cluster/errors.js';
-import { CALLER } from '../cluster/internals.js';
-import type { MetadataClient } from '../released/metadataClient.js';
 import { moveFile } from './move.js';
 import type * as Node from './nodeTypes.js';
+import type { RecordCalls } from './recordCalls.js';
 import { Source } from './source.js';
 import { requireName, requireOptions } from './strictOptions.js';
 import { described } from '../cluster/values.js';
@@ -26,7 +26,7 @@ export type FileContent = string | Uint8Array | AsyncIterable<string | Uint8Arra
 export class Files extends Collection<FileRecord> {
   /** @internal */
   constructor(
-    client: MetadataClient,
+    client: RecordCalls,
     private readonly blocks: ClientBlocks,
   ) {
     super(client, 'files');
@@ -61,7 +61,7 @@ export class Files extends Collection<FileRecord> {
       await this.entry(name, limits);
       const commit = (hashlist: readonly string[], epoch: number | undefined): Promise<number> =>
         writeStep(this.client, { file: name, hashlist }, conditions, epoch);
-      return await this.client[CALLER].operate('read', { ...limits, deadlineMs: Infinity }, (operation) =>
+      return await this.client.connection.operations.run('read', { ...limits, deadlineMs: Infinity }, (operation) =>
         writeContent(this.blocks.with(limits), splitContent(source.chunks(operation), size), commit),
       );
     } finally {
@@ -94,7 +94,7 @@ export class Files extends Collection<FileRecord> {
 
   /** Renames a file atomically, and returns its new revision. If the new name is in use, see {@link isConflict}. */
   async move(from: string, to: string, options: WriteOptions = {}): Promise<number> {
-    return moveFile(this.client, requireName(from, 'files'), requireName(to, 'files'), options);
+    return moveFile(this.client, this.blocks, requireName(from, 'files'), requireName(to, 'files'), options);
   }
 
   /** @internal */

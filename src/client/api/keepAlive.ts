@@ -6,6 +6,9 @@ export const USABLE_SHARE = 4 / 5;
 /** A holder renews after this share of the time to live. */
 export const RENEWAL_SHARE = 1 / 6;
 
+/** The locks and leases that a client ends when it is closed. */
+export type Held = Set<Pick<KeepAlive, 'end'>>;
+
 /** A lock or a lease. */
 interface Renewable {
   /** The subject of the signal's reason, such as `the lease 7`. */
@@ -25,13 +28,10 @@ export class KeepAlive {
   private failure: unknown;
   private expiresAt = 0;
 
-  /**
-   * @param held what the client ends when it is closed
-   * @param sentAt when the write of the key, or the grant, was first sent
-   */
+  /** @param sentAt when the write of the key, or the grant, was first sent */
   constructor(
     private readonly target: Renewable,
-    private readonly held: Set<KeepAlive>,
+    private readonly held: Held,
     sentAt: number,
   ) {
     this.countFrom(sentAt);

@@ -4,7 +4,6 @@ import type { JsonValue } from '../../protocol/command.js';
 import { type KeyRecord, type KeyStep, plainTextOf } from '../../protocol/records.js';
 import { Collection, type ReadOptions, transactUnder, type WriteOptions, writeStep } from './collection.js';
 import { ClientError, conflict } from '../cluster/errors.js';
-import { CALLER } from '../cluster/internals.js';
 import type { Lease } from './lease.js';
 import { isTimeout, requireTimeToLive } from './lock.js';
 import type * as Node from './nodeTypes.js';
@@ -80,7 +79,7 @@ export class Keys extends Collection<KeyEntry> {
     options: Omit<WriteOptions, 'ifRevision'> = {},
   ): Promise<Value> {
     const { client } = this;
-    return client[CALLER].operate('read', requireOptions(options, ['lock']), async (operation) => {
+    return client.connection.operations.run('read', requireOptions(options, ['lock']), async (operation) => {
       const limits = (): WriteOptions => ({ signal: operation.signal, deadlineMs: operation.remainingMs() });
       const reserve = new WriteReserve(operation.remainingMs());
       const isLate = (): boolean => operation.remainingMs() <= reserve.ms;

@@ -5,7 +5,7 @@ import { performance } from '../../util/realTime.js';
 import { disposable } from './cancellation.js';
 import { ClientError, isLeaseNotFound } from '../cluster/errors.js';
 import { LIMITS, warnOfArguments } from '../cluster/ignoredArguments.js';
-import { KeepAlive, USABLE_SHARE } from './keepAlive.js';
+import { type Held, KeepAlive, USABLE_SHARE } from './keepAlive.js';
 import { forRenewal, type OperationOptions } from '../cluster/operation.js';
 
 /**
@@ -29,7 +29,7 @@ export interface Lease {
 }
 
 /** What a lease needs from its client. */
-interface LeaseClient {
+export interface LeaseClient {
   grantLease(ttlMs: number, options: OperationOptions): Promise<GrantedLease>;
   revokeLease(id: string, options?: OperationOptions): Promise<unknown>;
 }
@@ -59,7 +59,7 @@ export function batchedRenewals(
 export async function acquireLease(
   client: LeaseClient,
   renewals: Renewals,
-  held: Set<KeepAlive>,
+  held: Held,
   ttlMs: number,
   options: OperationOptions,
 ): Promise<Lease> {
@@ -78,7 +78,7 @@ export async function acquireLease(
 function heldLease(
   client: LeaseClient,
   renewals: Renewals,
-  held: Set<KeepAlive>,
+  held: Held,
   id: string,
   ttlMs: number,
   sentAt: number,

@@ -14,7 +14,7 @@ import { disposable } from './cancellation.js';
 import { ClientError, conflict } from '../cluster/errors.js';
 import { followPages, POLL_MS, type FollowedPage } from './feed.js';
 import { LIMITS, warnOfArguments, warnOnce } from '../cluster/ignoredArguments.js';
-import { KeepAlive, USABLE_SHARE } from './keepAlive.js';
+import { type Held, KeepAlive, USABLE_SHARE } from './keepAlive.js';
 import type { OperationOptions } from '../cluster/operation.js';
 import { described } from '../cluster/values.js';
 
@@ -87,8 +87,7 @@ export interface LockClient {
     query: { readonly cursor: string | undefined; readonly waitMs: number },
     options: OperationOptions,
   ): Promise<ChangePage<RecordOf<'keys'>>>;
-  /** The locks that the client ends when it is closed. */
-  readonly held: Set<KeepAlive>;
+  readonly held: Held;
 }
 
 /** @throws TypeError */

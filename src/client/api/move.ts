@@ -23,14 +23,13 @@ import {
   problemOfName,
 } from '../../protocol/treeNames.js';
 import { bytesOf, RevertError } from '../../revert/store.js';
-import { ClientBlocks } from './clientBlocks.js';
+import type { ClientBlocks } from './clientBlocks.js';
 import { transactUnder, type WriteOptions } from './collection.js';
 import { type BlockStore, ContentError, readContent, writeContent } from './contents.js';
 import { ClientError, conflict, fileNotFound } from '../cluster/errors.js';
 import { warnOnce } from '../cluster/ignoredArguments.js';
-import { CALLER } from '../cluster/internals.js';
-import type { MetadataClient } from '../released/metadataClient.js';
 import { Semaphore } from '../cluster/operation.js';
+import type { RecordCalls } from './recordCalls.js';
 import { requireOptions } from './strictOptions.js';
 
 /** What a move needs of the cluster. */
@@ -46,17 +45,17 @@ interface Entry extends ParsedLines {
 }
 
 /** Moves in one folder compete for its entry. Those of a client that have lost once take turns. */
-const turns = new WeakMap<MetadataClient, Semaphore>();
+const turns = new WeakMap<RecordCalls, Semaphore>();
 
 /** Renames a file, and moves its permissions and time in the same transaction, so that it is never without them. */
 export async function moveFile(
-  client: MetadataClient,
+  client: RecordCalls,
+  blocks: ClientBlocks,
   from: string,
   to: string,
   options: WriteOptions,
 ): Promise<number> {
   const limits = requireOptions(options, ['ifRevision', 'lock']);
-  const blocks = new ClientBlocks(client);
   const store: MoveStore = {
     ...blocks.with(limits),
     getFiles: async (files) => (await client.getRecords({ files }, limits)).files,
@@ -66,16 +65,12 @@ export async function moveFile(
   turns.set(client, turn);
   const repeat = async (): Promise<number> =>
     (await tryMove(store, from, to, options.ifRevision)) ?? repeat();
-  try {
-    return (
+  return (
       (await tryMove(store, from, to, options.ifRevision)) ??
-      (await client[CALLER].operate('read', { ...limits, deadlineMs: Infinity }, (operation) =>
+      (await client.connection.operations.run('read', { ...limits, deadlineMs: Infinity }, (operation) =>
         turn.pass(operation, repeat),
       ))
-    );
-  } finally {
-    blocks.close();
-  }
+  );
 }
 
 /**

@@ -1,8 +1,8 @@
 // Finds the servers of a cluster, and their ids, from some of their addresses.
 import { setMaxListeners } from 'node:events';
 import { areSameServers, ConfigError } from '../../config/clusterFile.js';
-import { HttpClient, HttpError } from '../../wire/http/client.js';
-import { questionTo, reasonIn, requestWithIdleTimeout } from '../../wire/http/idleTimeoutRequest.js';
+import { HttpError } from '../../wire/http/client.js';
+import { questionTo, reasonIn } from '../../wire/http/idleTimeoutRequest.js';
 import type { HttpResponse } from '../../wire/http/message.js';
 import { addressOf, endpointOf, type Endpoint } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
@@ -19,6 +19,7 @@ import { ClientError, nothingListeningAt } from './errors.js';
 import { isTransientStatus } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { ClientOperation, DEFAULT_BACKOFF, DEFAULT_DEADLINE_MS, type OperationOptions } from './operation.js';
+import { ConnectionPool } from './pool.js';
 
 /** A server with its id. The TLS setting travels with the address, so any client can be given these as `servers`. */
 type DiscoveredServer = ServerInfo & Endpoint;
@@ -83,7 +84,7 @@ interface Round {
 
 /** The search for the servers of one cluster. Concurrent operations share its requests. */
 export class Discovery {
-  private readonly http: HttpClient;
+  private readonly pool: ConnectionPool;
   /** One `https://` address means TLS for all servers, so that the token is never sent to any of them in plain text. */
   private readonly isTls: boolean;
   private silenceMs = SILENCE_MS;
@@ -93,10 +94,10 @@ export class Discovery {
 
   constructor(
     private readonly addresses: readonly Endpoint[],
-    credentials: Credentials | undefined,
+    credentials: Credentials,
     private readonly options: Pick<DiscoveryOptions, 'fallbacks' | 'onFailure' | 'requiresAll'> = {},
   ) {
-    this.http = new HttpClient({ keepAlive: false, credentials });
+    this.pool = new ConnectionPool({ keepAlive: false, credentials });
     this.isTls = addresses.some(({ isTls }) => isTls === true);
   }
 
@@ -117,7 +118,7 @@ export class Discovery {
   }
 
   close(): void {
-    this.http.close();
+    this.pool.close();
   }
 
   /** Waits for the current round. The last operation that leaves a round by an abort ends its requests. */
@@ -238,7 +239,7 @@ export class Discovery {
 
   private async ask(at: Endpoint, silenceMs: number, signal: AbortSignal): Promise<Reply> {
     const question = questionTo(this.secured(at), '/admin/status');
-    const answer = await requestWithIdleTimeout(this.http, question, { silenceMs, signal });
+    const answer = await this.pool.request(question, { silenceMs, signal });
     return { at, answer, status: answer instanceof HttpError ? undefined : adminStatusIn(answer, at) };
   }
 

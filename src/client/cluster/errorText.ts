@@ -75,6 +75,11 @@ export function readMissingFeature(text: string): 'history' | 'retention' | unde
   return historyMember.test(text) ? 'history' : undefined;
 }
 
+/** The system's code for a failed name lookup, or else for a refused connection. */
+export function readConnectionCode(message: string): string | undefined {
+  return (/\b(?:ENOTFOUND|EAI_[A-Z]+)\b/.exec(message) ?? /ECONNREFUSED/.exec(message))?.[0];
+}
+
 /** Whether this is a `notAllowed` message, optionally prefixed with the server's address and the HTTP status. */
 export function isNotAllowedText(message: string): boolean {
   return /^(?:\S+:\d+: )?(?:HTTP status 40[13]: )?notAllowed: /.test(message);

@@ -1,7 +1,6 @@
 // How one attempt at one server can fail, and whether another attempt may do better.
 import type { ErrorKind, FailureOutcome } from '../../protocol/errors.js';
 import { readServiceError } from './errorText.js';
-import type { ServerInfo } from './leaderFinder.js';
 
 /**
  * The remedy for a failure. `retry`: the same call again, here or elsewhere. `newSession`: the same call in another
@@ -40,13 +39,6 @@ export interface AttemptLimits {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The transport for calls to a cluster's servers. Each attempt ends in an answer or in a classified failure. */
-export interface Carrier<Call, Answer> {
-  /** @throws TypeError when the server's answer does not belong to this service */
-  attempt(server: ServerInfo, call: Call, limits: AttemptLimits): Promise<Attempt<Answer>>;
-  close(): void;
-}
-
 /** The failure for an error of the service. */
 export function serviceFailure(kind: ErrorKind, error: Error, outcome: FailureOutcome): Failure {
   const remedy = remedyFor(kind);
@@ -64,6 +56,12 @@ export function serviceFailure(kind: ErrorKind, error: Error, outcome: FailureOu
 /** The service received the call and refused it. */
 export function refusal(error: Error, outcome: FailureOutcome): Failure {
   return { error, outcome, remedy: 'none', timedOut: false, leader: undefined };
+}
+
+/** Every server would give the same answer, so another attempt would only download it again. */
+export function tooLarge(error: Error, advice: string): Failure {
+  const message = `${error.message}, which is the limit of this client: ${advice}`;
+  return refusal(new Error(message, { cause: error }), 'unknown');
 }
 
 /** No answer arrived. `sent: false` on the error means that no part of the call can have reached the server. */

@@ -1,8 +1,7 @@
-// The keys of the exported classes' internal members. They are symbols, because a subclass may use any name for a member
+// The keys of the released classes' internal members. They are symbols, because a subclass may use any name for a member
 // of its own. `#private` members would fail on a `Proxy` of a client.
-export const CALLER = Symbol('caller');
-export const HELD = Symbol('held');
-export const RENEWALS = Symbol('renewals');
+export const CONNECTION = Symbol('connection');
+export const RECORDS = Symbol('records');
 
 /** Marks the options of a lock's calls, which pass through the methods that a subclass has overridden. */
 export const FOR_LOCK = Symbol('forLock');

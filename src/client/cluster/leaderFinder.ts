@@ -14,7 +14,7 @@ export class LeaderFinder {
   private presumed: number | undefined;
   private next = 0;
 
-  constructor(private readonly servers: readonly ServerInfo[]) {
+  constructor(readonly servers: readonly ServerInfo[]) {
     if (servers.length === 0) throw new Error('a cluster has at least one server');
   }
 
@@ -30,7 +30,7 @@ export class LeaderFinder {
   }
 
   /** This server answered as the leader, or was named as such. */
-  presume(id: number): void {
+  prefer(id: number): void {
     if (this.servers.some((server) => server.id === id)) this.presumed = id;
   }
 

@@ -1,8 +1,7 @@
-import { clearTimeout, performance, setTimeout } from '../../util/realTime.js';
-import type { HttpClient } from '../../wire/http/client.js';
-import { Connections } from './connections.js';
+import { performance, setTimeout } from '../../util/realTime.js';
 import type { Attempt } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
+import type { ConnectionPool } from './pool.js';
 
 /**
  * After this long without an answer a server is suspected, and the others are asked whether one of them is the leader.
@@ -33,22 +32,19 @@ interface OpenAttempt {
 /**
  * Abandons attempts at an unresponsive server once another server is the leader. The unresponsive machine may have lost
  * power or its network, in which case nothing closes the connection. A leader that is merely slow keeps its calls,
- * because there is no other leader. All attempts of a client share the status requests.
+ * because there is no other leader. All attempts of a caller share the status requests.
  */
 export class LeaderWatch {
   private readonly attempts = new Set<OpenAttempt>();
-  private readonly connections: Connections;
   private timer: NodeJS.Timeout | undefined;
   /** The number of consecutive polls that found no leader among the other servers. */
   private emptyPolls = 0;
 
-  /** @param http the calls' connection pool; with TLS, separate connections would add handshakes at peak load */
+  /** @param pool the calls' connection pool; with TLS, separate connections would add handshakes at peak load */
   constructor(
     private readonly servers: readonly ServerInfo[],
-    http?: HttpClient,
-  ) {
-    this.connections = new Connections(http);
-  }
+    private readonly pool: ConnectionPool,
+  ) {}
 
   /** The result of an attempt, or a failure that names another server as the leader. */
   over<Answer>({ id }: ServerInfo, attempt: Promise<Attempt<Answer>>): Promise<Attempt<Answer>> {
@@ -74,11 +70,6 @@ export class LeaderWatch {
     });
   }
 
-  close(): void {
-    clearTimeout(this.timer);
-    this.connections.close();
-  }
-
   private readonly poll = (): void => {
     void this.replaceSilent().finally(() => {
       const nextMs = this.emptyPolls < QUICK_POLLS ? POLL_MS : SLOW_POLL_MS;
@@ -98,7 +89,7 @@ export class LeaderWatch {
   private leaderExcept(silentServers: ReadonlySet<number>): Promise<ServerInfo | undefined> {
     const others = this.servers.filter(({ id }) => !silentServers.has(id));
     const answers = others.map(async (server) => {
-      const answer = await this.connections.attempt(server, STATUS, STATUS_LIMITS);
+      const answer = await this.pool.attempt(server, STATUS, STATUS_LIMITS);
       const status = 'value' in answer ? answer.value : undefined;
       if (status instanceof Map && status.get('hasQuorum') === true) return server;
       throw new Error(`server ${server.id} does not lead a majority`);

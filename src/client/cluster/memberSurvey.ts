@@ -1,13 +1,12 @@
 import { areSameServers } from '../../config/clusterFile.js';
 import { isPlaceholder } from '../../config/placeholder.js';
 import { MEMBERS_HEADER, type ClusterMember, type ClusterMembers } from '../../protocol/members.js';
-import { HttpClient } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';
 import { addressOf, endpointOf, type Endpoint } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
 import { parseServerAddress } from './addresses.js';
-import { Connections } from './connections.js';
 import type { ServerInfo } from './leaderFinder.js';
+import { ConnectionPool } from './pool.js';
 import { asMembers, membersInStatus } from './values.js';
 
 const MEMBERS = { methodName: 'surfstore.members', params: [] };
@@ -39,16 +38,14 @@ export class MemberSurvey {
   private readonly answers = new Map<string, Promise<MembersAnswer | undefined>>();
   /** The addresses whose response says that a command has changed the members. */
   private readonly reconfigured = new Set<string>();
-  private readonly connections: Connections;
+  private readonly pool: ConnectionPool;
 
   /** @param isBackground whether the process may end while a question is open */
-  constructor(credentials: Credentials | undefined, isBackground = false) {
+  constructor(credentials?: Credentials, isBackground = false) {
     const onResponse = (at: Endpoint, response: HttpResponse): void => {
       if ((membersIndexIn(response) ?? 0) > 0) this.reconfigured.add(addressOf(at));
     };
-    this.connections = new Connections(
-      new HttpClient({ keepAlive: false, credentials, onResponse, isBackground }),
-    );
+    this.pool = new ConnectionPool({ keepAlive: false, credentials, onResponse, isBackground });
   }
 
   /**
@@ -95,7 +92,7 @@ export class MemberSurvey {
   }
 
   close(): void {
-    this.connections.close();
+    this.pool.close();
   }
 
   private async find(
@@ -130,12 +127,12 @@ export class MemberSurvey {
 
   /** @throws TypeError for the answer of another implementation */
   private async askNow(at: ServerInfo): Promise<MembersAnswer | undefined> {
-    const listing = await this.connections.attempt(at, MEMBERS, LIMITS);
+    const listing = await this.pool.attempt(at, MEMBERS, LIMITS);
     const isReconfigured = this.reconfigured.has(addressOf(at));
     if ('value' in listing) return { ...asMembers(listing.value), at, isReconfigured, isStopped: false };
     if (listing.failure.kind !== 'stopped' || !isReconfigured) return undefined;
     // A removed server may be the only one that the client knows. Its status still names the other members.
-    const status = await this.connections.attempt(at, STATUS, LIMITS);
+    const status = await this.pool.attempt(at, STATUS, LIMITS);
     return 'value' in status
       ? { ...membersInStatus(status.value), at, isReconfigured, isStopped: true }
       : undefined;

@@ -11,9 +11,6 @@ const REFRESH_MS = 60_000;
 /** The minimum time between two reads that are caused by failures, or by the same configuration index. */
 const REPEAT_MS = 500;
 
-/** The tracker of each list that `MemberTracker.servers` has handed out. */
-const trackers = new WeakMap<readonly ServerInfo[], MemberTracker>();
-
 /**
  * Keeps a list of servers equal to the members of their cluster. It reads the members when a response header shows a
  * new configuration, when calls fail, and once a minute. It calls nobody until a header has shown that the cluster has a
@@ -34,22 +31,13 @@ export class MemberTracker {
   private readAt = -Infinity;
   private survey: MemberSurvey | undefined;
   private timer: NodeJS.Timeout | undefined;
-  private users = 1;
+  private isClosed = false;
 
-  /** Clients that are given the `servers` of a tracker share that tracker. Each of them must call `close` once. */
-  static of(servers: readonly ServerInfo[], credentials: Credentials | undefined): MemberTracker {
-    const shared = trackers.get(servers);
-    if (shared === undefined || shared.users === 0) return new MemberTracker(servers, credentials);
-    shared.users += 1;
-    return shared;
-  }
-
-  private constructor(
+  constructor(
     servers: readonly ServerInfo[],
-    private readonly credentials: Credentials | undefined,
+    private readonly credentials: Credentials,
   ) {
     this.give(servers);
-    trackers.set(this.list, this);
   }
 
   /** Always the same array, which is modified in place. A server keeps its object while its address is the same. */
@@ -68,7 +56,7 @@ export class MemberTracker {
     if (!this.isFollowing) this.list.splice(0, Infinity, ...this.given);
   }
 
-  /** The `onResponse` of every `HttpClient` that calls these servers. */
+  /** The `onResponse` of the pool that calls these servers. */
   readonly onResponse = (at: Endpoint, response: HttpResponse): void => {
     const index = membersIndexIn(response);
     if (index === undefined) return;
@@ -96,8 +84,7 @@ export class MemberTracker {
   }
 
   close(): void {
-    this.users -= 1;
-    if (this.users > 0) return;
+    this.isClosed = true;
     clearTimeout(this.timer);
     this.survey?.close();
   }
@@ -115,7 +102,7 @@ export class MemberTracker {
 
   private async readUntilCurrent(): Promise<void> {
     do {
-      if (this.users === 0) return;
+      if (this.isClosed) return;
       const survey = (this.survey = new MemberSurvey(this.credentials, true));
       // The given servers come last: the list may have lost them under a configuration that a new server replayed.
       const known = [...this.list, ...this.given.filter((server) => !this.list.includes(server))];
@@ -151,7 +138,7 @@ export class MemberTracker {
   }
 
   private scheduleRefresh(): void {
-    if (this.users > 0) this.timer = MemberTracker.refreshLater(new WeakRef(this));
+    if (!this.isClosed) this.timer = MemberTracker.refreshLater(new WeakRef(this));
   }
 
   /** The timer keeps neither the process alive, nor a client that was dropped without `close`. */

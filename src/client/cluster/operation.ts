@@ -46,6 +46,7 @@ export class ClientOperation {
   private readonly endsAt: number;
   private readonly backoff: Backoff;
   private readonly callersSignal: AbortSignal | undefined;
+  private readonly stopListening: (() => void) | undefined;
   private lastFailure: Failure | undefined;
   /** Servers at which an attempt has ended before its time was up. */
   private readonly answering = new Set<number>();
@@ -65,12 +66,7 @@ export class ClientOperation {
     if (typeof limitMs !== 'number' || Number.isNaN(limitMs))
       throw new TypeError(`deadlineMs must be a number of milliseconds, not ${String(limitMs)}`);
     this.callersSignal = signal;
-    if (this.callersSignal?.aborted === true) this.abort();
-    else if (this.callersSignal !== undefined) {
-      // Many operations may share a signal. Each removes its listener again, so Node has no leak to warn about.
-      setMaxListeners(0, this.callersSignal);
-      this.callersSignal.addEventListener('abort', this.abort);
-    }
+    this.stopListening = signal === undefined ? undefined : onAbort(signal, this.abort);
     this.endsAt = performance.now() + limitMs;
     this.backoff = new Backoff(defaults.backoff);
   }
@@ -90,7 +86,7 @@ export class ClientOperation {
 
   /** The operation has ended: its listener is removed from the caller's signal. */
   end(): void {
-    this.callersSignal?.removeEventListener('abort', this.abort);
+    this.stopListening?.();
   }
 
   remainingMs(): number {
@@ -141,15 +137,13 @@ export class ClientOperation {
   /** The result of shared work, or undefined if the deadline passes or the caller gives up first. */
   async within<T>(work: Promise<T>): Promise<T | undefined> {
     const over = new AbortController();
-    const end = (): void => over.abort();
-    if (this.signal.aborted) end();
-    this.signal.addEventListener('abort', end);
+    const stopListening = onAbort(this.signal, () => over.abort());
     try {
       const timeout = sleep(timerMs(this.remainingMs()), over.signal);
       return await Promise.race([work, timeout.then(() => undefined)]);
     } finally {
-      this.signal.removeEventListener('abort', end);
-      end();
+      stopListening();
+      over.abort();
     }
   }
 
@@ -174,6 +168,17 @@ export class ClientOperation {
     const code = this.mayBeDone || isSilent ? 'deadline' : 'noLeader';
     return new ClientError(code, parts.join('; '), outcome, lastFailure?.error);
   }
+}
+
+/** Calls the listener when the signal is aborted, or at once if it has been. Returns a function that removes it. */
+export function onAbort(signal: AbortSignal, listener: () => void): () => void {
+  if (signal.aborted) listener();
+  else {
+    // Many calls may share a signal. Each removes its listener again, so Node has no leak to warn about.
+    setMaxListeners(0, signal);
+    signal.addEventListener('abort', listener);
+  }
+  return () => signal.removeEventListener('abort', listener);
 }
 
 function sleep(ms: number, signal: AbortSignal): Promise<void> {

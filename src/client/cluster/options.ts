@@ -67,7 +67,7 @@ export type ClusterLocation =
 /** The arguments of a constructor, in one form. */
 export interface ResolvedOptions extends SurfStoreClientOptions {
   /** The ids of `servers` are provisional, and servers may be missing. */
-  readonly needsDiscovery: boolean;
+  readonly needsDiscovery?: boolean;
 }
 
 const EXAMPLES =

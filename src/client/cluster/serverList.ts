@@ -1,7 +1,9 @@
 import { areSameServers } from '../../config/clusterFile.js';
 import { isMove } from '../../config/moves.js';
-import { HttpClient, HttpError } from '../../wire/http/client.js';
-import { questionTo, requestWithIdleTimeout } from '../../wire/http/idleTimeoutRequest.js';
+import { FORWARD_HEADER } from '../../protocol/members.js';
+import { performance } from '../../util/realTime.js';
+import { HttpError } from '../../wire/http/client.js';
+import { questionTo } from '../../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
 import { adminStatusIn } from './adminStatus.js';
@@ -12,9 +14,12 @@ import { isSameAddress } from './memberSurvey.js';
 import { MemberTracker } from './memberTracker.js';
 import type { ClientOperation } from './operation.js';
 import type { ResolvedOptions } from './options.js';
+import { ConnectionPool } from './pool.js';
 
 /** A server that is silent for this long is asked for its list again after the next round of attempts. */
 const SILENCE_MS = 1_000;
+/** How long a client lets followers forward its calls before it looks for the leader again. */
+const FORWARDING_MS = 60_000;
 
 /**
  * A client's server list, which follows the members of the cluster. It is also updated when the leader has moved to a
@@ -28,21 +33,29 @@ export class ServerList {
   readonly members: MemberTracker;
   /** Addresses from leader hints that are ignored, because the fetched list was not that of this cluster. */
   private readonly foreign = new Set<string>();
-  private readonly http: HttpClient;
+  private readonly pool: ConnectionPool;
+  private readonly mayForward: boolean;
+  private forwardsUntil = 0;
   private isAsking = false;
   /** Set until the servers have been found, if the client was given only some addresses. */
   private discovery: Discovery | undefined;
 
-  constructor({ servers, needsDiscovery }: ResolvedOptions, credentials?: Credentials) {
-    this.members = MemberTracker.of(servers, credentials);
+  constructor({ servers, needsDiscovery = false, forwarding }: ResolvedOptions, credentials: Credentials) {
+    this.members = new MemberTracker(servers, credentials);
     this.servers = this.members.servers;
-    this.http = new HttpClient({ keepAlive: false, credentials });
+    this.pool = new ConnectionPool({ keepAlive: false, credentials });
+    this.mayForward = forwarding === true;
     if (needsDiscovery) this.discovery = new Discovery(servers, credentials);
   }
 
   /** Whether `servers` has the real ids. */
   get isKnown(): boolean {
     return this.discovery === undefined;
+  }
+
+  /** The headers that every request gets. */
+  get headers(): Readonly<Record<string, string>> | undefined {
+    return performance.now() < this.forwardsUntil ? { [FORWARD_HEADER]: '1' } : undefined;
   }
 
   /** Replaces the given addresses with the servers of their cluster. @throws ClientError, ConfigError */
@@ -72,6 +85,17 @@ export class ServerList {
     }
   }
 
+  /** Turns to a follower if the leader that it names has not answered, or has no known address. Returns its id. */
+  considerForwarding(failures: ReadonlyMap<number, Failure>): number | undefined {
+    const follower = [...failures].findLast(([id, { kind, leader }]) => {
+      if (!this.mayForward || kind !== 'notLeader' || leader === undefined) return false;
+      // Behind a load balancer, the leader's id may stand for the same address.
+      return leader === id || failures.get(leader)?.kind === undefined;
+    });
+    if (follower !== undefined) this.forwardsUntil = performance.now() + FORWARDING_MS;
+    return follower?.[0];
+  }
+
   /**
    * Whether the client has no other address at which to find the leader after this refusal. The address may be that of
    * a TCP load balancer, which chooses a server for each connection; then only a new connection can help.
@@ -91,12 +115,12 @@ export class ServerList {
   close(): void {
     this.discovery?.close();
     this.members.close();
-    this.http.close();
+    this.pool.close();
   }
 
   private async adoptListOf(server: ServerInfo, named: string): Promise<void> {
     const question = questionTo(server, '/admin/status');
-    const answer = await requestWithIdleTimeout(this.http, question, { silenceMs: SILENCE_MS });
+    const answer = await this.pool.request(question, { silenceMs: SILENCE_MS });
     // A server that is busy or stopping may answer next time.
     if (answer instanceof HttpError || isServerErrorStatus(answer.status)) return;
     const status = adminStatusIn(answer, server);

@@ -3,15 +3,14 @@ import { ServiceError } from '../../protocol/errors.js';
 import type { ClusterMember, ClusterMembers } from '../../protocol/members.js';
 import { performance } from '../../util/realTime.js';
 import { addressOf } from '../../wire/net/connections.js';
-import { FAULT_CODES, XmlRpcFault, type ParsedValue } from '../../wire/xmlrpc/index.js';
+import { FAULT_CODES, XmlRpcFault } from '../../wire/xmlrpc/index.js';
 import { parseServerAddress } from '../cluster/addresses.js';
-import type { ClusterCaller } from '../cluster/clusterCaller.js';
-import type { RpcCall } from '../cluster/connections.js';
+import type { Connection } from '../cluster/connection.js';
 import { ClientError, kindOf } from '../cluster/errors.js';
 import type { MemberChangeOptions, OperationOptions } from '../cluster/operation.js';
 import { asMembers, described } from '../cluster/values.js';
 
-type Caller = Pick<ClusterCaller<RpcCall, ParsedValue>, 'readAtLeader' | 'askServer' | 'writeNamed'>;
+type Caller = Connection['rpc'];
 
 /** The method of a change, and its parameters after the index. */
 type MemberChange = readonly [method: string, id: number, argument: string | boolean];

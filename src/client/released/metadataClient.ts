@@ -17,102 +17,35 @@ import type {
   TransactionOutcome,
   RecordOf,
 } from '../../protocol/records.js';
-import { cancellable } from '../api/cancellation.js';
-import { ClusterCaller } from '../cluster/clusterCaller.js';
-import {
-  RecordConnections,
-  sessionIdIn,
-  transactionCall,
-  type MessageAnswer,
-  type RecordCall,
-} from '../cluster/connections.js';
-import { credentialsOf } from '../cluster/credentials.js';
-import { ClientError, kindOf } from '../cluster/errors.js';
-import { batchesOf, followPages, POLL_MS, type FollowedPage, type WatchBatch } from '../api/feed.js';
-import { LIMITS, warnInMethods, warnOnce } from '../cluster/ignoredArguments.js';
-import { CALLER, FOR_LOCK, HELD, RENEWALS } from '../cluster/internals.js';
-import type { KeepAlive } from '../api/keepAlive.js';
-import { acquireLease, batchedRenewals, type Lease } from '../api/lease.js';
+import type { WatchBatch } from '../api/feed.js';
+import type { Lease } from '../api/lease.js';
 import {
   acquireLock,
-  requireTimeToLive,
   type Lock,
   type LockClient,
   type LockOptions,
   queueKeyOf,
   waitBriefly,
 } from '../api/lock.js';
+import type {
+  ChangeQuery,
+  HistoryQuery,
+  Names,
+  OneName,
+  TransactionOptions,
+  WatchQuery,
+} from '../api/queries.js';
+import { RecordCalls, requireObject, watchRecords } from '../api/recordCalls.js';
+import { Connection } from '../cluster/connection.js';
+import { LIMITS, warnInMethods, warnOnce } from '../cluster/ignoredArguments.js';
+import { CONNECTION, FOR_LOCK, RECORDS } from '../cluster/internals.js';
+import { transactionCall, type MessageAnswer } from '../cluster/jsonCalls.js';
 import { forRenewal, type OperationOptions } from '../cluster/operation.js';
-import {
-  resolveOptions,
-  type ClientSettings,
-  type ClusterLocation,
-  type SurfStoreClientOptions,
-} from '../cluster/options.js';
-import { described, isPlainObject, jsonOf } from '../cluster/values.js';
+import type { ClientSettings, ClusterLocation, SurfStoreClientOptions } from '../cluster/options.js';
+import { jsonOf } from '../cluster/values.js';
 
 /** The options of a {@link MetadataClient} with the complete list of servers. */
 export type MetadataClientOptions = SurfStoreClientOptions;
-
-/** Selects a page of a listing or of its change feed. */
-export interface ChangeQuery<Of extends NameSpace = NameSpace> {
-  /** Whether to list files or keys. */
-  readonly of: Of;
-  /** Only names that begin with this. @default all names */
-  readonly prefix?: string | undefined;
-  /** The cursor of the previous page, which selected the same names. Without a cursor, a listing begins. */
-  readonly cursor?: string | undefined;
-  /** At most this many records, from 1 to 10,000, unless a single revision has more. @default 1000 */
-  readonly limit?: number | undefined;
-  /**
-   * How long to wait if there is nothing to report, up to 600,000. The deadline is extended by it. A change of the
-   * cluster's members ends the wait early.
-   *
-   * @default 0
-   */
-  readonly waitMs?: number | undefined;
-}
-
-/** @inline */
-interface WatchQuery<Of extends NameSpace> extends Omit<ChangeQuery<Of>, 'waitMs'> {
-  /** Ends the iteration. */
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** @inline */
-interface OneName {
-  readonly name?: string | undefined;
-}
-
-/** @inline */
-interface Names {
-  readonly files?: readonly string[] | undefined;
-  readonly keys?: readonly string[] | undefined;
-}
-
-/** The options of a listing or a watch that concern the history. Repeat these members with each cursor. */
-export interface HistoryQuery {
-  /** Lists the names as they were at this moment. No changes follow that listing, except with `everyChange`. */
-  readonly at?: Moment | undefined;
-  /** Reports every change after the listing, instead of only the newest state of each name. */
-  readonly everyChange?: boolean | undefined;
-  /** Includes the keys with [binary names](../../../docs/reference/history.md#binary-names). */
-  readonly binaryNames?: boolean | undefined;
-}
-
-/** The options of {@link MetadataClient.transact}. */
-export interface TransactionOptions extends OperationOptions {
-  /** As in {@link SurfStoreClient.updateFileNamed}. */
-  readonly epoch?: number | undefined;
-  /** A unique string such as a UUID, or [a session and its sequence number](../../../docs/reference/key-value.md#writes-that-take-effect-once). */
-  readonly request?: string | { readonly clientId: string; readonly sequence: number } | undefined;
-}
-
-type RecordCaller = ClusterCaller<RecordCall, MessageAnswer>;
-
-interface Deleted {
-  readonly deleted: number;
-}
 
 /** How many keys below the name of a lock are searched for etcd's contenders, and for how long. */
 const CONTENDER_SEARCH = { limit: 20, deadlineMs: 2_000 };
@@ -136,12 +69,11 @@ const CONTENDER_SEARCH = { limit: 20, deadlineMs: 2_000 };
  * ```
  */
 export class MetadataClient {
-  private readonly [CALLER]: RecordCaller;
-  private readonly [HELD] = new Set<KeepAlive>();
-  private readonly [RENEWALS] = batchedRenewals((ids, options) =>
-    writeIdempotent(this[CALLER], '/leases/renew-many', { ids }, options),
-  );
+  private readonly [CONNECTION]: Connection;
+  private readonly [RECORDS]: RecordCalls;
 
+  /** @internal Shares a connection, which `close` closes. */
+  constructor(connection: Connection);
   /**
    * Connects on the first operation, and finds the other servers then.
    *
@@ -150,19 +82,11 @@ export class MetadataClient {
    */
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
   /** Uses a complete list of servers. */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
   constructor(options: MetadataClientOptions);
   constructor(...args: readonly unknown[]) {
-    const options = resolveOptions(...args);
-    const opening = {
-      call: { path: '/sessions', members: '' } as const,
-      idIn: (answer: MessageAnswer): string => sessionIdIn((answer as { clientId: string }).clientId),
-    };
-    this[CALLER] = new ClusterCaller<RecordCall, MessageAnswer>(
-      options,
-      (http) => new RecordConnections(http),
-      opening,
-      credentialsOf(options),
-    );
+    this[CONNECTION] = Connection.from(args);
+    this[RECORDS] = new RecordCalls(this[CONNECTION]);
   }
 
   /** Reads up to 1,000 files and keys, all as of one revision. The read is linearizable. */
@@ -174,7 +98,7 @@ export class MetadataClient {
     options?: OperationOptions,
   ): Promise<Records>;
   async getRecords(names: Names, options: OperationOptions = {}): Promise<Records> {
-    return read(this[CALLER], '/records', requireObject(names, "{ keys: ['a'] }"), options);
+    return this[RECORDS].getRecords(requireObject(names, "{ keys: ['a'] }"), options);
   }
 
   /**
@@ -214,7 +138,7 @@ export class MetadataClient {
   ): Promise<ChangePage<RecordOf<Of>>> {
     const { prefix, name = prefix, ...others } = requireObject(query, "{ of: 'keys' }");
     // A lock passes its key as a prefix, because a subclass that was written for release 0.4 knows no `name`.
-    return readPage(this[CALLER], FOR_LOCK in Object(options) ? { ...others, name } : query, options);
+    return this[RECORDS].getChanges(FOR_LOCK in Object(options) ? { ...others, name } : query, options);
   }
 
   /**
@@ -234,15 +158,9 @@ export class MetadataClient {
   // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
   transact(steps: readonly Step[], options?: TransactionOptions): Promise<TransactionOutcome>;
   async transact(steps: readonly Step[], options: TransactionOptions = {}): Promise<TransactionOutcome> {
-    // A null id would be sent as none, and a retry could then be applied twice.
-    const request = options.request ?? undefined;
-    if (request === undefined && FOR_LOCK in Object(options))
-      return transactOrUndo(this[CALLER], steps, options);
-    const callFor = transactionCall(steps, options.epoch);
-    const outcome = await (request === undefined
-      ? this[CALLER].write(callFor, options)
-      : this[CALLER].writeNamed(callFor(request), options));
-    return outcome as TransactionOutcome;
+    if ((options.request ?? undefined) === undefined && FOR_LOCK in Object(options))
+      return transactOrUndo(this[CONNECTION], steps, options);
+    return this[RECORDS].transact(steps, options);
   }
 
   /**
@@ -269,10 +187,7 @@ export class MetadataClient {
     query: WatchQuery<Of> & OneName & HistoryQuery,
   ): AsyncIterableIterator<WatchBatch<RecordOf<Of>>>;
   watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>> {
-    return cancellable(
-      (signal) => untilAborted(batchesOf(follow(this, { ...query, signal }))),
-      () => requireObject(query, "{ of: 'keys' }").signal,
-    );
+    return watchRecords(this, query);
   }
 
   /**
@@ -292,11 +207,11 @@ export class MetadataClient {
       transact: (steps, limits) => this.transact(steps, limits),
       transactOrUndo: (step, limits) => this.transact([step], forLock(limits)),
       getChanges: (query, limits) => this.getChanges({ of: 'keys', prefix: key, ...query }, forLock(limits)),
-      held: this[HELD],
+      held: this[CONNECTION].held,
     };
     const lock = await acquireLock(client, key, requireObject(options, '{ ttlMs: 10000 }'));
     // A warning must neither delay the lock, nor fail it.
-    warnOfEtcdContenders(this[CALLER], key).catch(() => undefined);
+    warnOfEtcdContenders(this[RECORDS], key).catch(() => undefined);
     return lock;
   }
 
@@ -309,8 +224,8 @@ export class MetadataClient {
     prefix: string,
     options: OperationOptions & { readonly all?: boolean | undefined } = {},
   ): Promise<number> {
-    return (await write<Deleted>(this[CALLER], '/delete-prefix', { prefix, all: options.all }, options))
-      .deleted;
+    const query = { prefix, all: options.all };
+    return (await this[RECORDS].write<{ deleted: number }>('/delete-prefix', query, options)).deleted;
   }
 
   /** Reads a page of the versions of one name, newest first; with `before`, only those below that revision. */
@@ -323,7 +238,7 @@ export class MetadataClient {
     },
     options: OperationOptions = {},
   ): Promise<VersionPage<RecordOf<Of>>> {
-    return read(this[CALLER], '/versions', requireObject(query, "{ of: 'files', name: 'a.txt' }"), options);
+    return this[RECORDS].getVersions(requireObject(query, "{ of: 'files', name: 'a.txt' }"), options);
   }
 
   /** Summarizes the recent changes under a prefix, including deletions. `limit` is from 1 to 1,000 bursts, by default 30. */
@@ -336,22 +251,22 @@ export class MetadataClient {
     },
     options: OperationOptions = {},
   ): Promise<Activity> {
-    return read(this[CALLER], '/history/activity', requireObject(query, "{ of: 'keys' }"), options);
+    return this[RECORDS].read('/history/activity', requireObject(query, "{ of: 'keys' }"), options);
   }
 
   /** Counts the old versions that {@link SurfStoreClient.forgetDeleted} would discard. Needs the permission `operate`. */
   async previewForget(olderThanMs: number, options: OperationOptions = {}): Promise<ForgetPreview> {
-    return read(this[CALLER], '/history/preview-forget', { seconds: Math.ceil(olderThanMs / 1000) }, options);
+    return this[RECORDS].read('/history/preview-forget', { seconds: Math.ceil(olderThanMs / 1000) }, options);
   }
 
   /** Reads the budget, the size and the oldest revision of the history of files, and of keys. */
   async getHistory(options: OperationOptions = {}): Promise<HistoryStatus> {
-    return read(this[CALLER], '/history', {}, options);
+    return this[RECORDS].getHistory(options);
   }
 
   /** Changes how much history the cluster keeps. Needs the permission `operate`. */
   async keepHistory(settings: HistorySettings, options: OperationOptions = {}): Promise<HistoryStatus> {
-    return write(this[CALLER], '/history/keep', requireObject(settings, '{ keys_bytes: 16777216 }'), options);
+    return this[RECORDS].write('/history/keep', requireObject(settings, '{ keys_bytes: 16777216 }'), options);
   }
 
   /**
@@ -364,7 +279,7 @@ export class MetadataClient {
     options: OperationOptions = {},
   ): Promise<HistoryStatus> {
     jsonOf(requireObject(query, "{ of: 'keys', at: 120 }"), 'query');
-    return writeIdempotent(this[CALLER], '/history/compact', query, options);
+    return this[RECORDS].writeIdempotent('/history/compact', query, options);
   }
 
   /**
@@ -380,12 +295,7 @@ export class MetadataClient {
     },
     options: OperationOptions = {},
   ): Promise<{ readonly revision: number; readonly for_ms: number }> {
-    return writeIdempotent(
-      this[CALLER],
-      '/history/hold',
-      requireObject(query, "{ of: 'files', at: 120 }"),
-      options,
-    );
+    return this[RECORDS].holdHistory(requireObject(query, "{ of: 'files', at: 120 }"), options);
   }
 
   /**
@@ -404,17 +314,17 @@ export class MetadataClient {
    * ```
    */
   async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease> {
-    return acquireLease(this, this[RENEWALS], this[HELD], ttlMs, options);
+    return this[RECORDS].lease(ttlMs, options, this);
   }
 
   /** Grants a lease that the caller must renew. `ttlMs` is from 1,000 to 86,400,000. */
   async grantLease(ttlMs: number, options: OperationOptions = {}): Promise<GrantedLease> {
-    return write(this[CALLER], '/leases/grant', { ttl_ms: requireTimeToLive(ttlMs) }, options);
+    return this[RECORDS].grantLease(ttlMs, options);
   }
 
   /** Restarts the time to live of a lease; see {@link isLeaseNotFound}. */
   async renewLease(id: string, options: OperationOptions = {}): Promise<GrantedLease> {
-    return writeIdempotent(this[CALLER], '/leases/renew', { id }, forRenewal(options));
+    return this[RECORDS].writeIdempotent('/leases/renew', { id }, forRenewal(options));
   }
 
   /**
@@ -423,7 +333,7 @@ export class MetadataClient {
    * @returns the number of deleted keys
    */
   async revokeLease(id: string, options: OperationOptions = {}): Promise<number> {
-    return (await write<Deleted>(this[CALLER], '/leases/revoke', { id }, options)).deleted;
+    return this[RECORDS].revokeLease(id, options);
   }
 
   /** Reads a page of leases or, with `id`, one lease with its keys. */
@@ -435,7 +345,7 @@ export class MetadataClient {
     } = {},
     options: OperationOptions = {},
   ): Promise<LeasePage> {
-    return read(this[CALLER], '/leases', requireObject(query, '{ limit: 100 }'), options);
+    return this[RECORDS].read('/leases', requireObject(query, '{ limit: 100 }'), options);
   }
 
   /**
@@ -445,9 +355,7 @@ export class MetadataClient {
    * connections open for up to 3 s, in order to remove its key.
    */
   close(): void {
-    // First, so that the waiters of fair locks can still leave their queues.
-    for (const each of this[HELD]) each.end('is lost: the client was closed');
-    this[CALLER].close();
+    this[CONNECTION].close();
   }
 }
 
@@ -473,85 +381,10 @@ warnInMethods('MetadataClient', MetadataClient.prototype, {
   close: [0],
 });
 
-function read<Result>(
-  caller: RecordCaller,
-  path: RecordCall['path'],
-  query: object,
-  options: OperationOptions,
-): Promise<Result> {
-  return caller.read({ path, members: membersOf(query) }, options) as Promise<Result>;
-}
-
-function write<Result>(
-  caller: RecordCaller,
-  path: RecordCall['path'],
-  query: object,
-  options: OperationOptions,
-): Promise<Result> {
-  const members = membersOf(query);
-  return caller.write((request) => ({ path, members, request }), options) as Promise<Result>;
-}
-
-/** For the calls that take no request id, because a repetition does no harm. */
-function writeIdempotent<Result>(
-  caller: RecordCaller,
-  path: RecordCall['path'],
-  query: object,
-  options: OperationOptions,
-): Promise<Result> {
-  return caller.writeNamed({ path, members: membersOf(query) }, options) as Promise<Result>;
-}
-
-function follow<Of extends NameSpace>(
-  client: MetadataClient,
-  { signal, ...query }: WatchQuery<Of> & HistoryQuery,
-): AsyncIterable<FollowedPage<RecordOf<Of>>> {
-  const maySkip = query.everyChange !== true;
-  if (maySkip && query.at !== undefined)
-    throw new TypeError('a watch that begins at a past moment needs everyChange: true');
-  const limits = { deadlineMs: Number.POSITIVE_INFINITY, ...(signal === undefined ? {} : { signal }) };
-  return followPages(
-    (cursor, mayWait) => client.getChanges({ ...query, cursor, waitMs: mayWait ? POLL_MS : 0 }, limits),
-    query.cursor,
-    maySkip,
-  );
-}
-
-async function readPage<Of extends NameSpace>(
-  caller: RecordCaller,
-  query: ChangeQuery<Of> & OneName & HistoryQuery,
-  options: OperationOptions,
-): Promise<ChangePage<RecordOf<Of>>> {
-  const { waitMs = 0, everyChange, binaryNames, ...others } = query;
-  if (!Number.isInteger(waitMs) || waitMs < 0)
-    throw new TypeError(`waitMs must be a whole number of milliseconds, not ${described(waitMs)}`);
-  const members = membersOf({
-    every_change: everyChange === false ? undefined : everyChange,
-    binary_names: binaryNames,
-    ...others,
-  });
-  const call = { path: '/feed', members } as const;
-  try {
-    const page = await (waitMs === 0
-      ? caller.read(call, options)
-      : caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options));
-    return page as unknown as ChangePage<RecordOf<Of>>;
-  } catch (error) {
-    const { name, ...byPrefix } = query;
-    // A cluster with a server of release 0.4 has no binary names.
-    if (binaryNames !== undefined && kindOf(error) === 'lacksBinaryNames')
-      return readPage(caller, { ...query, binaryNames: undefined }, options);
-    if (kindOf(error) !== 'lacksName' || name === undefined || query.prefix !== undefined) throw error;
-    // A server of release 0.4 selects only by prefix.
-    const page = await readPage(caller, { ...byPrefix, prefix: name }, options);
-    return { ...page, records: page.records.filter((record) => record.name === name) };
-  }
-}
-
 /** etcd's mutex writes an empty value, which a fair lock never does. */
-async function warnOfEtcdContenders(caller: RecordCaller, key: string): Promise<void> {
+async function warnOfEtcdContenders(calls: RecordCalls, key: string): Promise<void> {
   const { limit, deadlineMs } = CONTENDER_SEARCH;
-  const { records } = await readPage(caller, { of: 'keys', prefix: `${key}/`, limit }, { deadlineMs });
+  const { records } = await calls.getChanges({ of: 'keys', prefix: `${key}/`, limit }, { deadlineMs });
   if (
     records.some((each) => 'lease' in each && each.value === '' && each.name === queueKeyOf(key, each.lease))
   )
@@ -562,7 +395,7 @@ async function warnOfEtcdContenders(caller: RecordCaller, key: string): Promise<
 
 /** Runs a transaction of a lock. If the call fails but takes effect, the key that it has created is removed again. */
 async function transactOrUndo(
-  caller: RecordCaller,
+  connection: Connection,
   steps: readonly Step[],
   { epoch, ...options }: TransactionOptions,
 ): Promise<TransactionOutcome> {
@@ -572,33 +405,11 @@ async function transactOrUndo(
     if (!outcome.applied || step === undefined) return undefined;
     return transactionCall([{ key: step.key, ifRevision: outcome.revision, delete: true }]);
   };
-  const { answer, settled } = caller.writeOrUndo(transactionCall(steps, epoch), undoFor, options);
+  const { answer, settled } = connection.records.writeOrUndo(transactionCall(steps, epoch), undoFor, options);
   try {
     return (await answer) as TransactionOutcome;
   } catch (error) {
     await waitBriefly(settled);
     throw error;
   }
-}
-
-async function* untilAborted<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item, void> {
-  try {
-    yield* items;
-  } catch (error) {
-    if (!(error instanceof ClientError) || error.code !== 'aborted') throw error;
-  }
-}
-
-/** @throws TypeError */
-function requireObject<T>(argument: T, example: string): T {
-  if (isPlainObject(argument)) return argument;
-  throw new TypeError(`the argument must be an object such as ${example}, not ${described(argument)}`);
-}
-
-/** Unknown members are sent too, so that the server refuses a misspelled one. */
-function membersOf(query: object): string {
-  // NaN and an invalid Date would be sent as null, which reads the present.
-  if ('at' in query && JSON.stringify(query.at) === 'null')
-    throw new TypeError(`at must be a revision or a time, not ${described(query.at)}`);
-  return JSON.stringify(query).slice(1, -1);
 }

@@ -1,5 +1,5 @@
-import type { StoredBlocks } from '../../client/api/contents.js';
-import { Rounds, SILENCE_MS, StoreRefusal } from '../../client/cluster/httpBlocks.js';
+import { Rotation } from '../../client/cluster/rounds.js';
+import { SILENCE_MS, StoreRefusal, type StoredBlocks } from '../../client/cluster/httpBlocks.js';
 import { BLOCK_BYTES_MAX } from '../../protocol/blocks.js';
 import { ClientError, type ServerInfo, type SurfStoreClient } from '../../client/index.js';
 import { transferMsOf } from '../../wire/net/silence.js';
@@ -7,12 +7,11 @@ import { hashOf } from '../folder/fileSystem.js';
 
 /** How blocks reach the servers. Every method tries the servers in turn until the signal is aborted. */
 export interface BlockTransport {
-  stored(hashes: readonly string[]): Promise<StoredBlocks>;
-  put(hash: string, block: Uint8Array): Promise<void>;
-  get(hash: string): Promise<Uint8Array | undefined>;
+  stored(hashes: readonly string[], signal: AbortSignal): Promise<StoredBlocks>;
+  put(hash: string, block: Uint8Array, signal: AbortSignal): Promise<void>;
+  get(hash: string, signal: AbortSignal): Promise<Uint8Array | undefined>;
   /** Why the last attempt at a call failed, as text for the user. */
   readonly trouble?: string | undefined;
-  close(): void;
 }
 
 /** The number of rounds in which no server has a block before the client gives up on it. */
@@ -23,7 +22,7 @@ const MISSING_ROUNDS = 3;
  * do not replicate blocks, so a block is sent to every server that answers, and is looked for on all of them.
  */
 export class CourseBlocks implements BlockTransport {
-  private readonly rounds: Rounds;
+  private readonly rotation: Rotation;
 
   constructor(
     private readonly client: SurfStoreClient,
@@ -31,29 +30,29 @@ export class CourseBlocks implements BlockTransport {
     private readonly signal: AbortSignal,
     private readonly limiter: Limiter,
   ) {
-    this.rounds = new Rounds(servers, signal);
+    this.rotation = new Rotation(servers);
   }
 
   async stored(hashes: readonly string[]): Promise<StoredBlocks> {
     if (hashes.length === 0) return { stored: new Set(), epoch: undefined };
-    return this.rounds.until(async (_server, round) => {
+    return this.rotation.until(async (_server, { number: round }) => {
       const answers = await this.onAll((id) => this.client.hasBlocks(id, hashes, this.limitsIn(round)));
       return answers.length === 0 ? undefined : { stored: new Set(answers.flat()), epoch: undefined };
-    });
+    }, this.signal);
   }
 
   async put(_hash: string, block: Uint8Array): Promise<void> {
     await this.limiter.pass(block.length, this.signal);
-    await this.rounds.until(async (_server, round) => {
+    await this.rotation.until(async (_server, { number: round }) => {
       const answers = await this.onAll((id) =>
         this.client.putBlock(id, block, this.limitsIn(round)).then(() => true),
       );
       return answers.length > 0 ? true : undefined;
-    });
+    }, this.signal);
   }
 
   async get(hash: string): Promise<Uint8Array | undefined> {
-    const found = await this.rounds.until(async (server, round) => {
+    const found = await this.rotation.until(async (server, { number: round }) => {
       const block = await this.client
         .getBlock(server.id, hash, this.limitsIn(round))
         .catch((error: unknown) => {
@@ -64,14 +63,10 @@ export class CourseBlocks implements BlockTransport {
       if (block !== undefined && hashOf(block) === hash) return block;
       const isLast = round >= MISSING_ROUNDS && server === this.servers.at(-1);
       return isLast ? new Uint8Array(0) : undefined;
-    });
+    }, this.signal);
     await this.limiter.pass(found.length, this.signal);
     // There is no empty block: an empty file has none.
     return found.length === 0 ? undefined : found;
-  }
-
-  close(): void {
-    // The connections belong to the client.
   }
 
   /** The deadline of these calls covers the whole transfer, so it grows until a block gets through a slow link. */

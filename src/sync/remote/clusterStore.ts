@@ -1,13 +1,12 @@
+import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StoredBlocks } from '../../client/api/contents.js';
-import { HttpBlocks } from '../../client/cluster/httpBlocks.js';
+import { HttpBlocks, type StoredBlocks } from '../../client/cluster/httpBlocks.js';
 import { hashListOf } from '../../protocol/hashLists.js';
 import { Batches } from '../../util/batches.js';
 import { codeOf } from '../../util/errors.js';
 import { REVISIONS_LEVEL, CLUSTER_KEY } from '../../protocol/records.js';
 import { parseServerAddress, parseServerAddresses } from '../../client/cluster/addresses.js';
-import { credentialsOf } from '../../client/cluster/credentials.js';
-import { Denials } from '../../client/cluster/denials.js';
+import type { Connection } from '../../client/cluster/connection.js';
 import { discoverServers } from '../../client/cluster/discovery.js';
 import { isEpochMoved } from '../../client/cluster/errors.js';
 import {
@@ -19,7 +18,7 @@ import {
   type ServerInfo,
   SurfStoreClient,
 } from '../../client/index.js';
-import { MemberTracker } from '../../client/cluster/memberTracker.js';
+import { onAbort } from '../../client/cluster/operation.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { type BlockTransport, CourseBlocks, type Limiter } from './blockTransport.js';
 import type { MapCache } from './mapCache.js';
@@ -28,7 +27,7 @@ import { type FileUpdate, type RemoteMap, type Store, type UpdateResult, remoteM
 import { askWhyWaiting } from './waiting.js';
 
 interface ClusterStoreOptions {
-  readonly servers: readonly ServerInfo[];
+  readonly connection: Connection;
   /** Aborted when the deadline passes or the user stops waiting. */
   readonly signal: AbortSignal;
   readonly limiter: Limiter;
@@ -61,8 +60,9 @@ type ListedUpdate = NamedUpdate & { readonly hashList: readonly string[] };
 export class ClusterStore implements Store {
   /** Whether the cluster is known to have a change feed. */
   hasFeed = false;
-  /** Shared by all connections of the store, so that idle ones also learn of new members. */
-  private readonly members: MemberTracker;
+  private readonly ended = new AbortController();
+  private readonly stopListening: () => void;
+  private readonly limits = { deadlineMs: Number.POSITIVE_INFINITY, signal: this.ended.signal };
   private readonly client: SurfStoreClient;
   private readonly keys: KeyValueClient;
   private readonly metadata: MetadataClient;
@@ -84,20 +84,18 @@ export class ClusterStore implements Store {
   );
 
   constructor(private readonly options: ClusterStoreOptions) {
-    this.members = MemberTracker.of(options.servers, credentialsOf());
-    const { servers } = this.members;
-    const settings = { servers, deadlineMs: Number.POSITIVE_INFINITY, forwarding: true };
-    this.client = new SurfStoreClient(settings);
-    this.keys = new KeyValueClient(settings);
-    this.metadata = new MetadataClient(settings);
+    const { connection, signal } = options;
+    this.client = new SurfStoreClient(connection);
+    this.keys = new KeyValueClient(connection);
+    this.metadata = new MetadataClient(connection);
+    setMaxListeners(0, this.ended.signal);
+    this.stopListening = onAbort(signal, () => this.ended.abort(signal.reason));
   }
 
+  /** Ends the calls of this store. The connection stays open. */
   close(): void {
-    this.client.close();
-    this.keys.close();
-    this.metadata.close();
-    this.blocks?.close();
-    this.members.close();
+    this.stopListening();
+    this.ended.abort();
   }
 
   async readMap(): Promise<RemoteMap> {
@@ -131,19 +129,18 @@ export class ClusterStore implements Store {
   }
 
   private async readWhole(): Promise<RemoteMap> {
-    const { signal } = this.options;
-    return remoteMapOf(await this.reportingWaits(() => this.client.getFileInfoMap({ signal })));
+    return remoteMapOf(await this.reportingWaits(() => this.client.getFileInfoMap(this.limits)));
   }
 
   /** Undefined if the cluster has no change feed, or a proxy refuses its path. */
   private async readFeed(): Promise<RemoteMap | undefined> {
-    const { cache, signal } = this.options;
+    const { cache } = this.options;
     if (cache === undefined) return undefined;
     const query = { of: 'files', prefix: cache.prefix } as const;
     const map = await cache
       .read({
         page: (cursor) =>
-          this.reportingWaits(() => this.metadata.getChanges({ ...query, cursor }, { signal })),
+          this.reportingWaits(() => this.metadata.getChanges({ ...query, cursor }, this.limits)),
         whole: () => this.readWhole().catch(undefinedIf(isTooLarge)),
       })
       .catch(undefinedIf((error) => error instanceof ClientError && error.code === 'refused'));
@@ -155,7 +152,7 @@ export class ClusterStore implements Store {
   private async forgotten(): Promise<ForgottenNames | undefined> {
     if (!(await this.supportsRequestIds())) return undefined;
     try {
-      return await this.reportingWaits(() => this.client.getForgotten({ signal: this.options.signal }));
+      return await this.reportingWaits(() => this.client.getForgotten(this.limits));
     } catch (error) {
       if (error instanceof ClientError && error.code === 'refused') return undefined;
       throw error;
@@ -164,14 +161,13 @@ export class ClusterStore implements Store {
 
   async update(update: FileUpdate): Promise<UpdateResult> {
     const { name, version, content, request, epoch } = update;
-    const { signal } = this.options;
     if (!(await this.supportsRequestIds())) return this.updateOnce(update);
     try {
       const hashList = hashListOf(content);
       const isApplied = await this.reportingWaits(
         async () =>
           (await this.updates.add({ request, name, version, hashList, epoch })) ??
-          (await this.client.updateFileNamed(request, name, version, hashList, { signal, epoch })),
+          (await this.client.updateFileNamed(request, name, version, hashList, { ...this.limits, epoch })),
       );
       return isApplied ? 'applied' : 'refused';
     } catch (error) {
@@ -181,40 +177,38 @@ export class ClusterStore implements Store {
 
   async storedBlocks(hashes: readonly string[]): Promise<StoredBlocks> {
     const blocks = await this.transport();
-    return this.reportingWaits(() => blocks.stored(hashes));
+    return this.reportingWaits(() => blocks.stored(hashes, this.ended.signal));
   }
 
   async putBlock(hash: string, block: Uint8Array): Promise<void> {
     const blocks = await this.transport();
-    await this.transfer(() => blocks.put(hash, block));
+    await this.transfer(() => blocks.put(hash, block, this.ended.signal));
   }
 
   async getBlock(hash: string): Promise<Uint8Array | undefined> {
     const blocks = await this.transport();
-    return this.transfer(() => blocks.get(hash));
+    return this.transfer(() => blocks.get(hash, this.ended.signal));
   }
 
   async clusterId(mayName: boolean): Promise<string | undefined> {
     if (!(await this.supportsRequestIds())) return undefined;
-    const { signal, newId } = this.options;
     const read = async (): Promise<string | undefined> => {
-      const list = await this.reportingWaits(() => this.keys.get(CLUSTER_KEY, { signal }));
+      const list = await this.reportingWaits(() => this.keys.get(CLUSTER_KEY, this.limits));
       const first: unknown = Array.isArray(list) ? list[0] : undefined;
       return typeof first === 'string' ? first : undefined;
     };
     const known = await read();
     if (known !== undefined || !mayName) return known;
     // A client that may only read leaves the naming to the first client that may write.
-    await this.reportingWaits(() => this.keys.append(CLUSTER_KEY, newId(), { signal })).catch(
+    await this.reportingWaits(() => this.keys.append(CLUSTER_KEY, this.options.newId(), this.limits)).catch(
       undefinedIf((error) => error instanceof ClientError && error.code === 'denied'),
     );
     return read();
   }
 
   private async updateTogether(updates: readonly ListedUpdate[]): Promise<readonly (boolean | undefined)[]> {
-    const { signal } = this.options;
     try {
-      if (updates.length > 1) return await this.client.updateFilesNamed(updates, { signal });
+      if (updates.length > 1) return await this.client.updateFilesNamed(updates, this.limits);
     } catch (error) {
       if (!(error instanceof ClientError) || error.code === 'aborted') throw error;
       // Sending them one by one shows which is refused, and why. Each has its own request id, so it takes effect once.
@@ -224,12 +218,11 @@ export class ClusterStore implements Store {
 
   /** Other implementations accept no request id, so the outcome of an unanswered update is read from the file map. */
   private async updateOnce({ name, version, content }: FileUpdate): Promise<UpdateResult> {
-    const { signal } = this.options;
     for (let attempt = 1; ; attempt += 1) {
       try {
         const hashes = hashListOf(content);
         const isApplied = await this.reportingWaits(() =>
-          this.client.updateFile(name, version, hashes, { signal }),
+          this.client.updateFile(name, version, hashes, this.limits),
         );
         return isApplied ? 'applied' : 'refused';
       } catch (error) {
@@ -244,64 +237,56 @@ export class ClusterStore implements Store {
   }
 
   private async supportsRequestIds(): Promise<boolean> {
-    this.hasRequestIds ??= await this.reportingWaits(() =>
-      this.firstAnswer(async (id, limits) => {
-        const { clusterLevel = 0 } = await this.client.status(id, limits);
-        this.hasFeed = clusterLevel >= REVISIONS_LEVEL;
-      }),
-    );
+    this.hasRequestIds ??= await this.reportingWaits(() => this.askForStatus());
     return this.hasRequestIds;
   }
 
   private async transport(): Promise<BlockTransport> {
     if (this.blocks instanceof HttpBlocks && this.transfers === 0) await this.blocks.preferReady();
     if (this.blocks !== undefined) return this.blocks;
-    const { signal, limiter } = this.options;
-    const { servers } = this.members;
-    const http = new HttpBlocks(servers, signal, limiter);
+    const { connection, limiter } = this.options;
+    const { signal } = this.ended;
+    const http = new HttpBlocks(connection, limiter);
+    const chooseServer = async (): Promise<undefined> => {
+      if (this.hasRequestIds !== false) await http.preferReady();
+    };
     const isOffered = await this.reportingWaits(async () => {
-      for (;;) {
-        if (this.hasRequestIds !== false) await http.preferReady();
-        const answer = await http.isOffered();
-        if (answer !== undefined) return answer;
-        this.members.suspect();
-        await sleep(STATUS_MS, undefined, { signal });
-      }
-    }).catch((error: unknown) => {
-      http.close();
-      throw error;
+      await chooseServer();
+      return http.isOffered(signal, () => sleep(STATUS_MS, undefined, { signal }).then(chooseServer));
     });
-    this.blocks ??= isOffered ? http : new CourseBlocks(this.client, servers, signal, limiter);
-    if (this.blocks !== http) http.close();
+    this.blocks ??= isOffered ? http : new CourseBlocks(this.client, connection.servers, signal, limiter);
     return this.blocks;
   }
 
-  /** Whether the first server that responds at all supports this call. */
-  private async firstAnswer(
-    ask: (id: number, limits: { deadlineMs: number; signal: AbortSignal }) => Promise<unknown>,
-  ): Promise<boolean> {
-    const { signal } = this.options;
-    const { servers } = this.members;
-    for (;;) {
-      const startedAt = performance.now();
-      const denials = new Denials(servers.length);
-      for (const { id } of [...servers]) {
+  /** Whether the first server that responds at all has a status, as only those of this implementation do. */
+  private askForStatus(): Promise<boolean> {
+    const { connection } = this.options;
+    const { signal } = this.ended;
+    let startedAt = performance.now();
+    return connection.rotation().until(
+      async ({ id }, { denials }) => {
         try {
-          await ask(id, { deadlineMs: this.statusMs, signal });
+          const { clusterLevel = 0 } = await this.client.status(id, { deadlineMs: this.statusMs, signal });
+          this.hasFeed = clusterLevel >= REVISIONS_LEVEL;
           return true;
         } catch (error) {
           if (error instanceof TypeError) return false;
           if (!(error instanceof ClientError) || error.code === 'aborted') throw error;
           // A server that has just been removed from the list is refused too.
-          if (error.code === 'refused' && servers.some((server) => server.id === id)) return false;
+          if (error.code === 'refused' && connection.servers.some((server) => server.id === id)) return false;
           if (error.code === 'denied') denials.add(error);
+          return undefined;
         }
-      }
-      denials.check();
-      this.members.suspect();
-      if (performance.now() - startedAt > this.statusMs / 2) this.statusMs = doubled(this.statusMs);
-      await sleep(STATUS_MS, undefined, { signal });
-    }
+      },
+      signal,
+      async () => {
+        if (performance.now() - startedAt > this.statusMs / 2)
+          this.statusMs = Math.min(2 * this.statusMs, STATUS_MAX_MS);
+        await sleep(STATUS_MS, undefined, { signal });
+        startedAt = performance.now();
+        return undefined;
+      },
+    );
   }
 
   private async transfer<T>(action: () => Promise<T>): Promise<T> {
@@ -350,7 +335,7 @@ export class ClusterStore implements Store {
   /** Undefined when there is a leader and blocks are available: then the cluster is merely slow. */
   private async reasonToWait(): Promise<string | undefined> {
     const deadlineMs = this.transfers > 0 ? STATUS_MAX_MS : this.statusMs;
-    return (await askWhyWaiting(this.client, [...this.members.servers], deadlineMs)) ?? this.blocks?.trouble;
+    return (await askWhyWaiting(this.client, [...this.options.connection.servers], deadlineMs)) ?? this.blocks?.trouble;
   }
 }
 
@@ -367,10 +352,6 @@ function undefinedIf(isExpected: (error: unknown) => boolean): (error: unknown) 
     if (!isExpected(error)) throw error;
     return undefined;
   };
-}
-
-function doubled(statusMs: number): number {
-  return Math.min(2 * statusMs, STATUS_MAX_MS);
 }
 
 /** The result of an update that was definitely not applied, and would be refused again. Rethrows any other error. */

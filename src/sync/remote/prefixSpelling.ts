@@ -1,5 +1,6 @@
 // Finds the store's spelling of a prefix that was typed in another letter case or Unicode form.
-import { ClientError, MetadataClient, type ServerInfo } from '../../client/index.js';
+import type { Connection } from '../../client/cluster/connection.js';
+import { ClientError, MetadataClient } from '../../client/index.js';
 import { contentIn } from '../../protocol/hashLists.js';
 import type { Store } from './store.js';
 
@@ -44,10 +45,10 @@ export async function otherSpellingInMap(prefix: string, store: Store): Promise<
 /** The result is only a warning, so a failed call does not fail the sync. */
 export async function otherSpellingInFeed(
   prefix: string,
-  servers: readonly ServerInfo[],
+  connection: Connection,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const client = new MetadataClient({ servers });
+  const client = new MetadataClient(connection);
   try {
     return await otherSpellingOf(prefix, async (start, limit) => {
       const { records } = await client.getChanges({ of: 'files', prefix: start, limit }, { signal });
@@ -58,7 +59,5 @@ export async function otherSpellingInFeed(
   } catch (error) {
     if (error instanceof ClientError) return undefined;
     throw error;
-  } finally {
-    client.close();
   }
 }

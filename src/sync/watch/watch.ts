@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { credentialsOf } from '../../client/cluster/credentials.js';
+import type { Connection } from '../../client/cluster/connection.js';
 import { isServerErrorStatus } from '../../client/cluster/failures.js';
-import { MetadataClient, type ServerInfo } from '../../client/index.js';
-import { MemberTracker } from '../../client/cluster/memberTracker.js';
-import { HttpClient, HttpError } from '../../wire/http/client.js';
-import { membersOf, questionTo, requestWithIdleTimeout } from '../../wire/http/idleTimeoutRequest.js';
+import { MetadataClient } from '../../client/index.js';
+import { HttpError } from '../../wire/http/client.js';
+import { membersOf, questionTo } from '../../wire/http/idleTimeoutRequest.js';
+import type { HttpResponse } from '../../wire/http/message.js';
 import type { MapCache } from '../remote/mapCache.js';
 
 /** When a watched folder is synced again; times in milliseconds. */
@@ -97,35 +97,27 @@ const FEED_WAIT_MS = 30_000;
  * the change feed from where a sync has last read it, and polls `/changes` while no sync has left a usable cursor.
  */
 export async function watchStore(
-  given: readonly ServerInfo[],
+  connection: Connection,
   onChanged: () => void,
   signal: AbortSignal,
   cache?: Pick<MapCache, 'prefix' | 'lastRead'>,
 ): Promise<void> {
   const isOver = (): boolean => signal.aborted;
-  if (isOver()) return;
-  const credentials = credentialsOf();
-  const members = MemberTracker.of(given, credentials);
-  const { servers, onResponse } = members;
-  const client = new HttpClient({ credentials, onResponse });
-  const close = (): void => {
-    client.close();
-    members.close();
-  };
-  signal.addEventListener('abort', close, { once: true });
+  const rotation = connection.rotation();
   let since = 0;
   let followed: string | undefined;
-  for (let at = 0; !isOver();) {
+  while (!isOver()) {
     if (cache?.lastRead !== undefined && cache.lastRead !== followed) {
       followed = cache.lastRead;
-      await followFeed(servers, { prefix: cache.prefix, cursor: followed }, onChanged, signal);
+      await followFeed(connection, { prefix: cache.prefix, cursor: followed }, onChanged, signal);
       // A refusal may hide changes, and only a sync can get a new cursor.
       if (isOver()) return;
       onChanged();
     }
-    const server = servers[at % servers.length];
+    const server = rotation.preferred;
     if (server === undefined) return;
-    const news = await askForChanges(client, server, since);
+    const question = questionTo(server, `/changes?since=${since}`);
+    const news = readNews(await connection.pool.request(question, { silenceMs: QUESTION_MS, signal }));
     if (isOver()) return;
     if (typeof news === 'object') {
       since = news.index;
@@ -134,8 +126,7 @@ export async function watchStore(
       await sleep(PAUSE_MS, undefined, { signal }).catch(() => undefined);
       continue;
     }
-    at += 1;
-    members.suspect();
+    rotation.skip();
     // A token that is limited to a prefix may not poll `/changes`, so the pause ends as soon as there is a cursor.
     for (let leftMs = news === 'silent' ? PAUSE_MS : POLL_MS; leftMs > 0; leftMs -= PAUSE_MS) {
       await sleep(PAUSE_MS, undefined, { signal }).catch(() => undefined);
@@ -147,17 +138,18 @@ export async function watchStore(
 
 /** Calls back after each page with changes. Returns when the signal is aborted, or the servers refuse the call. */
 async function followFeed(
-  servers: readonly ServerInfo[],
+  connection: Connection,
   { prefix, cursor }: { readonly prefix: string; readonly cursor: string },
   onChanged: () => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const client = new MetadataClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
+  const client = new MetadataClient(connection);
+  const limits = { deadlineMs: Number.POSITIVE_INFINITY, signal };
   // The sync may have read changes after it had made its last plan.
   onChanged();
   try {
     for (;;) {
-      const page = await client.getChanges({ of: 'files', prefix, cursor, waitMs: FEED_WAIT_MS }, { signal });
+      const page = await client.getChanges({ of: 'files', prefix, cursor, waitMs: FEED_WAIT_MS }, limits);
       ({ cursor } = page);
       if (page.records.length === 0) continue;
       onChanged();
@@ -165,19 +157,13 @@ async function followFeed(
     }
   } catch {
     // The next sync meets the same error, and reports it.
-  } finally {
-    client.close();
   }
 }
 
 /** `silent`: the server does not answer, or cannot right now; `unknown`: it does not support or permit this request. */
-async function askForChanges(
-  client: HttpClient,
-  server: ServerInfo,
-  since: number,
-): Promise<{ readonly index: number; readonly changed: boolean } | 'silent' | 'unknown'> {
-  const question = questionTo(server, `/changes?since=${since}`);
-  const answer = await requestWithIdleTimeout(client, question, { silenceMs: QUESTION_MS });
+function readNews(
+  answer: HttpResponse | HttpError,
+): { readonly index: number; readonly changed: boolean } | 'silent' | 'unknown' {
   if (answer instanceof HttpError || (isServerErrorStatus(answer.status) && answer.status !== 501)) return 'silent';
   const { index, changed } = membersOf(answer);
   return typeof index === 'number' && typeof changed === 'boolean' ? { index, changed } : 'unknown';

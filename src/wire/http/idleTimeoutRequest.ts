@@ -5,7 +5,7 @@ import { HttpError, type HttpClient, type HttpRequest } from './client.js';
 import type { HttpResponse } from './message.js';
 
 /** The limits of a request with an idle timeout: it may take any time, as long as the server shows signs of life. */
-interface IdleTimeout extends SilenceLimit {
+export interface IdleTimeout extends SilenceLimit {
   readonly signal?: AbortSignal;
 }
 

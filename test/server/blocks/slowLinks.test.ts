@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { buffer } from 'node:stream/consumers';
 import { mock } from 'node:test';
 import { expect } from 'chai';
+import { Connection } from '../../../src/client/cluster/connection.js';
 import { HttpBlocks, StoreRefusal } from '../../../src/client/cluster/httpBlocks.js';
 import { HttpBlockPeer } from '../../../src/server/peers/blockPeer.js';
 import { closePeerClients, peerClient } from '../../support/peerClients.js';
@@ -95,31 +96,35 @@ describe('blocks over slow links and through proxies', () => {
     await closeServers();
   });
 
+  function connectTo(servers: readonly ServerInfo[]): Connection {
+    const connection = new Connection({ servers });
+    closing.push(connection);
+    return connection;
+  }
+
   function syncWith(servers: readonly ServerInfo[], silenceMs?: number): HttpBlocks {
     const limiter = new Limiter(undefined, Date.now, () => Promise.resolve());
-    const blocks = new HttpBlocks(servers, ended.signal, limiter, silenceMs);
-    closing.push(blocks);
-    return blocks;
+    return new HttpBlocks(connectTo(servers), limiter, silenceMs);
   }
 
   it('are sent once by sync, however long the server that is alive takes to get them', async () => {
     const methods: string[] = [];
     const server = await serve(slowly(methods, (response) => response.writeHead(201).end()));
-    await syncWith([server], SILENCE_MS).put(hash, large);
+    await syncWith([server], SILENCE_MS).put(hash, large, ended.signal);
     expect(methods).to.deep.equal(['PUT']);
   });
 
   it('are asked for once by sync, however long the server takes to get them from another one', async () => {
     const methods: string[] = [];
     const server = await serve(slowly(methods, (response) => response.end(large)));
-    expect(await syncWith([server], SILENCE_MS).get(hash)).to.deep.equal(large);
+    expect(await syncWith([server], SILENCE_MS).get(hash, ended.signal)).to.deep.equal(large);
     expect(methods).to.deep.equal(['GET']);
   });
 
   it('go to the next server when one answers nothing at all', async () => {
     let stored = 0;
     const next = await serve((_request, response) => response.writeHead(201).end(`${++stored}`), 1);
-    await syncWith([await serve(() => undefined), next], SILENCE_MS).put(hash, large);
+    await syncWith([await serve(() => undefined), next], SILENCE_MS).put(hash, large, ended.signal);
     expect(stored).to.be.at.least(1);
   });
 
@@ -139,7 +144,7 @@ describe('blocks over slow links and through proxies', () => {
       setImmediate(() => response.writeHead(201).end(`${--open}`));
     });
     const blocks = syncWith([server]);
-    await Promise.all(Array.from({ length: 8 }, () => blocks.put(hash, large)));
+    await Promise.all(Array.from({ length: 8 }, () => blocks.put(hash, large, ended.signal)));
     expect(atOnce).to.deep.equal(Array(8).fill(1));
     expect(troubles[0]).to.equal(`127.0.0.1:${server.port}: It took too long`);
   });
@@ -151,7 +156,7 @@ describe('blocks over slow links and through proxies', () => {
       response.writeHead(troubles.push(blocks.trouble) === 1 ? 503 : 201).end();
     }, 1);
     const blocks = syncWith([removed, next]);
-    await blocks.put(hash, large);
+    await blocks.put(hash, large, ended.signal);
     expect(troubles).to.deep.equal([undefined, `127.0.0.1:${removed.port}: Stop this process`]);
   });
 
@@ -159,7 +164,7 @@ describe('blocks over slow links and through proxies', () => {
     const server = await serve((_request, response) =>
       response.writeHead(404).end('<title>Not Found</title>'),
     );
-    const error = await rejection(syncWith([server]).put(hash, large));
+    const error = await rejection(syncWith([server]).put(hash, large, ended.signal));
     expect(error).to.be.instanceOf(StoreRefusal);
     expect((error as Error).message).to.contain('status 404 with the web page "Not Found"');
   });
@@ -173,9 +178,9 @@ describe('blocks over slow links and through proxies', () => {
     }, 1);
     const blocks = syncWith([login, real]);
     const small = ['kelp', 'eel'].map((text) => Buffer.from(text));
-    await Promise.all(small.map((block) => blocks.put(keyOf(block), block)));
+    await Promise.all(small.map((block) => blocks.put(keyOf(block), block, ended.signal)));
     expect(urls).to.have.members(small.map((block) => `/blocks/${keyOf(block)}`));
-    expect(await syncWith([login, real]).stored([hash])).to.deep.equal({ stored: new Set(), epoch: 3 });
+    expect(await syncWith([login, real]).stored([hash], ended.signal)).to.deep.equal({ stored: new Set(), epoch: 3 });
   });
 
   it('reach another server however long they take, more of them than there are connections', async () => {
@@ -206,7 +211,7 @@ describe('blocks over slow links and through proxies', () => {
     const servers = await findServers(`127.0.0.1:${port}`, [], ended.signal, () => undefined);
     expect(servers).to.deep.equal([{ id: 0, host: '127.0.0.1', port }]);
     let changes = 0;
-    const watching = watchStore(servers, () => (changes += 1), ended.signal);
+    const watching = watchStore(connectTo(servers), () => (changes += 1), ended.signal);
     await until(() => changes > 0);
     ended.abort();
     await watching;

@@ -1,44 +1,45 @@
-import { performance, setTimeout } from '../../util/realTime.js';
-import { HttpClient } from '../../wire/http/client.js';
+import { performance } from '../../util/realTime.js';
 import { addressOf } from '../../wire/net/connections.js';
-import type { Credentials } from '../../wire/net/credentials.js';
-import { ClientSessions, type NumberedCall } from '../../protocol/clientSessions.js';
+import type { ClientSessions, NumberedCall } from '../../protocol/clientSessions.js';
 import type { FailureOutcome } from '../../protocol/errors.js';
 import type { RequestId } from '../../protocol/command.js';
-import { FORWARD_HEADER } from '../../protocol/members.js';
-import { Denials } from './denials.js';
 import { ClientError } from './errors.js';
-import { type Attempt, type Carrier, type Failure, serviceFailure } from './failures.js';
+import { type Attempt, type AttemptLimits, type Failure, serviceFailure } from './failures.js';
 import { LeaderFinder, type ServerInfo } from './leaderFinder.js';
 import { LeaderWatch } from './leaderWatch.js';
-import {
-  ClientOperation,
-  DEFAULT_BACKOFF,
-  DEFAULT_DEADLINE_MS,
-  type Effect,
-  type OperationDefaults,
-  type OperationOptions,
-  Semaphore,
-} from './operation.js';
-import type { ResolvedOptions } from './options.js';
-import { ServerList } from './serverList.js';
+import { type ClientOperation, type OperationOptions, Semaphore } from './operation.js';
+import type { Operations } from './operations.js';
+import type { ConnectionPool } from './pool.js';
+import { tryInRounds } from './rounds.js';
+import type { ServerList } from './serverList.js';
 
 /** More concurrent operations would only wait for each other, each on its own connection. */
 const OPERATIONS_AT_ONCE = 256;
 
-/** How long a closed client keeps its connections in order to undo writes. */
-const UNDO_AFTER_CLOSE_MS = 3_000;
-
-/** How long a client lets followers forward its calls before it looks for the leader again. */
-const FORWARDING_MS = 60_000;
-
 type CallFor<Call> = (request: RequestId | undefined) => Call;
 
-/** How a client opens a session for its writes. */
-interface SessionOpening<Call, Answer> {
-  readonly call: Call;
-  /** The id in the answer. @throws TypeError when there is none */
-  readonly idIn: (answer: Answer) => string;
+/** How one kind of calls is sent. Each attempt ends in an answer or in a classified failure. */
+export interface Protocol<Call, Answer> {
+  /** @throws TypeError when the server's answer does not belong to this service */
+  attempt(
+    pool: ConnectionPool,
+    server: ServerInfo,
+    call: Call,
+    limits: AttemptLimits,
+  ): Promise<Attempt<Answer>>;
+  readonly openSession: Call;
+  /** The id in the answer to `openSession`. @throws TypeError when there is none */
+  sessionIdIn(answer: Answer): string;
+}
+
+/** What the callers of one connection share. */
+interface CallerParts {
+  readonly pool: ConnectionPool;
+  readonly list: ServerList;
+  readonly sessions: ClientSessions;
+  readonly operations: Operations;
+  /** How long a server may take to begin its answer. */
+  readonly attemptMs: number;
 }
 
 /**
@@ -46,57 +47,33 @@ interface SessionOpening<Call, Answer> {
  * or its deadline passes. Reads can safely be sent twice, and so can writes, because all attempts of a write carry the
  * same request id.
  */
-export class ClusterCaller<Call, Answer> {
-  readonly servers: readonly ServerInfo[];
-  readonly http: HttpClient;
-  private readonly carrier: Carrier<Call, Answer>;
+export class Caller<Call, Answer> {
+  private readonly servers: readonly ServerInfo[];
   private readonly list: ServerList;
+  private readonly operations: Operations;
+  /** Each protocol has its own, because any server answers the calls that use revisions. */
   private readonly finder: LeaderFinder;
   private readonly watch: LeaderWatch;
-  private readonly sessions = new ClientSessions();
   /** Whether the servers offer sessions, as far as is known; other implementations may not. */
   private areSessionsOffered = true;
-  private readonly defaults: OperationDefaults;
-  private readonly attemptMs: number;
-  private readonly operations = new Set<ClientOperation>();
   private readonly semaphore = new Semaphore(OPERATIONS_AT_ONCE);
   /** A renewal that waited behind the client's other calls could lose its lock or lease. */
   private readonly renewalSemaphore = new Semaphore(OPERATIONS_AT_ONCE);
-  /** The calls of `writeOrUndo` and `cleanUp` that are running or being undone. */
-  private readonly undoable = new Set<Promise<unknown>>();
-  private readonly disconnected = new AbortController();
-  private isClosed = false;
-  private readonly mayForward: boolean;
-  private forwardsUntil = 0;
 
   constructor(
-    options: ResolvedOptions,
-    carrierOver: (http: HttpClient) => Carrier<Call, Answer>,
-    private readonly opening: SessionOpening<Call, Answer>,
-    credentials?: Credentials,
+    private readonly parts: CallerParts,
+    private readonly protocol: Protocol<Call, Answer>,
   ) {
-    this.list = new ServerList(options, credentials);
+    this.list = parts.list;
+    this.operations = parts.operations;
     this.servers = this.list.servers;
     this.finder = new LeaderFinder(this.servers);
-    this.mayForward = options.forwarding === true;
-    this.http = new HttpClient({
-      credentials,
-      onResponse: this.list.members.onResponse,
-      headers: () => (performance.now() < this.forwardsUntil ? { [FORWARD_HEADER]: '1' } : undefined),
-    });
-    this.carrier = carrierOver(this.http);
-    this.watch = new LeaderWatch(this.servers, this.http);
-    this.defaults = {
-      deadlineMs: options.deadlineMs ?? DEFAULT_DEADLINE_MS,
-      backoff: { ...DEFAULT_BACKOFF, ...options.backoff },
-      servers: this.servers,
-    };
-    this.attemptMs = options.attemptMs ?? 3_000;
+    this.watch = new LeaderWatch(this.servers, parts.pool);
   }
 
   /** The leader's answer to a call that changes nothing. @throws ClientError */
   read(call: Call, options: OperationOptions): Promise<Answer> {
-    return this.operate('read', options, (operation) =>
+    return this.operations.run('read', options, (operation) =>
       this.withPermit(operation, (server) => this.attempt(server, call, operation)),
     );
   }
@@ -110,12 +87,12 @@ export class ClusterCaller<Call, Answer> {
    */
   poll(callFor: (waitMs: number) => Call, waitMs: number, options: OperationOptions): Promise<Answer> {
     const endsAt = performance.now() + waitMs;
-    const deadlineMs = (options.deadlineMs ?? this.defaults.deadlineMs) + waitMs;
-    return this.operate('read', { ...options, deadlineMs }, (operation) =>
+    const deadlineMs = (options.deadlineMs ?? this.operations.deadlineMs) + waitMs;
+    return this.operations.run('read', { ...options, deadlineMs }, (operation) =>
       this.tryServers(operation, (server) => {
         const call = callFor(Math.max(0, Math.round(endsAt - performance.now())));
-        const limits = { timeoutMs: operation.remainingMs(), headMs: this.attemptMs };
-        return this.carrier.attempt(server, call, { ...limits, signal: operation.signal });
+        const limits = { timeoutMs: operation.remainingMs(), headMs: this.parts.attemptMs };
+        return this.protocol.attempt(this.parts.pool, server, call, { ...limits, signal: operation.signal });
       }),
     );
   }
@@ -127,8 +104,8 @@ export class ClusterCaller<Call, Answer> {
    *   is then never resent once it may have been applied
    * @throws ClientError
    */
-  write(callFor: (request: RequestId | undefined) => Call, options: OperationOptions): Promise<Answer> {
-    return this.operate('write', options, (operation) =>
+  write(callFor: CallFor<Call>, options: OperationOptions): Promise<Answer> {
+    return this.operations.run('write', options, (operation) =>
       this.admit(operation, () => this.numbered(callFor, operation)),
     );
   }
@@ -147,47 +124,28 @@ export class ClusterCaller<Call, Answer> {
   ): { readonly answer: Promise<Answer>; readonly settled: Promise<unknown> } {
     let write: NumberedWrite | undefined;
     const send = (operation: ClientOperation): Promise<Answer> => {
-      const numbered = (write ??= new NumberedWrite(this.sessions));
+      const numbered = (write ??= new NumberedWrite(this.parts.sessions));
       return this.tryServers(operation, (server) => this.attemptWrite(server, callFor, numbered, operation));
     };
     const undo = async (error: unknown): Promise<void> => {
       if (!(error instanceof ClientError) || error.outcome !== 'unknown') return;
-      const limits = { deadlineMs: DEFAULT_DEADLINE_MS, signal: this.disconnected.signal };
-      const operation = new ClientOperation('write', limits, this.defaults);
-      try {
+      await this.operations.runInBackground(async (operation) => {
         const undoing = undoFor(await send(operation));
         if (undoing !== undefined) await this.numbered(undoing, operation);
-      } catch {
-        // The caller has been told that the outcome is unknown.
-      }
-      operation.end();
+      });
     };
-    const answer = this.operate('write', options, (operation) =>
+    const answer = this.operations.run('write', options, (operation) =>
       this.admit(operation, () => send(operation)),
     );
-    const end = (): void => {
-      write?.end('unknown');
-      this.undoable.delete(settled);
-    };
-    const settled: Promise<unknown> = answer.then(end, (error: unknown) => undo(error).then(end));
-    this.undoable.add(settled);
-    return { answer, settled };
+    const settled = answer.catch(undo).then(() => write?.end('unknown'));
+    return { answer, settled: this.operations.delayClosing(settled) };
   }
 
   /** Sends a write that is safe to repeat, even if the client is closed meanwhile. Never rejects. */
   cleanUp(call: Call): Promise<void> {
-    const limits = { deadlineMs: DEFAULT_DEADLINE_MS, signal: this.disconnected.signal };
-    const operation = new ClientOperation('write', limits, this.defaults);
-    const end = (): void => {
-      operation.end();
-      this.undoable.delete(settled);
-    };
-    const settled = this.withPermit(operation, (server) => this.attempt(server, call, operation)).then(
-      end,
-      end,
-    );
-    this.undoable.add(settled);
-    return settled;
+    const send = (operation: ClientOperation): Promise<Answer> =>
+      this.withPermit(operation, (server) => this.attempt(server, call, operation));
+    return this.operations.delayClosing(this.operations.runInBackground(send));
   }
 
   /**
@@ -196,7 +154,7 @@ export class ClusterCaller<Call, Answer> {
    * @throws ClientError
    */
   writeNamed(call: Call, options: OperationOptions): Promise<Answer> {
-    return this.operate('write', options, (operation) =>
+    return this.operations.run('write', options, (operation) =>
       this.withPermit(operation, (server) => this.attempt(server, call, operation)),
     );
   }
@@ -207,7 +165,7 @@ export class ClusterCaller<Call, Answer> {
     isLeaders: (answer: Answer) => boolean,
     options: OperationOptions,
   ): Promise<ServerInfo> {
-    return this.operate('read', options, (operation) =>
+    return this.operations.run('read', options, (operation) =>
       this.tryServers(operation, async (server) => {
         const attempt = await this.attempt(server, call, operation);
         if ('value' in attempt && isLeaders(attempt.value)) return { value: server };
@@ -227,7 +185,7 @@ export class ClusterCaller<Call, Answer> {
 
   /** The leader's answer to a call that every server answers. @throws ClientError */
   readAtLeader(call: Call, leaderIn: (answer: Answer) => number, options: OperationOptions): Promise<Answer> {
-    return this.operate('read', options, (operation) =>
+    return this.operations.run('read', options, (operation) =>
       this.tryServers(operation, async (server) => {
         const attempt = await this.attempt(server, call, operation);
         if ('failure' in attempt) return attempt;
@@ -240,7 +198,7 @@ export class ClusterCaller<Call, Answer> {
 
   /** The answer of one server, which is asked once. @throws ClientError */
   askServer(id: number, call: Call, options: OperationOptions): Promise<Answer> {
-    return this.operate('write', options, async (operation) => {
+    return this.operations.run('write', options, async (operation) => {
       const isWanted = (candidate: ServerInfo): boolean => candidate.id === id;
       if (!this.servers.some(isWanted)) await operation.within(this.list.members.refresh());
       const server = this.servers.find(isWanted);
@@ -250,53 +208,15 @@ export class ClusterCaller<Call, Answer> {
     });
   }
 
-  /** Ends all running and future operations with `aborted`, and closes the connections. */
-  close(): void {
-    if (this.isClosed) return;
-    this.isClosed = true;
-    for (const operation of this.operations) operation.abort();
-    if (this.undoable.size === 0) this.disconnect();
-    else {
-      setTimeout(() => this.disconnected.abort(), UNDO_AFTER_CLOSE_MS).unref();
-      void Promise.all(this.undoable).then(() => this.disconnect());
-    }
-  }
-
-  private disconnect(): void {
-    this.disconnected.abort();
-    this.watch.close();
-    this.list.close();
-    this.carrier.close();
-  }
-
-  /** Runs one operation from its start to its end. */
-  async operate<T>(
-    effect: Effect,
-    options: OperationOptions,
-    action: (operation: ClientOperation) => Promise<T>,
-  ): Promise<T> {
-    const operation = new ClientOperation(effect, options, this.defaults);
-    if (this.isClosed) operation.abort();
-    this.operations.add(operation);
-    try {
-      operation.checkAborted();
-      if (!this.list.isKnown) await this.list.discover(operation);
-      return await action(operation);
-    } finally {
-      this.operations.delete(operation);
-      operation.end();
-    }
-  }
-
   /**
    * Takes a sequence number only after the write has acquired the semaphore: a session may be idle by then, which saves
    * opening a new one.
    */
   private async numbered(
-    callFor: (request: RequestId | undefined) => Call,
+    callFor: CallFor<Call>,
     operation: ClientOperation,
   ): Promise<Answer> {
-    const write = new NumberedWrite(this.sessions);
+    const write = new NumberedWrite(this.parts.sessions);
     // An unrecognized error leaves the outcome unknown.
     let outcome: ClientError['outcome'] = 'unknown';
     try {
@@ -327,41 +247,35 @@ export class ClusterCaller<Call, Answer> {
     operation: ClientOperation,
     attemptAt: (server: ServerInfo) => Promise<Attempt<T>>,
   ): Promise<T> {
-    let failures: Map<number, Failure> | undefined;
-    for (;;) {
-      let denials: Denials | undefined;
-      for (const server of this.finder.round()) {
+    const { list, finder } = this;
+    const failures = new Map<number, Failure>();
+    const { value } = await tryInRounds<{ readonly value: T }>(
+      finder,
+      async (server, { denials }) => {
         const attempt = await attemptAt(server);
-        if ('value' in attempt) {
-          this.finder.presume(server.id);
-          return attempt.value;
-        }
-        this.noteLeader(server, attempt.failure);
-        operation.noteFailure(attempt.failure, server.id);
-        (failures ??= new Map()).set(server.id, attempt.failure);
-        if (this.list.isLastResort(server, failures)) this.http.closeLastUsed(server);
-        if (attempt.failure.isDenial === true)
-          (denials ??= new Denials(this.servers.length)).add(attempt.failure.error);
-      }
-      denials?.check(operation.outcome);
-      // A server of an earlier release lacks the call, and no other server has answered it.
-      for (const failure of failures?.values() ?? [])
-        if (failure.kind === 'levelTooLow') throw operation.refused(failure);
-      if (failures !== undefined) this.list.followLeader(failures);
-      if (failures !== undefined && this.mayForward) this.considerForwarding(failures);
-      await operation.pause();
-    }
-  }
-
-  /** Turns to a follower if the leader that it names has not answered, or has no known address. */
-  private considerForwarding(failures: ReadonlyMap<number, Failure>): void {
-    for (const [id, { kind, leader }] of failures) {
-      if (kind !== 'notLeader' || leader === undefined) continue;
-      // Behind a load balancer, the leader's id may stand for the same address.
-      if (leader !== id && failures.get(leader)?.kind !== undefined) continue;
-      this.forwardsUntil = performance.now() + FORWARDING_MS;
-      this.finder.presume(id);
-    }
+        if ('value' in attempt) return attempt;
+        const { failure } = attempt;
+        finder.forgetLeader(server.id);
+        if (failure.leader !== undefined) finder.prefer(failure.leader);
+        operation.noteFailure(failure, server.id);
+        failures.set(server.id, failure);
+        if (list.isLastResort(server, failures)) this.parts.pool.closeLastUsed(server);
+        if (failure.isDenial === true) denials.add(failure.error);
+        return undefined;
+      },
+      async ({ denials }) => {
+        denials.check(operation.outcome);
+        // A server of an earlier release lacks the call, and no other server has answered it.
+        for (const failure of failures.values())
+          if (failure.kind === 'levelTooLow') throw operation.refused(failure);
+        list.followLeader(failures);
+        const follower = list.considerForwarding(failures);
+        if (follower !== undefined) finder.prefer(follower);
+        await operation.pause();
+        return undefined;
+      },
+    );
+    return value;
   }
 
   private async tryServer(server: ServerInfo, call: Call, operation: ClientOperation): Promise<Answer> {
@@ -382,7 +296,7 @@ export class ClusterCaller<Call, Answer> {
    */
   private async attemptWrite(
     server: ServerInfo,
-    callFor: (request: RequestId | undefined) => Call,
+    callFor: CallFor<Call>,
     write: NumberedWrite,
     operation: ClientOperation,
   ): Promise<Attempt<Answer>> {
@@ -406,8 +320,8 @@ export class ClusterCaller<Call, Answer> {
    */
   private async openSession(server: ServerInfo, operation: ClientOperation): Promise<Attempt<string | null>> {
     if (!this.areSessionsOffered) return { value: null };
-    const attempt = await this.attempt(server, this.opening.call, operation);
-    if ('value' in attempt) return { value: this.opening.idIn(attempt.value) };
+    const attempt = await this.attempt(server, this.protocol.openSession, operation);
+    if ('value' in attempt) return { value: this.protocol.sessionIdIn(attempt.value) };
     const { failure } = attempt;
     const isRefusal = failure.remedy === 'none' && failure.outcome === 'notDone';
     if (!isRefusal) return { failure: { ...failure, outcome: 'notDone' } };
@@ -432,18 +346,13 @@ export class ClusterCaller<Call, Answer> {
     server: ServerInfo,
     call: Call,
     operation: ClientOperation,
-    attemptMs = this.attemptMs,
+    attemptMs = this.parts.attemptMs,
   ): Promise<Attempt<Answer>> {
     const timeoutMs = operation.remainingMs();
     const headMs = Math.min(attemptMs, timeoutMs);
-    const attempt = this.carrier.attempt(server, call, { timeoutMs, headMs, signal: operation.signal });
+    const attempt = this.protocol.attempt(this.parts.pool, server, call, { timeoutMs, headMs, signal: operation.signal });
     // An attempt without a time limit is the only attempt, so it must not be abandoned.
     return Number.isFinite(attemptMs) ? this.watch.over(server, attempt) : attempt;
-  }
-
-  private noteLeader(server: ServerInfo, { leader }: Failure): void {
-    this.finder.forgetLeader(server.id);
-    if (leader !== undefined) this.finder.presume(leader);
   }
 }
 

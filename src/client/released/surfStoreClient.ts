@@ -1,34 +1,13 @@
-import type { RequestId, JsonValue, KeyPage } from '../../protocol/command.js';
+import type { RequestId } from '../../protocol/command.js';
 import type { ClusterMembers } from '../../protocol/members.js';
-import type { KeyStep, TransactionOutcome } from '../../protocol/records.js';
-import { PrebuiltXml, serializeValue, type ParsedValue, type XmlRpcValue } from '../../wire/xmlrpc/index.js';
-import { cancellable } from '../api/cancellation.js';
-import { ClusterCaller } from '../cluster/clusterCaller.js';
-import {
-  resolveOptions,
-  type ClientSettings,
-  type ClusterLocation,
-  type SurfStoreClientOptions,
-} from '../cluster/options.js';
-import {
-  Connections,
-  keyConnections,
-  pageIn,
-  sessionIdIn,
-  transactionCall,
-  type RecordCall,
-  type RpcCall,
-  type KeyValueMessage,
-  type MessageAnswer,
-} from '../cluster/connections.js';
-import { credentialsOf } from '../cluster/credentials.js';
-import { abortError, conflict, revisionMismatch } from '../cluster/errors.js';
-import { LIMITS, warnInMethods, warnOfOptions, warnOnce } from '../cluster/ignoredArguments.js';
-import { CALLER } from '../cluster/internals.js';
+import { PrebuiltXml, serializeValue, type XmlRpcValue } from '../../wire/xmlrpc/index.js';
+import { Connection } from '../cluster/connection.js';
+import { LIMITS, warnInMethods, warnOfOptions } from '../cluster/ignoredArguments.js';
+import { CONNECTION } from '../cluster/internals.js';
 import type { ServerInfo } from '../cluster/leaderFinder.js';
-import { requireTimeToLive } from '../api/lock.js';
-import { changeMembers, memberAddress, readMembers } from './memberChanges.js';
 import type { MemberChangeOptions, OperationOptions } from '../cluster/operation.js';
+import type { ClientSettings, ClusterLocation, SurfStoreClientOptions } from '../cluster/options.js';
+import type { RpcCall } from '../cluster/pool.js';
 import {
   asBoolean,
   asBytes,
@@ -36,20 +15,17 @@ import {
   asForgotten,
   asInt,
   asStatus,
-  asText,
   asTexts,
   asTrace,
   described,
-  isPlainObject,
-  jsonOf,
   requireCarried,
   type FileInfo,
   type ForgottenNames,
   type HashListInput,
-  type KeyPageQuery,
   type ServerStatus,
   type TracedStep,
 } from '../cluster/values.js';
+import { changeMembers, memberAddress, readMembers } from './memberChanges.js';
 
 /**
  * The arguments of {@link SurfStoreClient.updateFileNamed}, as one item of {@link SurfStoreClient.updateFilesNamed}.
@@ -87,8 +63,10 @@ export interface NamedUpdate {
  * ```
  */
 export class SurfStoreClient {
-  private readonly [CALLER]: ClusterCaller<RpcCall, ParsedValue>;
+  private readonly [CONNECTION]: Connection;
 
+  /** @internal Shares a connection, which `close` closes. */
+  constructor(connection: Connection);
   /**
    * Connects on the first operation, and finds the other servers then.
    *
@@ -97,12 +75,10 @@ export class SurfStoreClient {
    */
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
   /** Uses a complete list of servers. */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
   constructor(options: SurfStoreClientOptions);
   constructor(...args: readonly unknown[]) {
-    const options = resolveOptions(...args);
-    const opening = { call: call('openSession'), idIn: asText };
-    const credentials = credentialsOf(options);
-    this[CALLER] = new ClusterCaller(options, (http) => new Connections(http), opening, credentials);
+    this[CONNECTION] = Connection.from(args);
   }
 
   /**
@@ -110,7 +86,7 @@ export class SurfStoreClient {
    * {@link MetadataClient.getChanges}, which reads in pages.
    */
   async getFileInfoMap(options: OperationOptions = {}): Promise<Map<string, FileInfo>> {
-    return asFileMap(await this[CALLER].read(call('getfileinfomap'), options));
+    return asFileMap(await this[CONNECTION].rpc.read(call('getfileinfomap'), options));
   }
 
   /**
@@ -134,7 +110,7 @@ export class SurfStoreClient {
       request === undefined
         ? call('updatefile', name, version, hashesXml)
         : call('updatefile', name, version, hashesXml, new Map(Object.entries(request)));
-    return asBoolean(await this[CALLER].write(callFor, options));
+    return asBoolean(await this[CONNECTION].rpc.write(callFor, options));
   }
 
   /**
@@ -155,7 +131,7 @@ export class SurfStoreClient {
     { epoch, ...options }: OperationOptions & { readonly epoch?: number | undefined } = {},
   ): Promise<boolean> {
     const params = paramsOf({ request, name, version, hashList, epoch });
-    return asBoolean(await this[CALLER].writeNamed(call('updatefile', ...params), options));
+    return asBoolean(await this[CONNECTION].rpc.writeNamed(call('updatefile', ...params), options));
   }
 
   /**
@@ -168,7 +144,7 @@ export class SurfStoreClient {
     updates: readonly NamedUpdate[],
     options: OperationOptions = {},
   ): Promise<(boolean | undefined)[]> {
-    const results = await this[CALLER].writeNamed(call('updatefiles', updates.map(paramsOf)), options);
+    const results = await this[CONNECTION].rpc.writeNamed(call('updatefiles', updates.map(paramsOf)), options);
     return updates.map((_update, at) => {
       const result = Array.isArray(results) ? results[at] : undefined;
       return Array.isArray(result) && result.length === 1 ? result[0] === true : undefined;
@@ -189,18 +165,18 @@ export class SurfStoreClient {
     if (!['number', 'string'].includes(typeof olderThanMs) || String(olderThanMs).trim() === '')
       throw new TypeError(`olderThanMs must be a number of milliseconds, not ${described(olderThanMs)}`);
     const forgetting = call('forgetDeleted', Math.ceil(olderThanMs / 1000), isDryRun);
-    if (isDryRun) return asInt(await this[CALLER].read(forgetting, options));
+    if (isDryRun) return asInt(await this[CONNECTION].rpc.read(forgetting, options));
     // The response counts only the last attempt, so compare the totals before and after.
     const purged = async (): Promise<number> =>
-      asForgotten(await this[CALLER].read(call('getforgotten'), options)).names;
+      asForgotten(await this[CONNECTION].rpc.read(call('getforgotten'), options)).names;
     const before = await purged();
-    await this[CALLER].writeNamed(forgetting, options);
+    await this[CONNECTION].rpc.writeNamed(forgetting, options);
     return (await purged()) - before;
   }
 
   /** Returns a summary of the tombstones that {@link forgetDeleted} has purged. The read is linearizable. */
   async getForgotten(options: OperationOptions = {}): Promise<ForgottenNames> {
-    return asForgotten(await this[CALLER].read(call('getforgotten'), options));
+    return asForgotten(await this[CONNECTION].rpc.read(call('getforgotten'), options));
   }
 
   /**
@@ -208,12 +184,12 @@ export class SurfStoreClient {
    */
   async versionAt(server: number, name: string, options: OperationOptions = {}): Promise<number> {
     requireCarried(name, 'the file name');
-    return asInt(await this[CALLER].askServer(server, call('tester_getversion', name), options));
+    return asInt(await this[CONNECTION].rpc.askServer(server, call('tester_getversion', name), options));
   }
 
   /** Stores a block through one server. The block's hash is the SHA-256 of its bytes, in lowercase hex. */
   async putBlock(server: number, block: Uint8Array, options: OperationOptions = {}): Promise<void> {
-    await this[CALLER].askServer(server, call('putblock', block), options);
+    await this[CONNECTION].rpc.askServer(server, call('putblock', block), options);
   }
 
   /**
@@ -222,7 +198,7 @@ export class SurfStoreClient {
    * @throws {@link ClientError} `refused` if the cluster has no such block
    */
   async getBlock(server: number, hash: string, options: OperationOptions = {}): Promise<Uint8Array> {
-    return asBytes(await this[CALLER].askServer(server, call('getblock', hash), options));
+    return asBytes(await this[CONNECTION].rpc.askServer(server, call('getblock', hash), options));
   }
 
   /** Returns those of the hashes whose blocks one server has, in the order given. */
@@ -231,37 +207,37 @@ export class SurfStoreClient {
     hashes: readonly string[],
     options: OperationOptions = {},
   ): Promise<string[]> {
-    return asTexts(await this[CALLER].askServer(server, call('hasblocks', hashes), options));
+    return asTexts(await this[CONNECTION].rpc.askServer(server, call('hasblocks', hashes), options));
   }
 
   /** Returns the status of one server. */
   async status(server: number, options: OperationOptions = {}): Promise<ServerStatus> {
-    return asStatus(await this[CALLER].askServer(server, call('status'), options));
+    return asStatus(await this[CONNECTION].rpc.askServer(server, call('status'), options));
   }
 
   /** Returns one server's latest Raft actions and their reasons, oldest first. A crashed server answers too. */
   async trace(server: number, options: OperationOptions = {}): Promise<TracedStep[]> {
-    return asTrace(await this[CALLER].askServer(server, call('trace'), options));
+    return asTrace(await this[CONNECTION].rpc.askServer(server, call('trace'), options));
   }
 
   /** Returns whether one server considers itself the leader. */
   async isLeader(server: number, options: OperationOptions = {}): Promise<boolean> {
-    return asBoolean(await this[CALLER].askServer(server, call('isLeader'), options));
+    return asBoolean(await this[CONNECTION].rpc.askServer(server, call('isLeader'), options));
   }
 
   /** Returns whether one server was crashed by {@link crash}. */
   async isCrashed(server: number, options: OperationOptions = {}): Promise<boolean> {
-    return asBoolean(await this[CALLER].askServer(server, call('isCrashed'), options));
+    return asBoolean(await this[CONNECTION].rpc.askServer(server, call('isCrashed'), options));
   }
 
   /** Simulates a crash: the server's process keeps running, but takes no part in the cluster until {@link restore}. */
   async crash(server: number, options: OperationOptions = {}): Promise<void> {
-    await this[CALLER].askServer(server, call('crash'), options);
+    await this[CONNECTION].rpc.askServer(server, call('crash'), options);
   }
 
   /** Ends the simulated crash of one server. */
   async restore(server: number, options: OperationOptions = {}): Promise<void> {
-    await this[CALLER].askServer(server, call('restore'), options);
+    await this[CONNECTION].rpc.askServer(server, call('restore'), options);
   }
 
   /**
@@ -272,7 +248,7 @@ export class SurfStoreClient {
    */
   async transfer(server?: number, options: OperationOptions = {}): Promise<number> {
     return asInt(
-      await this[CALLER].read(call('transfer', ...(server === undefined ? [] : [server])), options),
+      await this[CONNECTION].rpc.read(call('transfer', ...(server === undefined ? [] : [server])), options),
     );
   }
 
@@ -286,7 +262,7 @@ export class SurfStoreClient {
     server,
     ...options
   }: OperationOptions & { readonly server?: number | undefined } = {}): Promise<ClusterMembers> {
-    return readMembers(this[CALLER], server, options);
+    return readMembers(this[CONNECTION].rpc, server, options);
   }
 
   /**
@@ -297,7 +273,7 @@ export class SurfStoreClient {
    * @throws {@link ClientError} `refused` with the reason, for example if the cluster keeps its state in memory
    */
   async addMember(id: number, address: string, options: MemberChangeOptions = {}): Promise<void> {
-    await changeMembers(this[CALLER], ['addMember', id, memberAddress(address)], options);
+    await changeMembers(this[CONNECTION].rpc, ['addMember', id, memberAddress(address)], options);
   }
 
   /**
@@ -307,7 +283,7 @@ export class SurfStoreClient {
    * @throws {@link ClientError} `refused` with the reason, for example if no member has this id
    */
   async moveMember(id: number, address: string, options: MemberChangeOptions = {}): Promise<void> {
-    await changeMembers(this[CALLER], ['moveMember', id, memberAddress(address)], options);
+    await changeMembers(this[CONNECTION].rpc, ['moveMember', id, memberAddress(address)], options);
   }
 
   /**
@@ -320,17 +296,17 @@ export class SurfStoreClient {
     id: number,
     { acceptLoss = false, ...options }: MemberChangeOptions & { readonly acceptLoss?: boolean } = {},
   ): Promise<void> {
-    return changeMembers(this[CALLER], ['removeMember', id, acceptLoss], options);
+    return changeMembers(this[CONNECTION].rpc, ['removeMember', id, acceptLoss], options);
   }
 
   /** Returns the current leader, and waits for an election if there is none. */
   findLeader(options: OperationOptions = {}): Promise<ServerInfo> {
-    return this[CALLER].findLeader(call('isLeader'), (answer) => answer === true, options);
+    return this[CONNECTION].rpc.findLeader(call('isLeader'), (answer) => answer === true, options);
   }
 
   /** Ends all running and future operations with `aborted`, and closes the connections. */
   close(): void {
-    this[CALLER].close();
+    this[CONNECTION].close();
   }
 }
 
@@ -376,203 +352,4 @@ function paramsOf(update: NamedUpdate): XmlRpcValue[] {
 
 function call(name: string, ...params: readonly XmlRpcValue[]): RpcCall {
   return { methodName: `surfstore.${name}`, params };
-}
-
-/** The options of a {@link KeyValueClient} with the complete list of servers. */
-export type KeyValueClientOptions = SurfStoreClientOptions;
-
-/** The options of {@link KeyValueClient.delete}. */
-export interface DeleteOptions extends OperationOptions {
-  /** Writes only if the key has this [revision](../../../docs/reference/revisions.md); 0 means that the key must not exist. */
-  readonly ifRevision?: number;
-}
-
-/** The options of {@link KeyValueClient.put}. */
-export interface PutOptions extends DeleteOptions {
-  /** The key expires after this time, from 1,000 to 86,400,000. @default never */
-  readonly ttlMs?: number | undefined;
-}
-
-/**
- * `object` stands for values whose type is an interface, which TypeScript does not accept as a {@link JsonValue}.
- *
- * @inline
- */
-type Storable = JsonValue | object;
-
-type KeyCaller = ClusterCaller<KeyValueMessage | RecordCall, MessageAnswer>;
-
-/**
- * A client of the key/value service. A value can be anything that JSON can represent.
- *
- * @example
- * ```ts
- * import { KeyValueClient } from 'surfstore';
- *
- * const client = new KeyValueClient('localhost:9001', { deadlineMs: 20_000 });
- * await client.put('birds', ['owl']);
- * await client.append('birds', 'swan');
- * console.log(await client.get<string[]>('birds')); // -> [ 'owl', 'swan' ]
- * console.log(await client.delete('birds')); // -> true
- * client.close();
- * ```
- */
-export class KeyValueClient {
-  private readonly [CALLER]: KeyCaller;
-
-  /**
-   * Connects on the first operation, and finds the other servers then.
-   *
-   * @throws TypeError for a malformed address
-   * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if `token` or `ca` is unusable
-   */
-  constructor(cluster: ClusterLocation, settings?: ClientSettings);
-  /** Uses a complete list of servers. */
-  constructor(options: KeyValueClientOptions);
-  constructor(...args: readonly unknown[]) {
-    const options = resolveOptions(...args);
-    const opening = { call: { type: 'openSession' } as const, idIn: sessionIdIn };
-    const credentials = credentialsOf(options);
-    this[CALLER] = new ClusterCaller<KeyValueMessage | RecordCall, MessageAnswer>(
-      options,
-      keyConnections,
-      opening,
-      credentials,
-    );
-  }
-
-  /**
-   * Returns the value of a key, or undefined if the key does not exist. The read is linearizable. The type `T` is not
-   * checked at run time.
-   */
-  async get<T = JsonValue>(key: string, options: OperationOptions = {}): Promise<T | undefined> {
-    return (await this[CALLER].read({ type: 'get', key }, options)) as T | undefined;
-  }
-
-  /** Returns one page of keys, ordered by code point. The read is linearizable. */
-  async list(query: KeyPageQuery = {}, options: OperationOptions = {}): Promise<KeyPage> {
-    if (!isPlainObject(query))
-      throw new TypeError(`the query must be an object such as { prefix: 'a/' }, not ${described(query)}`);
-    return pageIn(await this[CALLER].read({ type: 'list', query: { ...query } }, options));
-  }
-
-  /**
-   * Yields all keys that begin with a prefix, in order. Each page is read when it is needed, with its own deadline. A key
-   * that is written or deleted during the iteration may or may not appear; every other key appears exactly once.
-   */
-  keys(prefix = '', options: OperationOptions = {}): AsyncIterableIterator<string> {
-    return cancellable(
-      (signal) => keysOf(this, prefix, signal, options),
-      () => options.signal,
-    );
-  }
-
-  /**
-   * Stores a value under a key, replacing any previous value.
-   *
-   * @throws TypeError if the value contains something that JSON cannot represent, such as `undefined` or a `Date`
-   */
-  put(key: string, value: Storable, options?: OperationOptions): Promise<void>;
-  /**
-   * Stores a value under a condition, or with a time to live.
-   *
-   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
-   */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-  put(key: string, value: Storable, options?: PutOptions): Promise<void>;
-  async put(key: string, value: Storable, options: PutOptions = {}): Promise<void> {
-    const { ttlMs } = options;
-    const terms = {
-      ...conditionIn(options),
-      ...(ttlMs !== undefined && { ttl_ms: requireTimeToLive(ttlMs) }),
-    };
-    if (Object.keys(terms).length === 0) return write(this[CALLER], 'put', key, value, options);
-    return transact(this[CALLER], { key, value: value as JsonValue, ...terms }, options);
-  }
-
-  /**
-   * Appends an item to the array under a key. A missing key counts as an empty array.
-   *
-   * @throws {@link ClientError} `refused` if the key's value is not an array
-   */
-  append(key: string, item: Storable, options: OperationOptions = {}): Promise<void> {
-    return write(this[CALLER], 'append', key, item, options);
-  }
-
-  /**
-   * Deletes a key.
-   *
-   * @returns false if the key did not exist
-   */
-  delete(key: string, options?: OperationOptions): Promise<boolean>;
-  /**
-   * Deletes a key under a condition.
-   *
-   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
-   */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-  delete(key: string, options?: DeleteOptions): Promise<boolean>;
-  async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
-    const { ifRevision } = conditionIn(options);
-    if (ifRevision === undefined)
-      return (await this[CALLER].write((request) => ({ type: 'delete', key, request }), options)) === true;
-    await transact(this[CALLER], { key, ifRevision, delete: true }, options);
-    return ifRevision > 0;
-  }
-
-  /** Ends all running and future operations with `aborted`, and closes the connections. */
-  close(): void {
-    this[CALLER].close();
-  }
-}
-
-warnInMethods('KeyValueClient', KeyValueClient.prototype, {
-  get: [2, LIMITS],
-  list: [2, LIMITS],
-  keys: [2, LIMITS],
-  put: [3, [...LIMITS, 'ifRevision', 'ttlMs']],
-  append: [3, LIMITS],
-  delete: [2, [...LIMITS, 'ifRevision']],
-  close: [0],
-});
-
-async function* keysOf(
-  client: KeyValueClient,
-  prefix: string,
-  signal: AbortSignal,
-  { deadlineMs }: OperationOptions,
-): AsyncGenerator<string, void> {
-  const limits = { signal, ...(deadlineMs !== undefined && { deadlineMs }) };
-  for (let after: string | null = ''; after !== null;) {
-    const page: KeyPage = await client.list({ prefix, after }, limits);
-    for (const key of page.keys) {
-      if (signal.aborted) throw abortError(signal, 'notDone');
-      yield key;
-    }
-    after = page.next;
-  }
-}
-
-async function transact(caller: KeyCaller, step: KeyStep, options: OperationOptions): Promise<void> {
-  const { applied } = (await caller.write(transactionCall([step]), options)) as TransactionOutcome;
-  if (!applied) throw conflict('refused', revisionMismatch(step.key, step.ifRevision));
-}
-
-async function write(
-  caller: KeyCaller,
-  type: 'put' | 'append',
-  key: string,
-  value: Storable,
-  options: OperationOptions,
-): Promise<void> {
-  const json = jsonOf(value);
-  await caller.write((request) => ({ type, key, json, request }), options);
-}
-
-function conditionIn(options: DeleteOptions): Pick<KeyStep, 'ifRevision'> {
-  const { ifRevision } = options;
-  if (ifRevision !== undefined) return { ifRevision };
-  if (Object.hasOwn(options, 'ifRevision'))
-    warnOnce('ifRevision is undefined, so the write has no condition; pass 0 for a key that must not exist');
-  return {};
 }

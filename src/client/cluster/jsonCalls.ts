@@ -1,126 +1,28 @@
-import { codeOf } from '../../util/errors.js';
-import { HttpClient, HttpError } from '../../wire/http/client.js';
+// The calls that travel as JSON over HTTP: messages to the key/value service, and the routes that use revisions.
+import { HttpError } from '../../wire/http/client.js';
 import { lineOf } from '../../wire/http/idleTimeoutRequest.js';
-import { addressOf, endpointOf, type Endpoint } from '../../wire/net/connections.js';
-import { errorKindOf, errorTable, ServiceError, type FailureOutcome } from '../../protocol/errors.js';
+import { addressOf } from '../../wire/net/connections.js';
+import { errorTable, ServiceError, type FailureOutcome } from '../../protocol/errors.js';
 import { HISTORY_LEVEL, RETENTION_LEVEL } from '../../protocol/history.js';
 import { REVISIONS_LEVEL, type Step } from '../../protocol/records.js';
 import type { RequestId, JsonValue, KeyPage } from '../../protocol/command.js';
-import {
-  FAULT_CODES,
-  PrebuiltXml,
-  XmlRpcClient,
-  XmlRpcFault,
-  XmlRpcTransportError,
-  type ParsedValue,
-  type XmlRpcValue,
-} from '../../wire/xmlrpc/index.js';
+import type { Protocol } from './caller.js';
 import { denialOf } from './denials.js';
-import { beginsWithWord, kindOfWord, readKind, readMissingFeature } from './errorText.js';
+import { kindOfWord, readKind, readMissingFeature } from './errorText.js';
 import {
   errorPage,
   lostCall,
   refusal,
   serviceFailure,
+  tooLarge,
   type Attempt,
   type AttemptLimits,
-  type Carrier,
   type Failure,
 } from './failures.js';
 import { warnOnce } from './ignoredArguments.js';
 import type { ServerInfo } from './leaderFinder.js';
-import { timerMs } from './operation.js';
+import { type ConnectionPool, extendLimits, type Page } from './pool.js';
 import { jsonOf, type KeyPageQuery } from './values.js';
-
-/** A call of a method of the service. */
-export interface RpcCall {
-  readonly methodName: string;
-  readonly params: readonly XmlRpcValue[];
-}
-
-/** The XML-RPC connections to all servers of a cluster. */
-export class Connections implements Carrier<RpcCall, ParsedValue> {
-  /** Keyed by object identity: a server whose address has changed is a new object, and gets a new client. */
-  private readonly clients = new WeakMap<ServerInfo, XmlRpcClient>();
-
-  constructor(private readonly http = new HttpClient()) {}
-
-  async attempt(
-    server: ServerInfo,
-    { methodName, params }: RpcCall,
-    limits: AttemptLimits,
-  ): Promise<Attempt<ParsedValue>> {
-    const { timeoutMs, headMs, signal } = limitsFor(charsOf(params), limits);
-    const client = this.clients.get(server) ?? this.connect(server);
-    try {
-      const timed = {
-        ...(Number.isFinite(timeoutMs) ? { timeoutMs: timerMs(timeoutMs) } : {}),
-        ...(Number.isFinite(headMs) ? { headMs: timerMs(headMs) } : {}),
-      };
-      const value = await client.call(
-        methodName,
-        params,
-        signal === undefined ? timed : { ...timed, signal },
-      );
-      return { value };
-    } catch (error) {
-      return { failure: failureOf(error instanceof Error ? error : new Error(String(error))) };
-    }
-  }
-
-  close(): void {
-    this.http.close();
-  }
-
-  private connect(server: ServerInfo): XmlRpcClient {
-    const client = new XmlRpcClient({ ...endpointOf(server), http: this.http });
-    this.clients.set(server, client);
-    return client;
-  }
-}
-
-/** A call up to this length gets the usual time; a longer one gets a millisecond more per `CHARS_PER_MS`. */
-const USUAL_CHARS = 64 * 1024;
-const CHARS_PER_MS = 256;
-
-/**
- * Extends the timeout of a large call. Resending it while a busy leader is still processing it would double the work,
- * and the call would never succeed.
- */
-function limitsFor(chars: number, limits: AttemptLimits): AttemptLimits {
-  if (chars <= USUAL_CHARS) return limits;
-  return { ...limits, headMs: Math.min(limits.timeoutMs, limits.headMs + chars / CHARS_PER_MS) };
-}
-
-/** The approximate total length of the strings in a value. */
-function charsOf(value: XmlRpcValue): number {
-  if (typeof value === 'string') return value.length;
-  if (value instanceof PrebuiltXml) return value.bytes;
-  return Array.isArray(value) ? value.reduce<number>((sum, item: XmlRpcValue) => sum + charsOf(item), 0) : 0;
-}
-
-function failureOf(error: Error): Failure {
-  if (error instanceof XmlRpcFault)
-    return denialOf(new Error(error.faultString, { cause: error }), 200) ?? failureOfFault(error);
-  if (codeOf(error) === 'EMSGSIZE') return tooLarge(error, 'delete files, or store them in larger blocks');
-  const status = error instanceof XmlRpcTransportError ? error.status : undefined;
-  return denialOf(error, status) ?? (status === undefined ? lostCall(error) : errorPage(error, status));
-}
-
-/** Every server would give the same answer, so another attempt would only download it again. */
-function tooLarge(error: Error, advice: string): Failure {
-  const message = `${error.message}, which is the limit of this client: ${advice}`;
-  return refusal(new Error(message, { cause: error }), 'unknown');
-}
-
-function failureOfFault(fault: XmlRpcFault): Failure {
-  const kind = errorKindOf(fault.faultCode);
-  // Other implementations use small codes for all sorts of errors.
-  if (kind !== undefined && beginsWithWord(fault.faultString, kind))
-    return serviceFailure(kind, fault, errorTable[kind].outcome);
-  // An internal error may occur at any stage of a call; the other faults outside the table refuse the call itself.
-  return refusal(fault, fault.faultCode === FAULT_CODES.INTERNAL_ERROR ? 'unknown' : 'notDone');
-}
 
 /** The longest that a server lets a message wait. */
 const SERVER_TIMEOUT_MS_MAX = 600_000;
@@ -140,36 +42,32 @@ export type KeyValueMessage =
       readonly request: RequestId | undefined;
     };
 
-/** The HTTP connections over which messages go to the servers of a cluster. */
-class MessageConnections implements Carrier<KeyValueMessage, MessageAnswer> {
-  constructor(private readonly http: HttpClient) {}
+/** Messages, and transactions for the writes that a message cannot express. */
+export const keyProtocol: Protocol<KeyValueMessage | RecordCall, MessageAnswer> = {
+  attempt: (pool, server, call, limits) =>
+    'path' in call ? sendRecordCall(pool, server, call, limits) : sendMessage(pool, server, call, limits),
+  openSession: { type: 'openSession' },
+  sessionIdIn,
+};
 
-  async attempt(
-    server: ServerInfo,
-    message: KeyValueMessage,
-    usual: AttemptLimits,
-  ): Promise<Attempt<MessageAnswer>> {
-    const limits = limitsFor('json' in message ? message.json.length : 0, usual);
-    let page: Page;
-    try {
-      page = await postJson(
-        this.http,
-        { ...server, path: '/messages' },
-        textOf(message, limits.headMs),
-        limits,
-      );
-    } catch (error) {
-      if (!(error instanceof HttpError)) throw error;
-      if (error.code === 'EMSGSIZE')
-        return { failure: tooLarge(error, 'read the key over HTTP, and split its value') };
-      return { failure: denialOf(error) ?? lostCall(error) };
-    }
-    return readReply(page, message.type);
-  }
+export const recordProtocol: Protocol<RecordCall, MessageAnswer> = {
+  attempt: sendRecordCall,
+  openSession: { path: '/sessions', members: '' },
+  sessionIdIn: (answer) => sessionIdIn((answer as { clientId: string }).clientId),
+};
 
-  close(): void {
-    this.http.close();
-  }
+async function sendMessage(
+  pool: ConnectionPool,
+  server: ServerInfo,
+  message: KeyValueMessage,
+  usual: AttemptLimits,
+): Promise<Attempt<MessageAnswer>> {
+  const limits = extendLimits('json' in message ? message.json.length : 0, usual);
+  const page = await pool.postJson(server, '/messages', textOf(message, limits.headMs), limits);
+  if (!(page instanceof HttpError)) return readReply(page, message.type);
+  if (page.code === 'EMSGSIZE')
+    return { failure: tooLarge(page, 'read the key over HTTP, and split its value') };
+  return { failure: denialOf(page) ?? lostCall(page) };
 }
 
 function textOf(message: KeyValueMessage, timeoutMs: number): string {
@@ -221,60 +119,37 @@ const RESULT_MEMBERS = {
   ...RETENTION_PATHS,
 } as const;
 
-/** The HTTP connections for calls that use revisions, and for their sessions. */
-export class RecordConnections implements Carrier<RecordCall, MessageAnswer> {
-  constructor(private readonly http: HttpClient) {}
-
-  async attempt(server: ServerInfo, call: RecordCall, usual: AttemptLimits): Promise<Attempt<MessageAnswer>> {
-    const { path, members, request, waitMs = 0 } = call;
-    const limits = limitsFor(members.length, usual);
-    const timeoutMs = serverTimeoutMs(Math.min(limits.headMs, limits.timeoutMs - waitMs));
-    const others = JSON.stringify({
-      request,
-      wait_ms: waitMs === 0 ? undefined : waitMs,
-      timeout_ms: timeoutMs,
-    });
-    const target = { ...server, path: path === '/sessions' ? `${path}?timeout_ms=${timeoutMs}` : path };
-    const text = members === '' ? others : `{${members},${others.slice(1)}`;
-    const headMs = limits.headMs + waitMs;
-    let page: Page;
-    try {
-      page = await postJson(this.http, target, text, { ...limits, headMs });
-    } catch (error) {
-      if (!(error instanceof HttpError)) throw error;
-      return { failure: denialOf(error) ?? lostCall(error) };
-    }
-    if (page.status === 404 && path in RETENTION_PATHS)
-      return { failure: olderServer(server, path, RETENTION_LEVEL) };
-    const missing = page.status === 400 ? readMissingFeature(page.text) : undefined;
-    if (missing === 'retention')
-      return {
-        failure: olderServer(server, 'retention time for keys or partial reverts', RETENTION_LEVEL),
-      };
-    if (page.status === 404)
-      return { failure: olderServer(server, path, path in HISTORY_PATHS ? HISTORY_LEVEL : REVISIONS_LEVEL) };
-    if (missing === 'history')
-      return { failure: olderServer(server, 'history, leases or binary values', HISTORY_LEVEL) };
-    if (page.status !== 200 && page.status !== 201) return { failure: failedCall(page) };
-    const result = parsed(page.text);
-    if (!isObject(result) || !(RESULT_MEMBERS[path] in result)) throw unexpected(`a result of ${path}`);
-    if ('warning' in result) warnOnce(String(result['warning']));
-    return { value: result as MessageAnswer };
-  }
-
-  close(): void {
-    this.http.close();
-  }
-}
-
-/** Carries messages, and transactions for the writes that a message cannot express. */
-export function keyConnections(http: HttpClient): Carrier<KeyValueMessage | RecordCall, MessageAnswer> {
-  const [messages, records] = [new MessageConnections(http), new RecordConnections(http)];
-  return {
-    attempt: (server, call, limits) =>
-      'path' in call ? records.attempt(server, call, limits) : messages.attempt(server, call, limits),
-    close: () => http.close(),
-  };
+async function sendRecordCall(
+  pool: ConnectionPool,
+  server: ServerInfo,
+  { path, members, request, waitMs = 0 }: RecordCall,
+  usual: AttemptLimits,
+): Promise<Attempt<MessageAnswer>> {
+  const limits = extendLimits(members.length, usual);
+  const timeoutMs = serverTimeoutMs(Math.min(limits.headMs, limits.timeoutMs - waitMs));
+  const others = JSON.stringify({
+    request,
+    wait_ms: waitMs === 0 ? undefined : waitMs,
+    timeout_ms: timeoutMs,
+  });
+  const target = path === '/sessions' ? `${path}?timeout_ms=${timeoutMs}` : path;
+  const text = members === '' ? others : `{${members},${others.slice(1)}`;
+  const page = await pool.postJson(server, target, text, { ...limits, headMs: limits.headMs + waitMs });
+  if (page instanceof HttpError) return { failure: denialOf(page) ?? lostCall(page) };
+  if (page.status === 404 && path in RETENTION_PATHS)
+    return { failure: olderServer(server, path, RETENTION_LEVEL) };
+  if (page.status === 404)
+    return { failure: olderServer(server, path, path in HISTORY_PATHS ? HISTORY_LEVEL : REVISIONS_LEVEL) };
+  const missing = page.status === 400 ? readMissingFeature(page.text) : undefined;
+  if (missing === 'retention')
+    return { failure: olderServer(server, 'retention time for keys or partial reverts', RETENTION_LEVEL) };
+  if (missing === 'history')
+    return { failure: olderServer(server, 'history, leases or binary values', HISTORY_LEVEL) };
+  if (page.status !== 200 && page.status !== 201) return { failure: failedCall(page) };
+  const result = parsed(page.text);
+  if (!isObject(result) || !(RESULT_MEMBERS[path] in result)) throw unexpected(`a result of ${path}`);
+  if ('warning' in result) warnOnce(String(result['warning']));
+  return { value: result as MessageAnswer };
 }
 
 /**
@@ -314,48 +189,6 @@ function failedCall(page: Page): Failure {
 /** Slightly shorter than the client's timeout, because the server's error is more informative than a timeout. */
 function serverTimeoutMs(timeoutMs: number): number {
   return Math.min(SERVER_TIMEOUT_MS_MAX, Math.max(1, Math.floor(0.9 * timeoutMs)));
-}
-
-/** The size limit of a response. */
-const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
-
-interface HttpTarget extends Endpoint {
-  readonly path: string;
-}
-
-/** A complete response. */
-interface Page {
-  readonly status: number;
-  readonly text: string;
-}
-
-/** Posts JSON once, and returns the response, whatever its status. @throws HttpError when there is no response */
-function postJson(
-  http: HttpClient,
-  target: HttpTarget,
-  text: string,
-  { timeoutMs, headMs, signal }: AttemptLimits,
-): Promise<Page> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => exchange.abort('the call was given up');
-    const exchange = http.request(
-      {
-        ...target,
-        headers: { 'Content-Type': 'application/json' },
-        body: [Buffer.from(text)],
-        bodyBytesMax: () => RESPONSE_BYTES_MAX,
-        timeoutMs: Number.isFinite(timeoutMs) ? timerMs(timeoutMs) : undefined,
-        headMs: Number.isFinite(headMs) ? timerMs(headMs) : undefined,
-      },
-      (outcome) => {
-        signal?.removeEventListener('abort', onAbort);
-        if (outcome instanceof HttpError) reject(outcome);
-        else resolve({ status: outcome.status, text: outcome.body.toString('utf8') });
-      },
-    );
-    if (signal?.aborted === true) onAbort();
-    else signal?.addEventListener('abort', onAbort);
-  });
 }
 
 /** How much of an error page is shown. */
@@ -410,7 +243,7 @@ function failedPage({ status, text }: Page): Failure {
 }
 
 /** The id in the answer to the opening of a session. @throws TypeError */
-export function sessionIdIn(answer: MessageAnswer): string {
+function sessionIdIn(answer: MessageAnswer): string {
   if (typeof answer !== 'string') throw unexpected('a session');
   return answer;
 }

@@ -1,0 +1,206 @@
+import type { JsonValue, KeyPage } from '../../protocol/command.js';
+import type { KeyStep, TransactionOutcome } from '../../protocol/records.js';
+import { cancellable } from '../api/cancellation.js';
+import { requireTimeToLive } from '../api/lock.js';
+import { Connection } from '../cluster/connection.js';
+import { abortError, conflict, revisionMismatch } from '../cluster/errors.js';
+import { LIMITS, warnInMethods, warnOnce } from '../cluster/ignoredArguments.js';
+import { CONNECTION } from '../cluster/internals.js';
+import { pageIn, transactionCall } from '../cluster/jsonCalls.js';
+import type { OperationOptions } from '../cluster/operation.js';
+import type { ClientSettings, ClusterLocation, SurfStoreClientOptions } from '../cluster/options.js';
+import { described, isPlainObject, jsonOf, type KeyPageQuery } from '../cluster/values.js';
+
+/** The options of a {@link KeyValueClient} with the complete list of servers. */
+export type KeyValueClientOptions = SurfStoreClientOptions;
+
+/** The options of {@link KeyValueClient.delete}. */
+export interface DeleteOptions extends OperationOptions {
+  /** Writes only if the key has this [revision](../../../docs/reference/revisions.md); 0 means that the key must not exist. */
+  readonly ifRevision?: number;
+}
+
+/** The options of {@link KeyValueClient.put}. */
+export interface PutOptions extends DeleteOptions {
+  /** The key expires after this time, from 1,000 to 86,400,000. @default never */
+  readonly ttlMs?: number | undefined;
+}
+
+/**
+ * `object` stands for values whose type is an interface, which TypeScript does not accept as a {@link JsonValue}.
+ *
+ * @inline
+ */
+type Storable = JsonValue | object;
+
+type KeyCaller = Connection['keys'];
+
+/**
+ * A client of the key/value service. A value can be anything that JSON can represent.
+ *
+ * @example
+ * ```ts
+ * import { KeyValueClient } from 'surfstore';
+ *
+ * const client = new KeyValueClient('localhost:9001', { deadlineMs: 20_000 });
+ * await client.put('birds', ['owl']);
+ * await client.append('birds', 'swan');
+ * console.log(await client.get<string[]>('birds')); // -> [ 'owl', 'swan' ]
+ * console.log(await client.delete('birds')); // -> true
+ * client.close();
+ * ```
+ */
+export class KeyValueClient {
+  private readonly [CONNECTION]: Connection;
+
+  /** @internal Shares a connection, which `close` closes. */
+  constructor(connection: Connection);
+  /**
+   * Connects on the first operation, and finds the other servers then.
+   *
+   * @throws TypeError for a malformed address
+   * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if `token` or `ca` is unusable
+   */
+  constructor(cluster: ClusterLocation, settings?: ClientSettings);
+  /** Uses a complete list of servers. */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  constructor(options: KeyValueClientOptions);
+  constructor(...args: readonly unknown[]) {
+    this[CONNECTION] = Connection.from(args);
+  }
+
+  /**
+   * Returns the value of a key, or undefined if the key does not exist. The read is linearizable. The type `T` is not
+   * checked at run time.
+   */
+  async get<T = JsonValue>(key: string, options: OperationOptions = {}): Promise<T | undefined> {
+    return (await this[CONNECTION].keys.read({ type: 'get', key }, options)) as T | undefined;
+  }
+
+  /** Returns one page of keys, ordered by code point. The read is linearizable. */
+  async list(query: KeyPageQuery = {}, options: OperationOptions = {}): Promise<KeyPage> {
+    if (!isPlainObject(query))
+      throw new TypeError(`the query must be an object such as { prefix: 'a/' }, not ${described(query)}`);
+    return pageIn(await this[CONNECTION].keys.read({ type: 'list', query: { ...query } }, options));
+  }
+
+  /**
+   * Yields all keys that begin with a prefix, in order. Each page is read when it is needed, with its own deadline. A key
+   * that is written or deleted during the iteration may or may not appear; every other key appears exactly once.
+   */
+  keys(prefix = '', options: OperationOptions = {}): AsyncIterableIterator<string> {
+    return cancellable(
+      (signal) => keysOf(this, prefix, signal, options),
+      () => options.signal,
+    );
+  }
+
+  /**
+   * Stores a value under a key, replacing any previous value.
+   *
+   * @throws TypeError if the value contains something that JSON cannot represent, such as `undefined` or a `Date`
+   */
+  put(key: string, value: Storable, options?: OperationOptions): Promise<void>;
+  /**
+   * Stores a value under a condition, or with a time to live.
+   *
+   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
+   */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  put(key: string, value: Storable, options?: PutOptions): Promise<void>;
+  async put(key: string, value: Storable, options: PutOptions = {}): Promise<void> {
+    const { ttlMs } = options;
+    const terms = {
+      ...conditionIn(options),
+      ...(ttlMs !== undefined && { ttl_ms: requireTimeToLive(ttlMs) }),
+    };
+    if (Object.keys(terms).length === 0) return write(this[CONNECTION].keys, 'put', key, value, options);
+    return transact(this[CONNECTION].keys, { key, value: value as JsonValue, ...terms }, options);
+  }
+
+  /**
+   * Appends an item to the array under a key. A missing key counts as an empty array.
+   *
+   * @throws {@link ClientError} `refused` if the key's value is not an array
+   */
+  append(key: string, item: Storable, options: OperationOptions = {}): Promise<void> {
+    return write(this[CONNECTION].keys, 'append', key, item, options);
+  }
+
+  /**
+   * Deletes a key.
+   *
+   * @returns false if the key did not exist
+   */
+  delete(key: string, options?: OperationOptions): Promise<boolean>;
+  /**
+   * Deletes a key under a condition.
+   *
+   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
+   */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  delete(key: string, options?: DeleteOptions): Promise<boolean>;
+  async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
+    const { ifRevision } = conditionIn(options);
+    if (ifRevision === undefined)
+      return (await this[CONNECTION].keys.write((request) => ({ type: 'delete', key, request }), options)) === true;
+    await transact(this[CONNECTION].keys, { key, ifRevision, delete: true }, options);
+    return ifRevision > 0;
+  }
+
+  /** Ends all running and future operations with `aborted`, and closes the connections. */
+  close(): void {
+    this[CONNECTION].close();
+  }
+}
+
+warnInMethods('KeyValueClient', KeyValueClient.prototype, {
+  get: [2, LIMITS],
+  list: [2, LIMITS],
+  keys: [2, LIMITS],
+  put: [3, [...LIMITS, 'ifRevision', 'ttlMs']],
+  append: [3, LIMITS],
+  delete: [2, [...LIMITS, 'ifRevision']],
+  close: [0],
+});
+
+async function* keysOf(
+  client: KeyValueClient,
+  prefix: string,
+  signal: AbortSignal,
+  { deadlineMs }: OperationOptions,
+): AsyncGenerator<string, void> {
+  const limits = { signal, ...(deadlineMs !== undefined && { deadlineMs }) };
+  for (let after: string | null = ''; after !== null;) {
+    const page: KeyPage = await client.list({ prefix, after }, limits);
+    for (const key of page.keys) {
+      if (signal.aborted) throw abortError(signal, 'notDone');
+      yield key;
+    }
+    after = page.next;
+  }
+}
+
+async function transact(caller: KeyCaller, step: KeyStep, options: OperationOptions): Promise<void> {
+  const { applied } = (await caller.write(transactionCall([step]), options)) as TransactionOutcome;
+  if (!applied) throw conflict('refused', revisionMismatch(step.key, step.ifRevision));
+}
+
+async function write(
+  caller: KeyCaller,
+  type: 'put' | 'append',
+  key: string,
+  value: Storable,
+  options: OperationOptions,
+): Promise<void> {
+  const json = jsonOf(value);
+  await caller.write((request) => ({ type, key, json, request }), options);
+}
+
+function conditionIn(options: DeleteOptions): Pick<KeyStep, 'ifRevision'> {
+  const { ifRevision } = options;
+  if (ifRevision !== undefined) return { ifRevision };
+  if (Object.hasOwn(options, 'ifRevision'))
+    warnOnce('ifRevision is undefined, so the write has no condition; pass 0 for a key that must not exist');
+  return {};
+}
