@@ -12,7 +12,7 @@ import { TcpProxy, portOf } from '../kit/processes/tcpProxy.js';
 import { RoleLog, roleLogFlags } from '../cluster/roleLog.js';
 import { SteadyWrites } from '../cluster/steadyWrites.js';
 import { pause, timed, until } from '../cluster/waiting.js';
-import { Times } from './figures.js';
+import { Times } from '../robustness/measurements.js';
 
 const IDLE_MS = 10_000;
 /**

@@ -8,7 +8,7 @@ import { ignore } from '../../src/wire/net/connections.js';
 import { atEnd, Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { ClusterSecrets, newToken } from '../cluster/secrets.js';
 import { timed } from '../cluster/waiting.js';
-import { Times } from './figures.js';
+import { Times } from '../robustness/measurements.js';
 
 interface BurstOptions {
   readonly handshakes: number;

@@ -3,11 +3,11 @@ import { majorityOf } from '../../src/raft/config.js';
 import type { Prng } from '../kit/prng.js';
 import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import type { ProxyMesh } from '../cluster/proxyMesh.js';
-import { NoiseProxy } from './noiseProxy.js';
+import { NoiseProxy } from '../robustness/peerProxy.js';
 import { RoleLog, roleLogFlags } from '../cluster/roleLog.js';
 import { Starvation } from '../cluster/starvation.js';
 import { SteadyWrites } from '../cluster/steadyWrites.js';
-import { heavyKinds, lightKinds, NoiseMaker, noiseKinds, type NoiseKind } from './noiseKinds.js';
+import { heavyKinds, lightKinds, NoiseMaker, noiseKinds, type NoiseKind } from '../robustness/faults/noiseKinds.js';
 
 /** Noise within this time before an election may have led to it: the longest election timeout, and two elections. */
 const BEFORE_MS = 2_500;

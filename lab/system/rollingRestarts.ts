@@ -4,8 +4,8 @@ import { readClusterFile } from '../../src/config/clusterFile.js';
 import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { LoadRunner, type Operation } from '../cluster/loadRunner.js';
 import { timed, until } from '../cluster/waiting.js';
-import { Times } from './figures.js';
-import { isReady } from './probes.js';
+import { Times } from '../robustness/measurements.js';
+import { isReady } from '../cluster/probes.js';
 
 /** The clients are watched for this long after a server has ended; it is started only then. */
 const AFTER_STOP_MS = 200;

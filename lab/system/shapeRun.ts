@@ -3,8 +3,8 @@ import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, ELECTION_MS, stopEverything } from '../cluster/cluster.js';
 import { Starvation } from '../cluster/starvation.js';
 import { OpenCall, pause, within } from '../cluster/waiting.js';
-import { Times } from './figures.js';
-import { connectedMajority, type Shape } from './shape.js';
+import { Times } from '../robustness/measurements.js';
+import { connectedMajority, type Shape } from '../robustness/faults/shapes.js';
 
 /** How long a write may wait at a server that says that it leads before it is sent again. */
 const WRITE_MS = 4 * ELECTION_MS;

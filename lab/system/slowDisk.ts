@@ -2,7 +2,7 @@ import type { Prng } from '../kit/prng.js';
 import { Cluster, ELECTION_MS, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { slowSyncs } from '../cluster/slowSyncs.js';
 import { timed, until } from '../cluster/waiting.js';
-import { Times } from './figures.js';
+import { Times } from '../robustness/measurements.js';
 
 /**
  * A server that starts, and a cluster that comes together again, syncs a few times one after

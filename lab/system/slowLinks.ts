@@ -4,7 +4,7 @@ import { atEnd, Cluster, type PeerRoute } from '../cluster/cluster.js';
 import { LoadRunner } from '../cluster/loadRunner.js';
 import { throttledLinks } from '../cluster/throttledLinks.js';
 import { OpenCall, timed, until, within } from '../cluster/waiting.js';
-import { Times } from './figures.js';
+import { Times } from '../robustness/measurements.js';
 
 const BYTES_PER_MBIT = 125_000;
 const LONG_MS = 60_000;

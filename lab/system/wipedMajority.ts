@@ -1,7 +1,7 @@
 import { KeyValueClient } from '../../src/client/index.js';
 import { Cluster, ELECTION_MS, quickElections } from '../cluster/cluster.js';
 import { pause, within } from '../cluster/waiting.js';
-import { get } from './probes.js';
+import { get } from '../cluster/probes.js';
 
 const OLD_WRITES = 60;
 const NEW_WRITES = 3;

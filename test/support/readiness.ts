@@ -1,6 +1,6 @@
 import { LONG_TIMEOUT_MS, type Cluster } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { isReady } from '../../lab/system/probes.js';
+import { isReady } from '../../lab/cluster/probes.js';
 
 export async function untilReady(cluster: Cluster, ids: readonly number[]): Promise<void> {
   for (const id of ids) {

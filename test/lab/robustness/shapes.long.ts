@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { randomInt } from 'node:crypto';
 import { Prng } from '../../../lab/kit/prng.js';
 import { stopEverything } from '../../../lab/cluster/cluster.js';
-import { connectedMajority, shapes, type Shape } from '../../../lab/system/shape.js';
+import { connectedMajority, shapes, type Shape } from '../../../lab/robustness/faults/shapes.js';
 import { runShapes } from '../../../lab/system/shapeRun.js';
 import { endProgramsWithTheirTest } from '../../../lab/cluster/program.js';
 

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Prng } from '../kit/prng.js';
-import type { Cluster } from '../cluster/cluster.js';
-import type { ProxyMesh } from '../cluster/proxyMesh.js';
-import type { NoiseProxy } from './noiseProxy.js';
-import { until } from '../cluster/waiting.js';
+import type { Prng } from '../../kit/prng.js';
+import type { Cluster } from '../../cluster/cluster.js';
+import type { ProxyMesh } from '../../cluster/proxyMesh.js';
+import type { NoiseProxy } from '../peerProxy.js';
+import { until } from '../../cluster/waiting.js';
 
 /**
  * Below the shortest election timeout (600 ms): a follower that was cut off for this long may time out, since the last

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { Prng } from '../../../lab/kit/prng.js';
 import { stopEverything } from '../../../lab/cluster/cluster.js';
 import { falseElections, NoiseRun } from '../../../lab/system/noise.js';
-import { noiseKinds } from '../../../lab/system/noiseKinds.js';
+import { noiseKinds } from '../../../lab/robustness/faults/noiseKinds.js';
 
 /**
  * Where cores are scarce, a leader may be silent for lack of one. Evidence does not wait for the election timeout, so

@@ -1,4 +1,4 @@
-import { majorityOf } from '../../src/raft/config.js';
+import { majorityOf } from '../../../src/raft/config.js';
 
 /**
  * A network topology: which servers can reach each other, and which are crashed. Servers are numbered by role: 0 is the
