@@ -1,5 +1,7 @@
 import { stopEverything } from '../cluster/cluster.js';
-import { rollingRestarts } from '../system/rollingRestarts.js';
+import { Measurements } from '../robustness/measurements.js';
+import { runPlan } from '../robustness/run.js';
+import { scenarios } from '../robustness/scenarios.js';
 import { atEnd } from './processes.js';
 
 interface RestartSettings {
@@ -20,11 +22,12 @@ export async function measureRestartPauses(
     '| ------: | --------- | -----------: | ------------: | -----------: |',
   ];
   for (const clients of counts) {
-    const { figures } = await rollingRestarts({ restarts, servers, clients }, () => undefined);
-    await stopEverything();
-    for (const role of ['leader', 'follower'] as const) {
-      const { gap, slowestCall } = figures[role];
-      lines.push(`| ${[clients, role, gap.medianMs, gap.maxMs, slowestCall.maxMs].join(' | ')} |`);
+    const measurements = new Measurements();
+    await runPlan({ ...scenarios.handover.run, rounds: restarts, servers, clients }, undefined, measurements);
+    for (const [at, { times }] of Object.values(measurements.series).entries()) {
+      const { 'gap in writes': gap, 'slowest call': call } = times;
+      const cells = [clients, at === 0 ? 'leader' : 'follower', gap?.medianMs, gap?.maxMs, call?.maxMs];
+      lines.push(`| ${cells.join(' | ')} |`);
     }
   }
   return `${lines.join('\n')}\n`;

@@ -21,6 +21,13 @@ interface LoadSettings {
 /** One client's next operation. `count` starts at 1. */
 export type Operation = (count: number) => Promise<void>;
 
+export interface LongestTimes {
+  /** Between two acknowledged writes, of any clients. */
+  gapMs: number;
+  /** Of one operation. */
+  callMs: number;
+}
+
 /** Runs the clients of a workload concurrently, until the load is ended or a client fails. */
 export class LoadRunner {
   private readonly clients: { close(): void }[] = [];
@@ -29,6 +36,9 @@ export class LoadRunner {
   private readonly inFlight = new Map<Operation, Promise<void>>();
   private isEnding = false;
   private failure: Error | undefined;
+  private pause: Promise<unknown> | undefined;
+  private longest: LongestTimes = { gapMs: 0, callMs: 0 };
+  private lastWrite = { count: 0, at: performance.now() };
 
   constructor(
     private readonly cluster: Cluster,
@@ -89,6 +99,20 @@ export class LoadRunner {
     await within(Promise.all(this.inFlight.values()), this.settings.deadlineMs, 'the end of the operations');
   }
 
+  /** The clients start no operation until the promise has settled. The pause does not count as a gap. */
+  async pauseUntil(resumed: Promise<unknown>): Promise<void> {
+    this.pause = resumed.finally(() => (this.lastWrite.at = performance.now()));
+    await this.pause;
+    this.pause = undefined;
+  }
+
+  /** The longest times since the last call. */
+  takeLongest(): LongestTimes {
+    const { longest } = this;
+    this.longest = { gapMs: 0, callMs: 0 };
+    return longest;
+  }
+
   /** Stops each client after its operation in flight. @throws the error of a client that failed */
   async end(): Promise<void> {
     this.isEnding = true;
@@ -104,12 +128,24 @@ export class LoadRunner {
     const { pauseMsMax } = this.settings;
     try {
       for (let count = 1; !this.isEnding && this.failure === undefined; count += 1) {
+        if (this.pause !== undefined) await this.pause;
+        const startedAt = performance.now();
         this.inFlight.set(operation, operation(count));
         await this.inFlight.get(operation);
+        this.noteTimes(startedAt);
         if (pauseMsMax !== undefined) await sleep(prng.between(0, pauseMsMax));
       }
     } catch (error) {
       this.failure ??= error instanceof Error ? error : new Error(String(error));
     }
+  }
+
+  private noteTimes(startedAt: number): void {
+    const { longest, lastWrite } = this;
+    const now = { count: this.settings.acknowledged(), at: performance.now() };
+    longest.callMs = Math.max(longest.callMs, now.at - startedAt);
+    if (now.count === lastWrite.count) return;
+    longest.gapMs = Math.max(longest.gapMs, now.at - lastWrite.at);
+    this.lastWrite = now;
   }
 }

@@ -30,9 +30,10 @@ export class RoleLog {
     return this.seen.filter((change) => change.at >= at);
   }
 
-  get highestTerm(): number {
-    this.read();
-    return this.seen.reduce((highest, { term }) => Math.max(highest, term), 0);
+  /** The server that has led the highest term. */
+  get leader(): number {
+    const leaders = this.since(0).filter(({ role }) => role === 'leader');
+    return leaders.reduce((latest, each) => (each.term > latest.term ? each : latest)).server;
   }
 
   private read(): void {

@@ -2,7 +2,8 @@ import { readFileSync } from 'node:fs';
 import { atEnd, type Cluster } from './cluster.js';
 
 const STEP_MS = 100;
-const KEPT = 100;
+/** A minute, which is longer than a period of noise. */
+const KEPT = 600;
 
 interface Sample {
   readonly at: number;
@@ -17,8 +18,6 @@ interface Sample {
  * election indicates a bug only if the starvation was short. Servers can be measured only on Linux.
  */
 export class Starvation {
-  /** The longest time for which this process stalled. */
-  longestMs = 0;
   private readonly samples: Sample[] = [];
   private dueAt = performance.now() + STEP_MS;
   private readonly timer: NodeJS.Timeout;
@@ -49,7 +48,6 @@ export class Starvation {
     const now = performance.now();
     const lateMs = Math.max(0, now - this.dueAt);
     this.dueAt = now + STEP_MS;
-    this.longestMs = Math.max(this.longestMs, lateMs);
     const pids = this.cluster.running.map((id) => this.cluster.process(id).pid);
     this.samples.push({ at: Date.now(), lateMs, waitedMs: new Map(pids.map((pid) => [pid, waitedMs(pid)])) });
     if (this.samples.length > KEPT) this.samples.shift();

@@ -40,7 +40,7 @@ const command = new Command('robustness')
   .option('--servers <n>', `servers at the start (default: ${defaultPlan.servers})`, positive)
   .option(
     '--clients <n>',
-    `clients of files, of appends and of locks (default: ${defaultPlan.clients})`,
+    `clients of files, appends, locks and writes (default: ${defaultPlan.clients})`,
     positive,
   )
   .option('--transactions <n>', 'etcd creates at least this many keys beside canceled streams', wholeNumber)
@@ -49,6 +49,10 @@ const command = new Command('robustness')
     `passed to the servers (default: ${defaultPlan.snapshotEntries})`,
     positive,
   )
+  .option('--pause-ms <n>', `the longest pause of a client of writes (default: ${defaultPlan.pauseMs})`, wholeNumber)
+  .option('--sync-ms <n>', 'while a leader-* fault replaces the leader, each sync takes this much longer', wholeNumber)
+  .option('--mbit <n>', 'the speed of each link between two servers, in each direction', positive)
+  .option('--flags <list>', 'further flags of the servers, separated by commas', (text) => text.split(','))
   .option('--secure', 'with TLS and tokens')
   .option('--in-memory', 'without data directories')
   .option('--proxies', 'each server has its own cluster file, and reaches the others through proxies')

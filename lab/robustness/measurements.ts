@@ -33,20 +33,30 @@ export class Times {
   }
 }
 
-/** Writes lines and rows of a table on stdout; the first row sets the widths. */
-export class Printer {
-  constructor(private readonly widths: readonly number[]) {}
+/** The figures of one kind of fault on one kind of cluster. */
+interface Series {
+  readonly times: Record<string, Times>;
+  /** How many faults led to how many new terms. */
+  readonly newTerms: Record<number, number>;
+}
 
-  row(...cells: readonly (string | number)[]): void {
-    this.line(cells.map((cell, column) => this.cell(String(cell), column)).join('  '));
+/** What the timed faults of one or more runs have measured. */
+export class Measurements {
+  readonly series: Record<string, Series> = {};
+
+  add(label: string, timesMs: Readonly<Record<string, number>>, terms: number): void {
+    const { times, newTerms } = (this.series[label] ??= { times: {}, newTerms: {} });
+    for (const [name, ms] of Object.entries(timesMs)) (times[name] ??= new Times()).add(ms);
+    newTerms[terms] = (newTerms[terms] ?? 0) + 1;
   }
 
-  line(text: string): void {
-    process.stdout.write(`${text.trimEnd()}\n`);
-  }
-
-  private cell(text: string, column: number): string {
-    const width = this.widths[column] ?? 0;
-    return width < 0 ? text.padStart(-width) : text.padEnd(width);
+  get lines(): string[] {
+    return Object.entries(this.series).map(([label, { times, newTerms }]) => {
+      const spreads = Object.entries(times).map(
+        ([name, { medianMs, maxMs }]) => `${name}: median ${medianMs}, max ${maxMs} ms`,
+      );
+      const terms = Object.entries(newTerms).map(([count, faults]) => `${count} after ${faults}`);
+      return `${label}\n    ${spreads.join('; ')}; new terms: ${terms.join(', ')}`;
+    });
   }
 }

@@ -1,30 +1,40 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts } from '../cluster/ports.js';
 import { ProxyMesh } from '../cluster/proxyMesh.js';
 import { TcpProxy, type ProxyConnection } from '../kit/processes/tcpProxy.js';
 
 /** A follower calls this method to probe whether its leader is alive, after the leader's connection has closed. */
 const PROBE_METHOD = 'surfstore.isCrashed';
-const RECENT_REQUESTS_MAX = 40;
 /** Bytes written to a socket have been read at the other end after this long, even on a busy machine. */
 const ARRIVAL_MS = 5;
 
-/** The proxy from one server to another in the noise test: it recognizes probes, and truncates messages. */
-export class NoiseProxy extends TcpProxy {
+/** The proxy from one server to another. It can limit the bandwidth, recognizes probes, and truncates messages. */
+export class PeerProxy extends TcpProxy {
   /** The number of probes with which the connecting server checked whether its leader is alive. */
   probes = 0;
   /** Whether the next probe's connection is reset before the probe reaches the leader. */
   resetsNextProbe = false;
   /** The next message in this direction arrives only in part, and then its connection is reset. */
   truncatesNext: 'request' | 'answer' | null = null;
-  /** The last requests or pieces of them, the newest last, in milliseconds of the wall clock. */
-  readonly recentRequests: { readonly at: number; readonly isTruncated: boolean }[] = [];
   private readonly states = new WeakMap<ProxyConnection, 'probe' | 'ending'>();
 
-  /** @param ports where the servers listen, by id */
-  static startMesh(ports: readonly number[]): Promise<ProxyMesh<NoiseProxy>> {
-    return ProxyMesh.start(ports, async (target) => {
+  /**
+   * @param ports where the servers listen, by id
+   * @param mbit unless 0, the bandwidth of each direction of a link, for all its connections together
+   */
+  static startMesh(ports: readonly number[], mbit: number): Promise<ProxyMesh<PeerProxy>> {
+    const busyUntil = new Map<string, number>();
+    const transmit = (direction: string, bytes: number): Promise<void> => {
+      const now = performance.now();
+      const sentAt = Math.max(now, busyUntil.get(direction) ?? 0) + (8 * bytes) / (1_000 * mbit);
+      busyUntil.set(direction, sentAt);
+      return sleep(sentAt - now);
+    };
+    return ProxyMesh.start(ports, async (target, from, to) => {
+      const throttle = (bytes: number, isRequest: boolean): Promise<void> =>
+        transmit(isRequest ? `${from}-${to}` : `${to}-${from}`, bytes);
       const [port = 0] = await freePorts(1);
-      const proxy = new NoiseProxy([target], { port });
+      const proxy = new PeerProxy([target], { port, ...(mbit > 0 && { throttle }) });
       await proxy.listen();
       return proxy;
     });
@@ -55,9 +65,7 @@ export class NoiseProxy extends TcpProxy {
     }
     const direction = isRequest ? 'request' : 'answer';
     const isTruncated = this.truncatesNext === direction && chunk.length > 1 && !this.states.has(connection);
-    if (isRequest) this.recentRequests.push({ at: Date.now(), isTruncated });
-    if (this.recentRequests.length > RECENT_REQUESTS_MAX) this.recentRequests.shift();
-    if (!isTruncated) return chunk;
+    if (!isTruncated) return super.filter(chunk, isRequest, connection);
     this.truncatesNext = null;
     this.states.set(connection, 'ending');
     setTimeout(() => connection.reset(), ARRIVAL_MS);

@@ -19,6 +19,10 @@ export interface Plan {
   readonly clients: number;
   readonly transactions: number;
   readonly snapshotEntries: number;
+  readonly pauseMs: number;
+  readonly syncMs: number;
+  readonly mbit: number;
+  readonly flags: readonly string[];
   readonly secure: boolean;
   readonly inMemory: boolean;
   readonly proxies: boolean;
@@ -42,6 +46,10 @@ export const defaultPlan: Plan = {
   clients: 4,
   transactions: 0,
   snapshotEntries: 300,
+  pauseMs: 30,
+  syncMs: 0,
+  mbit: 0,
+  flags: [],
   secure: false,
   inMemory: false,
   proxies: false,

@@ -2,18 +2,23 @@ import { messageOf } from '../../src/util/errors.js';
 import { atEnd, runAndCleanUp } from '../bench/processes.js';
 import { stopEverything } from '../cluster/cluster.js';
 import { SKIPPED } from '../etcd/installation.js';
+import { Measurements } from './measurements.js';
 import type { Plan } from './plan.js';
 import { NotApplicable, runPlan } from './run.js';
 
 /**
  * Runs plans for a command, until one fails. Prints the faults as they happen, and the figures of each run as a line of
- * JSON. Then ends the process, since the clients of a failed run may still be waiting for their servers.
+ * JSON, and at the end what timed faults have measured. Then ends the process,
+ * since the clients of a failed run may still be waiting for their servers.
  */
 export async function runAndExit(...plans: readonly Partial<Plan>[]): Promise<never> {
   atEnd(stopEverything);
   await runAndCleanUp(async () => {
+    const measurements = new Measurements();
     for (const plan of plans)
-      console.log(JSON.stringify({ ...(await runPlan(plan, console.log)), problems: [] }));
+      console.log(JSON.stringify({ ...(await runPlan(plan, console.log, measurements)), problems: [] }));
+    const { lines, series } = measurements;
+    if (lines.length > 0) console.log(`${lines.join('\n')}\n${JSON.stringify({ series, problems: [] })}`);
   }).catch((error: unknown) => {
     const [isSkipped, message] = [error instanceof NotApplicable, messageOf(error)];
     console.log(

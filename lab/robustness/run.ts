@@ -10,6 +10,7 @@ import { checkServers } from './checks/servers.js';
 import type { Fault, FaultContext } from './faults/fault.js';
 import { faults } from './faults/index.js';
 import { fillStore, whyNotFull } from './full/condition.js';
+import { Measurements } from './measurements.js';
 import { Operator } from './operator.js';
 import { commandOf, defaultPlan, flagsOf, type Plan } from './plan.js';
 import { Testbed } from './testbed.js';
@@ -37,11 +38,13 @@ export class NotApplicable extends Error {}
 export async function runPlan(
   changes: Partial<Plan>,
   say: (line: string) => void = () => undefined,
+  measurements = new Measurements(),
 ): Promise<RunFigures> {
   const plan = { ...defaultPlan, ...changes };
-  const bed = await Testbed.prepare(plan);
+  const isTimed = plan.faults.length > 0 && plan.faults.every((name) => faultNamed(name).isTimed);
+  const bed = await Testbed.prepare(plan, isTimed);
   try {
-    return await new Run(bed, say).supervised();
+    return await new Run(bed, say, measurements).supervised();
   } catch (cause) {
     if (cause instanceof NotApplicable) throw cause;
     const logs = join(mkdtempSync(join(tmpdir(), 'surfstore-robustness-')), 'servers.log');
@@ -70,6 +73,7 @@ class Run {
   constructor(
     private readonly bed: Testbed,
     private readonly say: (line: string) => void,
+    private readonly measurements: Measurements,
   ) {
     this.operator = new Operator(bed);
     this.prng = new Prng(bed.plan.seed);
@@ -138,11 +142,12 @@ class Run {
     await this.loads.progress();
   }
 
-  /** One fault. A transient fault hits the cluster as it is; any other begins and ends on a healthy cluster. */
+  /** One fault. Unless it is transient or timed, it begins and ends on a healthy cluster. */
   private async step(name: string, prng: Prng): Promise<void> {
     const { operator, bed } = this;
-    const { isTransient = false } = faultNamed(name);
-    if (!isTransient) await this.recover();
+    const { isTransient = false, isTimed = false } = faultNamed(name);
+    const needsHealth = !isTransient && !isTimed;
+    if (needsHealth) await this.recover();
     this.hasRecovered = false;
     const disturb = async (): Promise<void> => {
       await sleep(prng.between(0, 1_500));
@@ -151,7 +156,7 @@ class Run {
     };
     if (bed.plan.during.length > 0) operator.disturbance = disturb();
     await Promise.all([operator.disturbance, this.inject(name, prng.fork(0))]);
-    if (!isTransient) await this.recover();
+    if (needsHealth) await this.recover();
   }
 
   private async recover(): Promise<void> {
@@ -164,15 +169,16 @@ class Run {
   }
 
   private async inject(name: string, prng: Prng): Promise<void> {
-    const { bed, operator, loads } = this;
+    const { bed, operator, loads, measurements } = this;
     const say = this.narrator(name);
-    const context: FaultContext = { bed, operator, loads, prng, say, turn: this.injected[name] ?? 0 };
+    const turn = this.injected[name] ?? 0;
+    const context: FaultContext = { bed, operator, loads, measurements, prng, say, turn };
     const reason = faultNamed(name).whyNot?.(context);
     if (reason !== undefined) {
       this.reasons.set(name, reason);
       return;
     }
-    this.injected[name] = context.turn + 1;
+    this.injected[name] = turn + 1;
     await faultNamed(name).inject(context);
   }
 }

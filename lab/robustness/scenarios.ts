@@ -1,8 +1,9 @@
+import { defaultOptions } from '../../src/config/options.js';
 import type { Plan } from './plan.js';
 
 export interface Scenario {
   readonly about: string;
-  /** A plan, or the arguments of `npm run check` for a system test that measures times or has a script of its own. */
+  /** A plan, or the arguments of `npm run check` for a system test that has a script of its own. */
   readonly run: Partial<Plan> | string;
   /** Long rows take turns in the nightly checks. */
   readonly isLong?: boolean;
@@ -12,6 +13,9 @@ export interface Scenario {
 function underFull(full: Plan['full']): Partial<Plan> {
   return { full, snapshotEntries: 20 };
 }
+
+/** Times are measured with the servers' usual interval between snapshots. */
+const TIMED = { workloads: ['writes'], snapshotEntries: defaultOptions.snapshotEntries } as const;
 
 export const scenarios = {
   kills: {
@@ -139,6 +143,36 @@ export const scenarios = {
     },
     isLong: true,
   },
+  shapes: {
+    about: 'under partial connectivity, a majority commits within 5 s',
+    run: { ...TIMED, faults: ['partial-partition'], servers: 5, rounds: 12, inMemory: true },
+    isLong: true,
+  },
+  'slow-disk': {
+    about: 'with slow syncs, a leader is replaced within 5 s',
+    run: { ...TIMED, faults: ['leader-crash', 'leader-kill'], syncMs: 700, rounds: 5 },
+    isLong: true,
+  },
+  'slow-links': {
+    about: 'large values cross slow links without an election',
+    run: { ...TIMED, faults: ['large-values'], servers: 5, mbit: 50, rounds: 3, clients: 1, inMemory: true },
+    isLong: true,
+  },
+  failover: {
+    about: 'the time of a failover',
+    run: { ...TIMED, faults: ['leader-crash', 'leader-kill', 'leader-pause'], servers: 5, rounds: 6 },
+    isLong: true,
+  },
+  handover: {
+    about: 'graceful restarts leave no write with an unknown outcome',
+    run: { ...TIMED, faults: ['leader-restart', 'follower-restart'], servers: 5, rounds: 5, pauseMs: 0 },
+    isLong: true,
+  },
+  noise: {
+    about: 'faults around a healthy leader cause no election',
+    run: { ...TIMED, faults: ['noise'], proxies: true, seconds: 60, clients: 3, pauseMs: 60 },
+    isLong: true,
+  },
   'wiped-majority': {
     about: 'after two of three disks are lost, no client sees both histories',
     run: 'field wiped-majority',
@@ -155,36 +189,6 @@ export const scenarios = {
   'sync-folders': {
     about: 'two folders with conflicting edits, whose clients are killed',
     run: 'sync-folders --kills 15 --chaos',
-    isLong: true,
-  },
-  shapes: {
-    about: 'under partial connectivity, a majority commits within 5 s',
-    run: 'field shapes --runs 2',
-    isLong: true,
-  },
-  'slow-disk': {
-    about: 'with slow syncs, a leader is replaced within 5 s',
-    run: 'field slow-disk --losses 5 --sync-ms 300,700',
-    isLong: true,
-  },
-  'slow-links': {
-    about: 'large values cross slow links without an election',
-    run: 'field slow-links',
-    isLong: true,
-  },
-  failover: {
-    about: 'the time of a failover, and the traffic of idle servers',
-    run: 'field failover --losses 3 --servers 3,5 --idle 3',
-    isLong: true,
-  },
-  handover: {
-    about: 'graceful restarts leave no write with an unknown outcome',
-    run: 'field handover --restarts 5 --clients 1',
-    isLong: true,
-  },
-  noise: {
-    about: 'faults around a healthy leader cause no election',
-    run: 'field noise --minutes 1',
     isLong: true,
   },
   backup: {

@@ -3,10 +3,12 @@ import { join } from 'node:path';
 import { atEnd, Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { HostFaults } from '../cluster/hostFaults.js';
 import type { Program } from '../cluster/program.js';
-import { ProxyMesh } from '../cluster/proxyMesh.js';
+import type { ProxyMesh } from '../cluster/proxyMesh.js';
+import { RoleLog } from '../cluster/roleLog.js';
+import { Starvation } from '../cluster/starvation.js';
 import { within } from '../cluster/waiting.js';
-import { TcpProxy } from '../kit/processes/tcpProxy.js';
 import { Access } from './access.js';
+import { PeerProxy } from './peerProxy.js';
 import type { Plan } from './plan.js';
 
 /** The heap of a server. That of a full store is small, so that it fills within seconds. */
@@ -21,6 +23,9 @@ type Link = readonly [from: number, to: number];
 export class Testbed {
   readonly access: Access;
   readonly host = new HostFaults();
+  /** Needs the flags of the role log. */
+  readonly roles: RoleLog;
+  readonly starvation: Starvation;
   /** The ids that a server can ever have. */
   readonly ids: readonly number[];
   /** The oldest member comes first. */
@@ -41,25 +46,32 @@ export class Testbed {
   private constructor(
     readonly plan: Plan,
     readonly cluster: Cluster,
-    private readonly proxies: ProxyMesh<TcpProxy> | undefined,
+    readonly proxies: ProxyMesh<PeerProxy> | undefined,
+    private readonly isTimed: boolean,
   ) {
     this.ids = cluster.ids;
     cluster.list(cluster.ports.slice(0, plan.servers));
     this.members = cluster.ids;
     this.access = new Access(cluster, plan.main);
-    this.flags = ['--snapshot-entries', String(plan.snapshotEntries)];
+    this.flags = ['--snapshot-entries', String(plan.snapshotEntries), ...plan.flags];
+    this.roles = new RoleLog(cluster);
+    this.starvation = new Starvation(cluster);
     for (const id of this.ids) this.mains.set(id, plan.main);
     atEnd(() => (this.isRemoved = true));
   }
 
-  /** A testbed whose servers have not been started yet. */
-  static async prepare(plan: Plan): Promise<Testbed> {
-    let proxies: ProxyMesh<TcpProxy> | undefined;
+  /**
+   * A testbed whose servers have not been started yet.
+   *
+   * @param isTimed whether all faults are timed; they need no spare servers and no host faults, which slow a server down
+   */
+  static async prepare(plan: Plan, isTimed: boolean): Promise<Testbed> {
+    let proxies: ProxyMesh<PeerProxy> | undefined;
     const routes = async (ports: readonly number[]) =>
-      (proxies = await ProxyMesh.start(ports, (target) => TcpProxy.start(target))).route;
-    const layout = { durable: !plan.inMemory, ...(plan.proxies && { routes }) };
-    const cluster = await Cluster.prepare(plan.servers + SPARE_SERVERS, [], layout);
-    return new Testbed(plan, cluster, proxies);
+      (proxies = await PeerProxy.startMesh(ports, plan.mbit)).route;
+    const layout = { durable: !plan.inMemory, ...((plan.proxies || plan.mbit > 0) && { routes }) };
+    const cluster = await Cluster.prepare(plan.servers + (isTimed ? 0 : SPARE_SERVERS), [], layout);
+    return new Testbed(plan, cluster, proxies, isTimed);
   }
 
   /** How many members may fail while a majority remains. */
@@ -93,7 +105,7 @@ export class Testbed {
     return cluster.launch(id, [...this.flags, ...this.access.provision(id), ...joins, ...moreFlags], {
       ...host.env,
       ...this.environments.get(id),
-      NODE_OPTIONS: `${host.env.NODE_OPTIONS} ${this.heapFlag}`,
+      NODE_OPTIONS: `${this.isTimed ? '' : host.env.NODE_OPTIONS} ${this.heapFlag}`,
     });
   }
 

@@ -33,7 +33,7 @@ export class DurableLoad {
   private readonly history = new ClientHistory();
   private readonly files: readonly string[];
   private readonly padding: string;
-  private readonly runner: LoadRunner;
+  readonly runner: LoadRunner;
   private readonly connections = new ConnectionPool();
 
   private constructor(

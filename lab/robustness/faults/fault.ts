@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Prng } from '../../kit/prng.js';
+import type { Measurements } from '../measurements.js';
 import type { Operator } from '../operator.js';
 import type { Plan } from '../plan.js';
 import type { Testbed } from '../testbed.js';
@@ -12,6 +13,7 @@ export interface FaultContext {
   readonly bed: Testbed;
   readonly operator: Operator;
   readonly loads: Loads;
+  readonly measurements: Measurements;
   readonly prng: Prng;
   /** How often this fault has been injected before. A fault with variants takes them in turn. */
   readonly turn: number;
@@ -21,6 +23,8 @@ export interface FaultContext {
 export interface Fault {
   /** Whether it ends by itself, whatever the state of the cluster, and so can be injected during another fault. */
   readonly isTransient?: boolean;
+  /** Whether it checks the gap in the writes or the new terms; see `timed.ts`. */
+  readonly isTimed?: boolean;
   /** What the matrix and the random combinations put into a plan, so that the fault applies. */
   readonly planNeeds?: Partial<Plan>;
   /** Runs before the servers start. Returns the reason if the fault does not apply to this plan or machine. */

@@ -6,9 +6,15 @@ import { enableTls } from './enableTls.js';
 import type { Fault } from './fault.js';
 import { featureLevel } from './featureLevel.js';
 import { fullDisk } from './fullDisk.js';
+import { followerRestart, leaderRestart } from './gracefulRestart.js';
+import { idle } from './idle.js';
 import { kill } from './kill.js';
+import { largeValues } from './largeValues.js';
+import { leaderCrash, leaderKill, leaderPause } from './leaderLoss.js';
 import { lostDisk } from './lostDisk.js';
 import { move } from './move.js';
+import { noise, noiseWithRefusals } from './noise.js';
+import { partialPartition } from './partialPartition.js';
 import { partition } from './partition.js';
 import { pause } from './pause.js';
 import { remove } from './remove.js';
@@ -20,7 +26,7 @@ import { staleMajority } from './staleMajority.js';
 import { transfer } from './transfer.js';
 import { upgrade } from './upgrade.js';
 
-/** A fault that is listed here joins the command line, the matrix and the random combinations. */
+/** A fault that is listed here joins the command line, the matrix and, unless it is timed, the random combinations. */
 export const faults: Readonly<Record<string, Fault>> = {
   kill,
   pause,
@@ -42,4 +48,14 @@ export const faults: Readonly<Record<string, Fault>> = {
   rotation,
   upgrade,
   'feature-level': featureLevel,
+  'leader-crash': leaderCrash,
+  'leader-kill': leaderKill,
+  'leader-pause': leaderPause,
+  'leader-restart': leaderRestart,
+  'follower-restart': followerRestart,
+  'partial-partition': partialPartition,
+  'large-values': largeValues,
+  noise,
+  'noise-with-refusals': noiseWithRefusals,
+  idle,
 };

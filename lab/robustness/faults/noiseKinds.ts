@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Prng } from '../../kit/prng.js';
-import type { Cluster } from '../../cluster/cluster.js';
 import type { ProxyMesh } from '../../cluster/proxyMesh.js';
-import type { NoiseProxy } from '../peerProxy.js';
+import type { PeerProxy } from '../peerProxy.js';
+import type { Testbed } from '../testbed.js';
 import { until } from '../../cluster/waiting.js';
 
 /**
@@ -21,24 +21,12 @@ const MESSAGE_MS = 2_000;
 /** A follower whose connection was closed has sent its probe, and has been refused, after this long. */
 const REFUSE_MS = 300;
 
-/** The faults that are injected while the leader stays alive. */
-export const noiseKinds = [
-  'restart',
-  'flap',
-  'cut of all links',
-  'stop',
-  'reset in a message',
-  'reset between messages',
-  'idle close',
-  'refusal',
-  'refusal at all',
-] as const;
-export type NoiseKind = (typeof noiseKinds)[number];
-
 /** Faults that make a follower unavailable. At most a minority of the servers is affected at a time. */
 export const heavyKinds = ['restart', 'flap', 'cut of all links', 'stop', 'refusal'] as const;
 /** Faults that affect only connections. */
 export const lightKinds = ['reset in a message', 'reset between messages', 'idle close'] as const;
+
+export type NoiseKind = (typeof heavyKinds | typeof lightKinds)[number] | 'refusal at all';
 
 /** A disturbance that was made, for the report. */
 interface NoiseRecord {
@@ -57,21 +45,14 @@ export class NoiseMaker {
   private readonly away = new Set<number>();
 
   constructor(
-    private readonly cluster: Cluster,
-    private readonly proxies: ProxyMesh<NoiseProxy>,
-    /** The current leader. */
-    private readonly leader: () => number,
+    private readonly bed: Testbed,
+    private readonly proxies: ProxyMesh<PeerProxy>,
   ) {}
 
   get counts(): Record<string, number> {
-    return Object.fromEntries(
-      noiseKinds.map((kind) => [kind, this.records.filter((record) => record.kind === kind).length]),
-    );
-  }
-
-  /** Whether all kinds of noise have ended in time: no server is away. */
-  get isQuiet(): boolean {
-    return this.away.size === 0;
+    const counts: Record<string, number> = {};
+    for (const { kind } of this.records) counts[kind] = (counts[kind] ?? 0) + 1;
+    return counts;
   }
 
   async make(kind: NoiseKind, prng: Prng): Promise<void> {
@@ -105,16 +86,16 @@ export class NoiseMaker {
       'restart',
       `server ${id} ${isKilled ? 'killed' : 'ended'}, down for ${downMs} ms and its start`,
     );
-    await (isKilled ? this.cluster.kill(id) : this.cluster.stop(id));
+    await (isKilled ? this.bed.cluster.kill(id) : this.bed.stop(id));
     await sleep(downMs);
-    await this.cluster.restart(id);
+    await this.bed.start(id);
     await this.untilFollows(id);
   }
 
   private async stop(id: number, prng: Prng): Promise<void> {
     const stopMs = prng.between(STOP_MS_MAX / 2, STOP_MS_MAX);
     this.note('stop', `server ${id} is paused for ${stopMs} ms`);
-    const server = this.cluster.process(id);
+    const server = this.bed.cluster.process(id);
     server.signal('SIGSTOP');
     try {
       await sleep(stopMs);
@@ -126,7 +107,7 @@ export class NoiseMaker {
 
   /** Up to three cuts with as little as a message in between. */
   private async flap(id: number, prng: Prng): Promise<void> {
-    const link = this.proxies.link(this.leader(), id);
+    const link = this.proxies.link(this.bed.roles.leader, id);
     for (let cuts = prng.between(1, 3); cuts > 0; cuts -= 1) {
       const cutMs = prng.between(CUT_MS_MAX / 5, CUT_MS_MAX);
       this.note('flap', `the link of server ${id} is silent for ${cutMs} ms`);
@@ -140,7 +121,7 @@ export class NoiseMaker {
   private async cutAll(ids: readonly number[], prng: Prng): Promise<void> {
     const cutMs = prng.between(CUT_ALL_MS_MAX / 5, CUT_ALL_MS_MAX);
     this.note('cut of all links', `all links of the leader are silent for ${cutMs} ms`);
-    const links = ids.flatMap((id) => this.proxies.link(this.leader(), id));
+    const links = ids.flatMap((id) => this.proxies.link(this.bed.roles.leader, id));
     for (const proxy of links) proxy.hold();
     await sleep(cutMs);
     for (const proxy of links) proxy.release();
@@ -150,7 +131,7 @@ export class NoiseMaker {
   private async truncate(prng: Prng): Promise<void> {
     const followers = this.chooseLinks(prng);
     const direction = prng.chance(0.5) ? 'request' : 'answer';
-    const ways = followers.map((id) => this.proxies.between(this.leader(), id));
+    const ways = followers.map((id) => this.proxies.between(this.bed.roles.leader, id));
     for (const way of ways) way.truncatesNext = direction;
     this.note('reset in a message', `a ${direction} of the leader's link to ${followers.join(', ')}`);
     try {
@@ -168,7 +149,7 @@ export class NoiseMaker {
 
   private async endBetweenMessages(way: 'reset' | 'finish', prng: Prng): Promise<void> {
     const followers = this.chooseLinks(prng);
-    const links = followers.flatMap((id) => this.proxies.link(this.leader(), id));
+    const links = followers.flatMap((id) => this.proxies.link(this.bed.roles.leader, id));
     const found = await until(
       'a connection between two messages',
       () => links.some(({ idle }) => idle.length > 0),
@@ -187,7 +168,7 @@ export class NoiseMaker {
   private async refuse(ids: readonly number[], prng: Prng): Promise<void> {
     const isReset = prng.chance(0.5);
     const kind = ids.length > 1 ? 'refusal at all' : 'refusal';
-    const back = ids.map((id) => this.proxies.between(id, this.leader()));
+    const back = ids.map((id) => this.proxies.between(id, this.bed.roles.leader));
     const asked = back.map(({ probes }) => probes);
     for (const way of back) {
       if (isReset) way.resetsNextProbe = true;
@@ -197,7 +178,7 @@ export class NoiseMaker {
       kind,
       `server ${ids.join(', ')} is refused at the leader by ${isReset ? 'a reset' : 'the system'}`,
     );
-    for (const id of ids) this.proxies.between(this.leader(), id).endBetweenMessages('reset');
+    for (const id of ids) this.proxies.between(this.bed.roles.leader, id).endBetweenMessages('reset');
     await sleep(REFUSE_MS);
     for (const [place, way] of back.entries()) {
       if (isReset && way.probes === asked[place]) this.misses += 1;
@@ -208,20 +189,20 @@ export class NoiseMaker {
 
   /** One follower's link most of the time, else all: as when a proxy in front of the leader restarts. */
   private chooseLinks(prng: Prng): number[] {
-    const followers = this.cluster.others(this.leader());
+    const followers = this.bed.others(this.bed.roles.leader);
     return prng.chance(0.7) ? [prng.pick(followers)] : followers;
   }
 
   private async withFollower(prng: Prng, action: (id: number) => Promise<void>): Promise<void> {
-    const free = this.cluster.others(this.leader()).filter((id) => !this.away.has(id));
+    const free = this.bed.others(this.bed.roles.leader).filter((id) => !this.away.has(id));
     if (free.length === 0) return;
     await this.hold([prng.pick(free)], action);
   }
 
   /** Only while no server is away: a majority must always hear the leader. */
   private async withAll(action: (ids: readonly number[]) => Promise<void>): Promise<void> {
-    if (!this.isQuiet) return;
-    const followers = this.cluster.others(this.leader());
+    if (this.away.size > 0) return;
+    const followers = this.bed.others(this.bed.roles.leader);
     await this.hold(followers, () => action(followers));
   }
 
@@ -237,7 +218,7 @@ export class NoiseMaker {
   private untilFollows(id: number): Promise<true> {
     return until(
       `server ${id} follows a leader again`,
-      async () => Number((await this.cluster.status(id))['leader']) >= 0,
+      async () => Number((await this.bed.cluster.status(id))['leader']) >= 0,
       START_MS,
     );
   }

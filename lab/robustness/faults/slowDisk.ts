@@ -1,6 +1,7 @@
 import { truncateSync } from 'node:fs';
 import { temporaryFile } from '../../cluster/cluster.js';
 import { slowSyncs, whyNoSlowSyncs } from '../../cluster/slowSyncs.js';
+import type { Testbed } from '../testbed.js';
 import { endure, needsDisks, victimOf, type Fault } from './fault.js';
 
 /** Every sync of one server, or of all, takes up to a second, and listing a directory of blocks takes three. */
@@ -18,7 +19,7 @@ export const slowDisk: Fault = {
     const { bed, prng } = context;
     const slow = prng.chance(0.5) ? bed.members : [await victimOf(context)];
     const delay = (syncMs: number, blockListingMs: number): void => {
-      for (const id of slow) truncateSync(bed.environments.get(id)?.['SYNC_DELAY_FILE'] ?? '', syncMs);
+      delaySyncs(bed, slow, syncMs);
       bed.host.set({ blockListingMs });
     };
     const syncMs = prng.between(50, 1_000);
@@ -28,3 +29,8 @@ export const slowDisk: Fault = {
     delay(0, 0);
   },
 };
+
+/** Needs the preparation of {@link slowDisk}. */
+export function delaySyncs(bed: Testbed, ids: readonly number[], syncMs: number): void {
+  for (const id of ids) truncateSync(bed.environments.get(id)?.['SYNC_DELAY_FILE'] ?? '', syncMs);
+}

@@ -8,6 +8,7 @@ import { revisions } from './revisions.js';
 import { sync } from './sync.js';
 import { undo } from './undo.js';
 import type { Workload } from './workload.js';
+import { writes } from './writes.js';
 
 export const workloads: Readonly<Record<string, Workload>> = {
   // First, so that no other workload competes with its compiler.
@@ -20,4 +21,5 @@ export const workloads: Readonly<Record<string, Workload>> = {
   locks,
   sync,
   undo,
+  writes,
 };

@@ -1,5 +1,5 @@
 import { LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
-import type { LoadRunner } from '../../cluster/loadRunner.js';
+import type { LoadRunner, LongestTimes } from '../../cluster/loadRunner.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 
@@ -46,6 +46,21 @@ export class Loads {
   /** Waits until no operation that is now in flight remains, and so none with earlier credentials or members. */
   drain(): Promise<void> {
     return this.each(({ runner }) => runner.drain());
+  }
+
+  /** The longest times of any workload since the last call. */
+  takeLongest(): LongestTimes {
+    const all = [...this.byName.values()].map(({ runner }) => runner.takeLongest());
+    return {
+      gapMs: Math.max(...all.map(({ gapMs }) => gapMs)),
+      callMs: Math.max(...all.map(({ callMs }) => callMs)),
+    };
+  }
+
+  /** Runs the action while no client has an operation in flight. */
+  async whilePaused(action: () => Promise<unknown>): Promise<void> {
+    const pause = this.drain().then(action);
+    await this.each(({ runner }) => runner.pauseUntil(pause));
   }
 
   /** Runs the action on all loads at once. An error names its workload. */

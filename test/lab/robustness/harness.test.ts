@@ -48,11 +48,12 @@ describe('the robustness harness', function () {
     }
   });
 
-  it('pairs every workload at random with every fault but feature-level', () => {
+  it('pairs every workload at random with every fault but feature-level and the timed ones', () => {
     const pairs = Array.from({ length: 500 }, (_none, seed) => randomPlan(seed)).flatMap((plan) =>
       plan.workloads?.flatMap((workload) => plan.faults?.map((fault) => `${workload} ${fault}`)),
     );
-    expect(new Set(pairs).size).to.equal(Object.keys(workloads).length * (Object.keys(faults).length - 1));
+    const untimed = Object.values(faults).filter(({ isTimed }) => isTimed !== true);
+    expect(new Set(pairs).size).to.equal(Object.keys(workloads).length * (untimed.length - 1));
   });
 
   it('finds a server that loses its data at a restart, and prints the command that repeats the run', async () => {

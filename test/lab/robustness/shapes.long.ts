@@ -1,19 +1,15 @@
 import { expect } from 'chai';
 import { randomInt } from 'node:crypto';
-import { Prng } from '../../../lab/kit/prng.js';
-import { stopEverything } from '../../../lab/cluster/cluster.js';
 import { connectedMajority, shapes, type Shape } from '../../../lab/robustness/faults/shapes.js';
-import { runShapes } from '../../../lab/system/shapeRun.js';
-import { endProgramsWithTheirTest } from '../../../lab/cluster/program.js';
+import { Measurements } from '../../../lab/robustness/measurements.js';
+import { runPlan } from '../../../lab/robustness/run.js';
+import { scenarios } from '../../../lab/robustness/scenarios.js';
 
 /** `npm run field -- shapes` runs all of them, and often. */
-const SIZE_MAX = 5;
+const SIZES = [3, 4, 5];
 
 describe('servers that reach only some of their peers', function () {
   this.timeout(120_000);
-
-  after(stopEverything);
-  endProgramsWithTheirTest();
 
   it('count as a connected majority when all of them are up and hear each other', () => {
     const shape = (found: Partial<Shape>): Shape => ({
@@ -30,16 +26,15 @@ describe('servers that reach only some of their peers', function () {
     expect(connectedMajority(shape({ arrives: (from, to) => from === 1 || to === 1 }))).to.deep.equal([]);
   });
 
-  it('have a leader that acknowledges writes within 5 s, as long as there is a connected majority', async () => {
-    const chosen = shapes.filter((shape) => shape.servers <= SIZE_MAX && connectedMajority(shape).length > 0);
-    const seed = randomInt(2 ** 31);
-    const results = await runShapes(chosen, 1, new Prng(seed));
-    for (const { shape, served, late, violations } of results) {
-      const which = `${shape.name}, ${shape.servers} servers, seed ${seed}`;
-      expect(violations, which).to.deep.equal([]);
-      expect(served, `${which}; ${late.join()}`).to.equal(1);
-    }
-    const times = results.map(({ shape, times: { maxMs } }) => `${shape.name} ${maxMs} ms`);
-    console.log(`      ${times.join('; ')}`);
-  });
+  for (const servers of SIZES)
+    it(`commit a write within 5 s, as long as a majority of ${servers} is connected`, async () => {
+      const chosen = shapes.filter((shape) => shape.servers === servers);
+      const measurements = new Measurements();
+      const plan = { ...scenarios.shapes.run, servers, rounds: chosen.length, seed: randomInt(2 ** 30) };
+      await runPlan(plan, undefined, measurements);
+      const served = Object.entries(measurements.series).filter(([, { times }]) => 'served' in times);
+      expect(served.map(([label]) => label.split(': ')[1])).to.include.members(
+        chosen.filter((shape) => connectedMajority(shape).length > 0).map(({ name }) => name),
+      );
+    });
 });
