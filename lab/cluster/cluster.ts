@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { clusterFileText, LocalCluster, type PeerRoute } from '../kit/processes/localCluster.js';
-import { LEVEL } from '../../src/protocol/command.js';
+import { LEVEL } from '../../src/protocol/levels.js';
 import {
   XmlRpcClient,
   XmlRpcFault,

@@ -1,5 +1,5 @@
 import { ServiceError } from '../../src/protocol/errors.js';
-import { LEVEL } from '../../src/protocol/command.js';
+import { LEVEL } from '../../src/protocol/levels.js';
 import { bugOf } from './bugs.js';
 import { Prng } from '../kit/prng.js';
 import { SafetyViolation } from './safety.js';

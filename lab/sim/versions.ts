@@ -8,13 +8,8 @@ import type { Entry, Message, NodeId, RequestMessage, ResponseMessage } from '..
 import { sentEntry } from '../../src/server/upgrade/entryKinds.js';
 import { LevelledNode, levelNeededBy } from '../../src/server/upgrade/levelledNode.js';
 import { Levels } from '../../src/server/upgrade/levels.js';
-import {
-  LEVEL,
-  levelIn,
-  MEMBERSHIP_LEVEL,
-  withoutOpening,
-  type CommandResult,
-} from '../../src/protocol/command.js';
+import { withoutOpening, type CommandResult } from '../../src/protocol/command.js';
+import { LEVEL_OF, LEVEL, levelIn } from '../../src/protocol/levels.js';
 import { ServiceError } from '../../src/protocol/errors.js';
 import { ServiceState, type StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import { NewerVersionError } from '../../src/server/stateMachine/stateMachine.js';
@@ -89,7 +84,7 @@ export function versionOfLevel(
 
 /** The level of the oldest version that opens a directory with this log. */
 export function levelToOpen(log: readonly Entry[]): number {
-  return Math.max(log.some(isConfiguration) ? MEMBERSHIP_LEVEL : 0, levelOfLog(log));
+  return Math.max(log.some(isConfiguration) ? LEVEL_OF.membership : 0, levelOfLog(log));
 }
 
 function levelOfLog(log: readonly Entry[]): number {
@@ -242,7 +237,7 @@ export class LevelReports {
   /** The rule that a leader breaks by appending these entries, with which its log now ends, if any. */
   appended(leader: NodeId, entries: readonly Entry[], log: readonly Entry[]): SafetyViolation | undefined {
     if (log[0]?.kind === 'configuration') return undefined;
-    if (entries.some(isConfiguration) && levelOfLog(log) < MEMBERSHIP_LEVEL)
+    if (entries.some(isConfiguration) && levelOfLog(log) < LEVEL_OF.membership)
       return new SafetyViolation(
         'a configuration waits for the level',
         `server ${leader} appends a configuration that older versions in the cluster cannot read`,

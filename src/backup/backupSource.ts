@@ -7,7 +7,7 @@ import { isServerErrorStatus, isTransientStatus } from '../client/cluster/failur
 import type { Rotation } from '../client/cluster/rounds.js';
 import type { ServerInfo } from '../client/index.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
-import { LEVEL } from '../protocol/command.js';
+import { LEVEL } from '../protocol/levels.js';
 import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
 import { HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';

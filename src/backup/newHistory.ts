@@ -4,8 +4,7 @@ import { randomInt } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Storage, StreamedSnapshot } from '../node/storage.js';
 import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
-import { HISTORY_LEVEL, RETENTION_LEVEL } from '../protocol/history.js';
-import { REVISIONS_LEVEL } from '../protocol/records.js';
+import { LEVEL_OF } from '../protocol/levels.js';
 import { configurationEntry, type ConfigurationRecord } from '../raft/membership/configuration.js';
 import type { Identity } from '../raft/types.js';
 import { generateId } from '../server/storage/dataDirectory.js';
@@ -49,9 +48,9 @@ export function beginHistory(state: ServiceState, { term, firstRevision, savedAt
   const apply = (command: Command): unknown =>
     state.apply({ term, index: state.lastApplied + 1, kind: 'command', command: encodeCommand(command) });
   // A backup that release 0.5 has saved names level 3, even if keys have the retention time of level 4.
-  if (state.keys.history.retention.forMs > 0 && state.level.current < RETENTION_LEVEL)
-    apply({ type: 'raiseLevel', level: RETENTION_LEVEL });
-  const level = hasVersionedKeys(state) ? HISTORY_LEVEL : REVISIONS_LEVEL;
+  if (state.keys.history.retention.forMs > 0 && !state.level.has('retention'))
+    apply({ type: 'raiseLevel', level: LEVEL_OF.retention });
+  const level = hasVersionedKeys(state) ? LEVEL_OF.history : LEVEL_OF.revisions;
   apply(
     state.level.current < level
       ? { type: 'raiseLevel', level, atLeast }

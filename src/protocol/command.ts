@@ -1,26 +1,6 @@
 // The values, request ids and results of commands. The client library takes its types from here, so this file imports
 // nothing.
 
-/**
- * The feature level of this binary: the newest commands and records that it understands. A cluster uses the features of
- * a level only after a `raiseLevel` entry has enabled it. Binaries that report no level have level 0.
- */
-export const LEVEL = 5;
-
-/** The feature level of `configuration` entries, and so of membership changes. */
-export const MEMBERSHIP_LEVEL = 2;
-
-/** The feature level of values that need no escaping in the log, and of the higher default limit of the state. */
-export const CAPACITY_LEVEL = 5;
-
-/** A `raiseLevel` command, or the first chunk of a snapshot, whose first record names its level. */
-const NAMES_LEVEL = /^(?:\{"type":"raiseLevel",|\[\{)"level":(\d+)[,}]/;
-
-/** The minimum feature level needed to store this command, or the snapshot that starts with this chunk. */
-export function levelIn(text: string): number {
-  return Number(NAMES_LEVEL.exec(text)?.[1] ?? 0);
-}
-
 /** Any value that JSON can carry. */
 export type JsonValue =
   null | boolean | number | string | readonly JsonValue[] | { readonly [name: string]: JsonValue };

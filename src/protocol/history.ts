@@ -1,12 +1,6 @@
 // The arguments and results of the calls on history and leases, in their JSON form.
 import type { NamedRecord } from './records.js';
 
-/** The feature level of history, leases, binary values and the deletion of a prefix. */
-export const HISTORY_LEVEL = 3;
-
-/** The feature level of a retention time for keys, and of timestamps that survive a wrong clock. */
-export const RETENTION_LEVEL = 4;
-
 /** The budget that a new durable cluster has for the history of files, and again for that of keys. */
 export const HISTORY_BYTES = 16 * 1024 * 1024;
 export const HISTORY_BYTES_MAX = 1024 * 1024 * 1024;

@@ -2,9 +2,6 @@
 import type { HashList, JsonValue } from './command.js';
 import { isTombstone } from './hashLists.js';
 
-/** The feature level from which files and keys have revisions. */
-export const REVISIONS_LEVEL = 2;
-
 /** The maximum number of steps in a transaction, and of names in `getrecords`. */
 export const STEPS_MAX = 1_000;
 

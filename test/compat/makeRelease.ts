@@ -11,8 +11,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Library from '../../src/client/index.js';
-import { HISTORY_LEVEL, RETENTION_LEVEL } from '../../src/protocol/history.js';
-import { REVISIONS_LEVEL } from '../../src/protocol/records.js';
+import { LEVEL_OF } from '../../src/protocol/levels.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { root, surfstore } from '../../lab/cluster/program.js';
@@ -159,7 +158,7 @@ class Story {
       files_bytes: 1_000_000,
       keys_bytes: 2_000_000,
       files_for_ms: 3_650 * DAY_MS,
-      ...(level >= RETENTION_LEVEL && { keys_for_ms: 1_825 * DAY_MS }),
+      ...(level >= LEVEL_OF.retention && { keys_for_ms: 1_825 * DAY_MS }),
     });
     this.present.push({ path: '/history', members: {} });
   }
@@ -369,17 +368,17 @@ async function keepRaisedLevel(
   });
   const [behind = -1, replaced = -1] = cluster.others(leader);
   await run('forget', cluster.configFile, '--older-than', '0s');
-  const holder = level >= RETENTION_LEVEL ? await clientOfRelease(cluster) : undefined;
+  const holder = level >= LEVEL_OF.retention ? await clientOfRelease(cluster) : undefined;
   const useLevel = async (prefix: string): Promise<void> => {
-    if (level >= REVISIONS_LEVEL) await story.transact(prefix);
-    if (level < HISTORY_LEVEL) return;
+    if (level >= LEVEL_OF.revisions) await story.transact(prefix);
+    if (level < LEVEL_OF.history) return;
     await story.useLeases(prefix);
     await story.makeHistory(`${prefix}, deleted`);
     if (holder === undefined) return;
     await story.writeZeros(prefix);
     await story.holdLock(holder, `${prefix}, locked`);
   };
-  if (level >= HISTORY_LEVEL) await story.keepHistory(level);
+  if (level >= LEVEL_OF.history) await story.keepHistory(level);
   await useLevel('in the snapshot');
   for (let count = 1; count <= SNAPSHOT_ENTRIES; count += 1) await story.write('put', 'counter', count);
   await cluster.kill(replaced);

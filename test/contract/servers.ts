@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { LEVEL } from '../../src/protocol/command.js';
+import { LEVEL } from '../../src/protocol/levels.js';
 import { XmlRpcClient, type ParsedValue } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, quickElections } from '../../lab/cluster/cluster.js';
 import { root } from '../../lab/cluster/program.js';

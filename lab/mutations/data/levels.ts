@@ -57,7 +57,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a client that names its session leaves a downgrade possible',
     node,
-    '    this.raise(OPENING_LEVEL);\n',
+    '    this.raise(LEVEL_OF.openingRequests);\n',
     '',
   ],
   [
@@ -81,13 +81,13 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a snapshot of level 0 has a record of level 1',
     state,
-    '(this.level.current === 0 ? [] : [this.results.records()])',
+    "(this.level.has('checksums') ? [this.results.records()] : [])",
     '[this.results.records()]',
   ],
   [
     'the sums of results do not start again with level 1',
     state,
-    'if (from === 0) this.results.restart();',
+    "if (!hasFeature(from, 'checksums')) this.results.restart();",
     'if (from < 0) this.results.restart();',
   ],
   ['a server that has missed results reports sums', sums, ' || !this.isKnown', ''],
@@ -139,8 +139,8 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a client that names its session fences release 0.3',
     node,
-    'this.raise(OPENING_LEVEL)',
-    'this.raise(REVISIONS_LEVEL)',
+    'this.raise(LEVEL_OF.openingRequests)',
+    'this.raise(LEVEL_OF.revisions)',
   ],
   ['a cluster of an older version is taken for a new one', levels, 'configuration.index === 0 || ', ''],
   [
@@ -152,7 +152,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a new cluster begins at the highest level beside an older version',
     levels,
-    'Math.min(Math.max(MEMBERSHIP_LEVEL, this.lowestSeen), this.supported)',
+    'Math.min(Math.max(LEVEL_OF.membership, this.lowestSeen), this.supported)',
     'this.supported',
   ],
   ['a transaction enters the log below level 2', node, ' && needed > current)', ' && false)'],

@@ -1,7 +1,5 @@
 import { expect } from 'chai';
-import { LEVEL } from '../../../src/protocol/command.js';
-import { HISTORY_LEVEL } from '../../../src/protocol/history.js';
-import { REVISIONS_LEVEL } from '../../../src/protocol/records.js';
+import { hasFeature, LEVEL } from '../../../src/protocol/levels.js';
 import { LONG_TIMEOUT_MS, slowElections, type Cluster } from '../../cluster/cluster.js';
 import { until, within } from '../../cluster/waiting.js';
 import type { Fault, FaultContext } from './fault.js';
@@ -63,12 +61,12 @@ class Upgrade {
       await this.statusSays(
         `server ${last}: runs an older version, and holds the cluster at level ${olderLevel}`,
       );
-    if (olderLevel < REVISIONS_LEVEL) await this.expectTooLow(last, '/transactions', TRANSACTION);
-    if (olderLevel < HISTORY_LEVEL) await this.expectTooLow(last, '/leases/grant', LEASE);
+    if (!hasFeature(olderLevel, 'revisions')) await this.expectTooLow(last, '/transactions', TRANSACTION);
+    if (!hasFeature(olderLevel, 'history')) await this.expectTooLow(last, '/leases/grant', LEASE);
     await this.change(last, newer, NO_LEVEL_DELAY);
     await this.levelIs(LEVEL);
     await this.expectRevisions();
-    if (olderLevel < HISTORY_LEVEL) await this.expectLeasesWithoutHistory();
+    if (!hasFeature(olderLevel, 'history')) await this.expectLeasesWithoutHistory();
     if (cluster.durable) await this.expectConfiguration();
     await (isOutdated ? this.expectFenced(last, olderLevel) : this.change(last, older));
     await this.change(last, newer);

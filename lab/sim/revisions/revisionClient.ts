@@ -2,14 +2,8 @@ import { canonicalJson } from '../../kit/linearizability/index.js';
 import { Deadline } from '../../../src/node/deadline.js';
 import { SINGLE, type CommandResult } from '../../../src/protocol/command.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
-import {
-  REVISIONS_LEVEL,
-  transactionOutcomeOf,
-  type NamedRecord,
-  type NameSpace,
-  type Step,
-  type TransactionOutcome,
-} from '../../../src/protocol/records.js';
+import { transactionOutcomeOf, type NamedRecord, type NameSpace, type Step, type TransactionOutcome } from '../../../src/protocol/records.js';
+import { hasFeature } from '../../../src/protocol/levels.js';
 import { ChangeReader, type ReadLimits } from '../../../src/server/revisions/changeReader.js';
 import type { Command, KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
@@ -180,7 +174,7 @@ export class RevisionClient {
       time.after(LATENCY_MAX_MS * random.next(), () => {
         const { process } = server;
         // Releases before 0.4 do not have these calls.
-        if (process === undefined || server.level < REVISIONS_LEVEL) {
+        if (process === undefined || !hasFeature(server.level, 'revisions')) {
           end();
           return;
         }

@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { ServerAddress } from '../../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../../protocol/blocks.js';
-import { HISTORY_LEVEL } from '../../protocol/history.js';
+import { hasFeature } from '../../protocol/levels.js';
 import { GRACE_MS } from '../../server/blocks/collectedStore.js';
 import { MetadataClient, SurfStoreClient } from '../../client/index.js';
 import type { ReplacedVersions } from '../../server/service/garbageCollectionService.js';
@@ -194,7 +194,7 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
     const leader = cluster.servers.find((server) => server.id === id);
     await withCalls(async (calls) => {
       const versions =
-        leader !== undefined && clusterLevel >= HISTORY_LEVEL ? await oldVersions(calls, leader) : [];
+        leader !== undefined && hasFeature(clusterLevel, 'history') ? await oldVersions(calls, leader) : [];
       const isRetained = versions.length > 0 && (await new MetadataClient(connection).getHistory()).files_for_ms > 0;
       const options = { repair, from, blockSize: size };
       const verifyOf = (current: typeof files, old: typeof versions): Promise<Verification> =>

@@ -10,7 +10,7 @@ import {
   type SurfStoreClient,
 } from '../../client/index.js';
 import { listRecords } from '../../protocol/pagedReads.js';
-import { REVISIONS_LEVEL } from '../../protocol/records.js';
+import { hasFeature } from '../../protocol/levels.js';
 import { hashListToXml } from '../../server/api/xmlrpc/fileXml.js';
 import type { ParsedValue } from '../../wire/xmlrpc/index.js';
 import { FIND_MS } from './clusterArgument.js';
@@ -63,9 +63,9 @@ async function readFiles(
     (await anyStatus(session, deadlineMs)) ??
     (await client.status((await client.findLeader()).id).catch(() => NO_LEVELS));
   const metadata = new MetadataClient(connection);
-    if (at !== undefined || clusterLevel >= REVISIONS_LEVEL) return byRevision(metadata);
+    if (at !== undefined || hasFeature(clusterLevel, 'revisions')) return byRevision(metadata);
     return client.getFileInfoMap().catch((error: unknown) => {
-      if (programLevel < REVISIONS_LEVEL || !(error instanceof ClientError) || error.code !== 'refused')
+      if (!hasFeature(programLevel, 'revisions') || !(error instanceof ClientError) || error.code !== 'refused')
         throw error;
       return byRevision(metadata).catch((other: unknown) =>
         Promise.reject(isUnsupported(other) ? error : (other as Error)),

@@ -3,8 +3,8 @@ import { HttpError } from '../../wire/http/client.js';
 import { lineOf } from '../../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { errorTable, ServiceError, type FailureOutcome } from '../../protocol/errors.js';
-import { HISTORY_LEVEL, RETENTION_LEVEL } from '../../protocol/history.js';
-import { REVISIONS_LEVEL, type Step } from '../../protocol/records.js';
+import { LEVEL_OF } from '../../protocol/levels.js';
+import type { Step } from '../../protocol/records.js';
 import type { RequestId, JsonValue, KeyPage } from '../../protocol/command.js';
 import type { Protocol } from './caller.js';
 import { denialOf } from './denials.js';
@@ -137,14 +137,14 @@ async function sendRecordCall(
   const page = await pool.postJson(server, target, text, { ...limits, headMs: limits.headMs + waitMs });
   if (page instanceof HttpError) return { failure: denialOf(page) ?? lostCall(page) };
   if (page.status === 404 && path in RETENTION_PATHS)
-    return { failure: olderServer(server, path, RETENTION_LEVEL) };
+    return { failure: olderServer(server, path, LEVEL_OF.retention) };
   if (page.status === 404)
-    return { failure: olderServer(server, path, path in HISTORY_PATHS ? HISTORY_LEVEL : REVISIONS_LEVEL) };
+    return { failure: olderServer(server, path, path in HISTORY_PATHS ? LEVEL_OF.history : LEVEL_OF.revisions) };
   const missing = page.status === 400 ? readMissingFeature(page.text) : undefined;
   if (missing === 'retention')
-    return { failure: olderServer(server, 'retention time for keys or partial reverts', RETENTION_LEVEL) };
+    return { failure: olderServer(server, 'retention time for keys or partial reverts', LEVEL_OF.retention) };
   if (missing === 'history')
-    return { failure: olderServer(server, 'history, leases or binary values', HISTORY_LEVEL) };
+    return { failure: olderServer(server, 'history, leases or binary values', LEVEL_OF.history) };
   if (page.status !== 200 && page.status !== 201) return { failure: failedCall(page) };
   const result = parsed(page.text);
   if (!isObject(result) || !(RESULT_MEMBERS[path] in result)) throw unexpected(`a result of ${path}`);

@@ -1,4 +1,4 @@
-import { RETENTION_LEVEL } from '../../protocol/history.js';
+import { LEVEL_OF } from '../../protocol/levels.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import type { Replica } from './replica.js';
 
@@ -35,7 +35,7 @@ export function historyDater(
       seen = next;
       return;
     }
-    const hasIntervals = state.level.current >= RETENTION_LEVEL || levels.risesOnDemandTo(RETENTION_LEVEL);
+    const hasIntervals = state.level.has('timeIntervals') || levels.risesOnDemandTo(LEVEL_OF.timeIntervals);
     isPending = true;
     void propose(
       hasIntervals

@@ -30,7 +30,7 @@ export function startLeaderTasks(
     dateHistory();
     const isDue = files.hasUndatedDeletions && performance.now() - datedAt >= DATE_TOMBSTONES_MS;
     // If this fails, the tombstones get a later timestamp and are merely kept for longer.
-    if (isDue && node.isLeader && level.current >= 1) date().catch(() => undefined);
+    if (isDue && node.isLeader && level.has('purging')) date().catch(() => undefined);
   }, DATE_EVERY_MS).unref();
   return () => clearInterval(timer);
 }

@@ -1,4 +1,3 @@
-import { CAPACITY_LEVEL } from '../../protocol/command.js';
 import type { MemorySample } from '../../protocol/sample.js';
 import type { Heap } from '../../process/heap.js';
 import type { Footprint } from '../stateMachine/footprint.js';
@@ -120,7 +119,7 @@ export class MemoryAccount {
     const youngBytes = heap.totalBytesMax - heap.bytesMax;
     const basic = Math.max(4 * MIB, Math.floor((heapBytes + youngBytes - 64 * MIB) / 4));
     // Below this level, the state may reach a server that keeps its whole log on the heap.
-    if (!isDurable || state.level.current < CAPACITY_LEVEL) return basic;
+    if (!isDurable || !state.level.has('largeState')) return basic;
     return Math.max(basic, Math.floor(STATE_SHARE * this.computeCapacity(heapBytes)));
   }
 

@@ -4,8 +4,8 @@ import { asNotDone, type RoutedResult } from '../../node/leaderRouter.js';
 import { type Caller, waitFor } from '../../node/pendingRequests.js';
 import { type CommandResult, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { HISTORY_LEVEL, RETENTION_LEVEL } from '../../protocol/history.js';
-import { REVISIONS_LEVEL, type ChangePage, type NameSpace } from '../../protocol/records.js';
+import { LEVEL_OF } from '../../protocol/levels.js';
+import type { ChangePage, NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import { InputError } from '../../protocol/inputError.js';
 import { changePage, needOf, readsHistory, type ChangeQuery } from '../stateMachine/changeFeed.js';
@@ -58,7 +58,7 @@ export class ChangeReader {
 
   /** Whether this server has applied the entry that enabled revisions. */
   get isEnabled(): boolean {
-    return this.parts.state.level.current >= REVISIONS_LEVEL;
+    return this.parts.state.level.has('revisions');
   }
 
   /**
@@ -80,13 +80,13 @@ export class ChangeReader {
    */
   async reachHistoryLevel(limits: ReadLimits): Promise<void> {
     const { state, log } = this.parts;
-    await this.proposeAtLevel(REQUEST_HISTORY_LEVEL, HISTORY_LEVEL, limits);
-    if (state.level.current < HISTORY_LEVEL) await log.linearizableRead(limits);
+    await this.proposeAtLevel(REQUEST_HISTORY_LEVEL, LEVEL_OF.history, limits);
+    if (!state.level.has('history')) await log.linearizableRead(limits);
   }
 
   /** Raises the feature level for a retention time of keys, with a command that has no effect. */
   reachRetentionLevel(limits: ReadLimits): Promise<void> {
-    return this.proposeAtLevel({ type: 'compactForEtcd', revision: 0, atMs: 0 }, RETENTION_LEVEL, limits);
+    return this.proposeAtLevel({ type: 'compactForEtcd', revision: 0, atMs: 0 }, LEVEL_OF.retention, limits);
   }
 
   /**
@@ -154,7 +154,7 @@ export class ChangeReader {
   private beginTimeline(limits: ReadLimits): Promise<void> {
     return this.proposeAtLevel(
       { type: 'beginTimeline', id: this.parts.generateId() },
-      REVISIONS_LEVEL,
+      LEVEL_OF.revisions,
       limits,
     );
   }
@@ -174,7 +174,7 @@ export class ChangeReader {
       throw error instanceof ServiceError && error.outcome === 'unknown'
         ? asNotDone(
             error,
-            `${level === REVISIONS_LEVEL ? 'revisions' : 'history and leases'} are not available yet`,
+            `${level === LEVEL_OF.revisions ? 'revisions' : 'history and leases'} are not available yet`,
           )
         : error;
     }

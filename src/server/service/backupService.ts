@@ -1,7 +1,7 @@
 import type { SnapshotReader } from '../../node/stateMachine.js';
 import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '../../protocol/backupFormat.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { HISTORY_LEVEL } from '../../protocol/history.js';
+import { hasFeature } from '../../protocol/levels.js';
 import { InputError } from '../../protocol/inputError.js';
 import { partsOfText } from '../../util/slices/sliced.js';
 import type { StatusSource } from '../replica/statusSource.js';
@@ -54,7 +54,7 @@ export class BackupService {
     node.requireRunning();
     if (state.backupLevel > levelMax) {
       const reason =
-        state.backupLevel < HISTORY_LEVEL ? '' : 'the store holds leases or binary values or names, so ';
+        !hasFeature(state.backupLevel, 'history') ? '' : 'the store holds leases or binary values or names, so ';
       throw new InputError(
         `${reason}this backup needs feature level ${state.backupLevel}, and the caller reads only ${levelMax}; save it with version ${this.server.program}`,
       );

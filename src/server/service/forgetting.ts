@@ -5,6 +5,7 @@ import type { Replica } from '../replica/replica.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import type { FileMetadata } from '../stateMachine/fileMetadata.js';
 import type { ReplicatedLog } from './replicatedLog.js';
+import { LEVEL_OF } from '../../protocol/levels.js';
 
 /**
  * The size of the names in one entry, in UTF-16 code units. Even with a maximum-length name added and every character
@@ -24,7 +25,7 @@ export async function forgetDeleted(
   const { files } = state;
   const propose = (command: Command): Promise<unknown> => log.proposeAsLeader(command, caller);
   await log.readAsLeader(caller);
-  if (state.level.current < 1) throw levels.tooLow('forgetting deleted files', 1);
+  if (!state.level.has('purging')) throw levels.tooLow('forgetting deleted files', LEVEL_OF.purging);
   const atMs = Date.now();
   const deletedByMs = atMs - ageMs;
   if (!isDryRun && files.hasUndatedDeletions) await propose({ type: 'dateDeletions', atMs });

@@ -1,7 +1,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import type { RequestId } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { type GrantedLease, HISTORY_LEVEL, type LeaseInfo, type LeasePage } from '../../protocol/history.js';
+import type { GrantedLease, LeaseInfo, LeasePage } from '../../protocol/history.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
 import { KEY_OBJECT_BYTES, type Reserve } from '../revisions/keyView.js';
@@ -73,7 +73,7 @@ export class LeaseService {
     requireLease(context, 'write', state.keys.leasedTo(id));
     // The lease may be gone because an earlier attempt has revoked it; only the log knows.
     const result =
-      state.level.current < HISTORY_LEVEL
+      !state.level.has('leases')
         ? 'missing'
         : await this.log.propose({ type: 'revokeLease', id }, context);
     if (result === 'missing') throw leaseNotFound(id);

@@ -6,7 +6,7 @@ import { systemClock, systemDefer } from '../../node/clock.js';
 import { Deadline } from '../../node/deadline.js';
 import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { type Moment, REMOVED_KEYS_MAX, HISTORY_LEVEL, RETENTION_LEVEL } from '../../protocol/history.js';
+import { type Moment, REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { TooLargeError } from '../../protocol/inputError.js';
 import type { ChangePage, Records, Step, TransactionOutcome, NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
@@ -118,12 +118,12 @@ export class RecordService {
 
   /** Must precede every write that servers below feature level 3 would not understand. */
   async requireHistoryLevel(context: RequestContext): Promise<void> {
-    if (this.state.level.current < HISTORY_LEVEL) await this.reader.reachHistoryLevel(context);
+    if (!this.state.level.has('history')) await this.reader.reachHistoryLevel(context);
   }
 
   /** Must precede the command that sets a retention time for keys. */
   async requireRetentionLevel(context: RequestContext): Promise<void> {
-    if (this.state.level.current < RETENTION_LEVEL) await this.reader.reachRetentionLevel(context);
+    if (!this.state.level.has('retention')) await this.reader.reachRetentionLevel(context);
   }
 
   /** The revision of an existing key in this server's state; undefined below feature level 2. */

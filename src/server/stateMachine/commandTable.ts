@@ -8,8 +8,9 @@ import {
   type JsonValue,
   type RequestResult,
 } from '../../protocol/command.js';
-import { HISTORY_LEVEL, REMOVED_KEYS_MAX } from '../../protocol/history.js';
-import { REVISIONS_LEVEL, type Step } from '../../protocol/records.js';
+import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
+import { hasFeature, LEVEL_OF } from '../../protocol/levels.js';
+import type { Step } from '../../protocol/records.js';
 import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
 import { historyCommands } from './historyCommands.js';
 import type { KeyValue } from './keyValue.js';
@@ -120,7 +121,7 @@ interface DeletePrefix extends Deduplicated {
 
 const deletePrefix: Definition<DeletePrefix, RequestResult> = {
   type: 'kvDeletePrefix',
-  needsLevel: HISTORY_LEVEL,
+  needsLevel: LEVEL_OF.history,
   write: ({ type, prefix }) => ({ type, prefix }),
   isValid: ({ prefix }) => typeof prefix === 'string',
   label: ({ prefix }) => `-${prefix}*`,
@@ -207,8 +208,8 @@ const raiseLevel: Definition<RaiseLevel> = {
   label: ({ level }) => `level ${level}`,
   apply: (state, { level, atLeast, historyBytes }) => {
     const result = state.level.raise(level);
-    if (result === 'applied' && level >= REVISIONS_LEVEL) state.revisions.enable(atLeast);
-    if (result === 'applied' && level >= HISTORY_LEVEL)
+    if (result === 'applied' && hasFeature(level, 'revisions')) state.revisions.enable(atLeast);
+    if (result === 'applied' && hasFeature(level, 'history'))
       for (const { history } of [state.files, state.keys])
         history.keep(state.revisions.current, historyBytes);
     return result;
@@ -226,7 +227,7 @@ interface DateDeletions {
 
 const dateDeletions: Definition<DateDeletions> = {
   type: 'dateDeletions',
-  needsLevel: 1,
+  needsLevel: LEVEL_OF.purging,
   write: ({ type, atMs }) => ({ type, atMs }),
   isValid: ({ request, atMs }) => request === undefined && Number.isSafeInteger(atMs),
   label: () => 'date',
@@ -247,7 +248,7 @@ interface ForgetFiles {
 
 const forgetFiles: Definition<ForgetFiles> = {
   type: 'forgetFiles',
-  needsLevel: 1,
+  needsLevel: LEVEL_OF.purging,
   write: ({ type, deletedByMs, names }) => ({ type, deletedByMs, names }),
   isValid: ({ request, deletedByMs, names }) =>
     request === undefined &&
@@ -274,7 +275,7 @@ interface Transact extends Deduplicated {
 
 const transact: Definition<Transact, RequestResult> = {
   type: 'transact',
-  needsLevel: REVISIONS_LEVEL,
+  needsLevel: LEVEL_OF.revisions,
   write: ({ type, steps, epoch }) => ({
     type,
     steps: steps.map(writtenStep),
@@ -307,7 +308,7 @@ interface ExpireKeys {
 
 const expireKeys: Definition<ExpireKeys> = {
   type: 'expireKeys',
-  needsLevel: REVISIONS_LEVEL,
+  needsLevel: LEVEL_OF.revisions,
   write: ({ type, keys }) => ({ type, keys }),
   isValid: ({ request, keys }) =>
     request === undefined &&
@@ -340,7 +341,7 @@ interface BeginTimeline {
 
 const beginTimeline: Definition<BeginTimeline> = {
   type: 'beginTimeline',
-  needsLevel: REVISIONS_LEVEL,
+  needsLevel: LEVEL_OF.revisions,
   write: ({ type, id, atLeast }) => (atLeast === undefined ? { type, id } : { type, id, atLeast }),
   isValid: ({ request, id, atLeast }) =>
     request === undefined && typeof id === 'string' && (atLeast === undefined || isRevision(atLeast)),

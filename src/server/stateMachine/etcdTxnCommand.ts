@@ -1,6 +1,7 @@
 // The command that runs a `Txn`.
 import type { RequestResult } from '../../protocol/command.js';
-import { REMOVED_KEYS_MAX, HISTORY_LEVEL } from '../../protocol/history.js';
+import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
+import { LEVEL_OF } from '../../protocol/levels.js';
 import { plainTextOf } from '../../protocol/records.js';
 import { type Definition, type Deduplicated, type CommandTarget, nothingToValidate } from './definition.js';
 import { boundsOf, type KeyRange } from './keyRange.js';
@@ -149,7 +150,7 @@ interface RunTxn extends Txn, Deduplicated {
 
 export const runTxn: Definition<RunTxn, RequestResult> = {
   type: 'kvTxn',
-  needsLevel: HISTORY_LEVEL,
+  needsLevel: LEVEL_OF.history,
   write: (command) => {
     const { compare, success, failure } = writtenTxn(command);
     return { type: command.type, compare, success, failure };

@@ -1,11 +1,12 @@
 // The commands that control how much history is kept.
-import { HISTORY_LEVEL, type HistorySettings, RETENTION_LEVEL } from '../../protocol/history.js';
+import type { HistorySettings } from '../../protocol/history.js';
+import { LEVEL_OF } from '../../protocol/levels.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
 import { isRevision } from './revisions.js';
 
 /** None of these commands changes the size of the state, and a nearly full disk accepts them all. */
-const common = { needsLevel: HISTORY_LEVEL, growth: () => 0, freesSpace: () => true };
+const common = { needsLevel: LEVEL_OF.history, growth: () => 0, freesSpace: () => true };
 
 function isSpace(of: unknown): boolean {
   return of === 'files' || of === 'keys';
@@ -46,7 +47,7 @@ interface RetainHistory extends Omit<KeepHistory, 'type'> {
 const retainHistory: Definition<RetainHistory> = {
   ...common,
   type: 'retainHistory',
-  needsLevel: RETENTION_LEVEL,
+  needsLevel: LEVEL_OF.retention,
   write: ({ type, keys_for_ms, ...others }) => ({
     ...keepHistory.write({ ...others, type: 'keepHistory' }),
     type,
@@ -117,7 +118,7 @@ interface CompactForEtcd {
 const compactForEtcd: Definition<CompactForEtcd> = {
   ...common,
   type: 'compactForEtcd',
-  needsLevel: RETENTION_LEVEL,
+  needsLevel: LEVEL_OF.retention,
   write: ({ type, revision, atMs }) => ({ type, revision, atMs }),
   isValid: ({ request, revision, atMs }) => request === undefined && isRevision(revision) && isRevision(atMs),
   label: () => 'compact keys',
@@ -179,7 +180,7 @@ interface DateChanges extends Omit<DateHistory, 'type'> {
 const dateChanges: Definition<DateChanges> = {
   ...common,
   type: 'dateChanges',
-  needsLevel: RETENTION_LEVEL,
+  needsLevel: LEVEL_OF.timeIntervals,
   write: ({ type, atMs, seen, seenAtMs }) => ({ type, atMs, seen, seenAtMs }),
   isValid: ({ request, atMs, seen, seenAtMs }) =>
     request === undefined && [atMs, seen, seenAtMs].every(isRevision),

@@ -1,6 +1,7 @@
 // The commands on leases.
 import type { RequestResult } from '../../protocol/command.js';
-import { HISTORY_LEVEL, isLeaseId } from '../../protocol/history.js';
+import { isLeaseId } from '../../protocol/history.js';
+import { LEVEL_OF } from '../../protocol/levels.js';
 import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
 import { bytesOfLease, type Leases } from './leases.js';
 import { isRevision } from './revisions.js';
@@ -14,7 +15,7 @@ interface GrantLease extends Deduplicated {
 
 const grantLease: Definition<GrantLease> = {
   type: 'grantLease',
-  needsLevel: HISTORY_LEVEL,
+  needsLevel: LEVEL_OF.leases,
   write: ({ type, id, ttlMs }) => ({ type, id, ttlMs }),
   isValid: ({ id, ttlMs }) => isLeaseId(id) && isRevision(ttlMs) && ttlMs > 0,
   label: () => 'lease',
@@ -32,7 +33,7 @@ interface RenewLeases {
 
 const renewLeases: Definition<RenewLeases> = {
   type: 'renewLeases',
-  needsLevel: HISTORY_LEVEL,
+  needsLevel: LEVEL_OF.leases,
   write: ({ type, ids }) => ({ type, ids }),
   isValid: ({ request, ids }) => request === undefined && Array.isArray(ids) && ids.every(isLeaseId),
   label: ({ ids }) => `renew ${ids.length}`,
@@ -50,7 +51,7 @@ interface RevokeLease extends Deduplicated {
 
 const revokeLease: Definition<RevokeLease, RequestResult> = {
   type: 'revokeLease',
-  needsLevel: HISTORY_LEVEL,
+  needsLevel: LEVEL_OF.leases,
   write: ({ type, id }) => ({ type, id }),
   isValid: ({ id }) => isLeaseId(id),
   label: () => 'revoke',
@@ -69,7 +70,7 @@ interface ExpireLeases {
 
 const expireLeases: Definition<ExpireLeases> = {
   type: 'expireLeases',
-  needsLevel: HISTORY_LEVEL,
+  needsLevel: LEVEL_OF.leases,
   write: ({ type, leases }) => ({ type, leases }),
   isValid: ({ request, leases }) =>
     request === undefined &&

@@ -1,4 +1,5 @@
-import { LEVEL, type ChangeResult } from '../../protocol/command.js';
+import type { ChangeResult } from '../../protocol/command.js';
+import { type Feature, hasFeature, LEVEL } from '../../protocol/levels.js';
 import { NewerVersionError, SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
 
 /** The first record of a snapshot. It is omitted at feature level 0, whose snapshots older versions must read. */
@@ -21,6 +22,10 @@ export class ClusterLevel implements StatePart<LevelRecord> {
 
   get current(): number {
     return this.level;
+  }
+
+  has(feature: Feature): boolean {
+    return hasFeature(this.current, feature);
   }
 
   /** @throws NewerVersionError for a level that this version does not support */

@@ -1,5 +1,5 @@
 import { loadingSnapshot } from '../../protocol/errors.js';
-import { HISTORY_LEVEL } from '../../protocol/history.js';
+import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
 import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
@@ -7,8 +7,8 @@ import type { HistoryRecord } from './historyRecords.js';
 import { Leases, type LeaseRecord } from './leases.js';
 import { ChunkReader, recordsOf, chained, NewerVersionError } from './stateMachine.js';
 import type { SnapshotLoader, SnapshotReader, StateMachine } from '../../node/stateMachine.js';
-import { CAPACITY_LEVEL, type CommandResult, type JsonValue, LEVEL } from '../../protocol/command.js';
-import { type NameSpace, REVISIONS_LEVEL } from '../../protocol/records.js';
+import type { CommandResult, JsonValue } from '../../protocol/command.js';
+import type { NameSpace } from '../../protocol/records.js';
 import { ChangeIndex, type RemovalRecord } from './changeIndex.js';
 import { CollectionEpoch, type EpochRecord } from './collectionEpoch.js';
 import { definitionOf } from './commandTable.js';
@@ -63,7 +63,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   /** @param sessionsMax sessions that are remembered; the same on all servers */
   constructor(sessionsMax?: number, { levelMax, removedBytesMax, timelinesMax }: StateLimits = {}) {
     this.level = new ClusterLevel((from) => {
-      if (from === 0) this.results.restart();
+      if (!hasFeature(from, 'checksums')) this.results.restart();
     }, levelMax);
     this.revisions = new Revisions(() => this.applied, timelinesMax);
     const indexOf = (space: NameSpace): ChangeIndex =>
@@ -71,7 +71,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     this.changes = { files: indexOf('files'), keys: indexOf('keys') };
     this.files = new FileMetadata(this.changes.files);
     this.keys = new KeyValue(this.changes.keys, () =>
-      this.level.current >= HISTORY_LEVEL ? this.revisions : undefined,
+      this.level.has('history') ? this.revisions : undefined,
     );
     this.leases = new Leases(this.keys, this.revisions);
     this.sessions = new Sessions(sessionsMax);
@@ -105,7 +105,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   get backupLevel(): number {
     const { leases, keys } = this;
     const needsHistoryLevel = leases.expiring.size > 0 || keys.hasBinaryValues || keys.sorted.hasBinaryNames;
-    return Math.min(this.level.current, needsHistoryLevel ? HISTORY_LEVEL : REVISIONS_LEVEL);
+    return Math.min(this.level.current, needsHistoryLevel ? LEVEL_OF.history : LEVEL_OF.revisions);
   }
 
   /** Decodes a long command in slices, so that {@link growthBy} and {@link apply} are fast later. Changes no state. */
@@ -136,7 +136,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     this.revisions.enterTerm(entry.term);
     const result = this.effectOf(entry);
     this.onApplied?.();
-    if (this.level.current >= HISTORY_LEVEL) {
+    if (this.level.has('history')) {
       this.files.history.settle(this.revisions.current);
       this.keys.history.settle(this.revisions.current);
       this.changes.keys.catchUp();
@@ -160,7 +160,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     const { index } = entry;
     // For release 0.4 such a transaction is not a command, so it must not change a session either.
     if (
-      this.level.current < HISTORY_LEVEL &&
+      !this.level.has('history') &&
       command.type === 'transact' &&
       command.steps.some(needsHistoryLevel)
     )
@@ -187,7 +187,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   private chunks(chunkChars: number, level: number, emptyAt?: number): SnapshotReader {
     const records = chained([
       this.level.records(level),
-      ...(this.level.current === 0 ? [] : [this.results.records()]),
+      ...(this.level.has('checksums') ? [this.results.records()] : []),
       this.files.records(),
       this.keys.records(),
       this.sessions.records(level),
@@ -195,11 +195,11 @@ export class ServiceState implements StateMachine<CommandResult> {
       this.revisions.records(),
       this.changes.files.records(),
       this.changes.keys.records(),
-      ...(level < HISTORY_LEVEL
+      ...(!hasFeature(level, 'history')
         ? []
         : [this.leases.records(), this.files.pastRecords(emptyAt), this.keys.pastRecords(emptyAt)]),
     ]);
-    return new ChunkReader(records, chunkChars, level >= CAPACITY_LEVEL);
+    return new ChunkReader(records, chunkChars, hasFeature(level, 'packing'));
   }
 
   load(): SnapshotLoader & { addRecord(record: unknown): void } {

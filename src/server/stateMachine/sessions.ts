@@ -1,5 +1,5 @@
 import { isRequestResult, SINGLE, type RequestResult, type RequestId } from '../../protocol/command.js';
-import { HISTORY_LEVEL } from '../../protocol/history.js';
+import { hasFeature, LEVEL_OF } from '../../protocol/levels.js';
 import { CopyOnWriteMap, type FrozenView } from './copyOnWriteMap.js';
 import { SnapshotError, chained, recordsFrom, type PartLoader, type StatePart } from './stateMachine.js';
 
@@ -94,11 +94,11 @@ export class Sessions implements StatePart<SessionRecord> {
   }
 
   /** @param level release 0.4 reads a backup below level 3, and does not know the results of `kvTxn` */
-  records(level = HISTORY_LEVEL): Iterator<unknown> {
+  records(level: number = LEVEL_OF.history): Iterator<unknown> {
     const fieldsOf = (name: string, { sequence, result, print, usedAt }: LastRequest): RecordFields => [
       name,
       sequence,
-      level < HISTORY_LEVEL && result.startsWith('txn:') ? 'stale' : result,
+      !hasFeature(level, 'history') && result.startsWith('txn:') ? 'stale' : result,
       print,
       usedAt,
     ];

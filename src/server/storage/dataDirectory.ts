@@ -6,7 +6,7 @@ import { isPlaceholder } from '../../config/placeholder.js';
 import type { ConfigurationRecord } from '../../raft/membership/configuration.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { DirectoryOwner } from './directory.js';
-import { LEVEL, levelIn } from '../../protocol/command.js';
+import { LEVEL, levelIn } from '../../protocol/levels.js';
 import { isNewerCommand } from '../stateMachine/commandText.js';
 import type { SegmentSizes } from './logFiles.js';
 import { WriteAheadLog } from './writeAheadLog.js';

@@ -4,29 +4,19 @@ import { RaftNode } from '../../node/raftNode.js';
 import type { Configuration, RequestedChange } from '../../raft/membership/configuration.js';
 import type { ReplyAfter } from '../../raft/output.js';
 import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
-import {
-  CAPACITY_LEVEL,
-  LEVEL,
-  MEMBERSHIP_LEVEL,
-  openerOf,
-  withoutOpening,
-  type CommandResult,
-} from '../../protocol/command.js';
-import { HISTORY_BYTES, HISTORY_LEVEL } from '../../protocol/history.js';
-import { REVISIONS_LEVEL } from '../../protocol/records.js';
+import { openerOf, withoutOpening, type CommandResult } from '../../protocol/command.js';
+import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
+import { HISTORY_BYTES } from '../../protocol/history.js';
 import { commandTable } from '../stateMachine/commandTable.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
 import { isPacked } from '../stateMachine/packedCommands.js';
 import type { Levels } from './levels.js';
 
-/** The feature level from which a request may open its own session. */
-const OPENING_LEVEL = 1;
-
 const TYPE = /^\{"type":"(\w+)"/;
 
 /** The feature level that the log must have reached before this command may enter it. */
 export function levelNeededBy(command: string): number {
-  if (isPacked(command)) return CAPACITY_LEVEL;
+  if (isPacked(command)) return LEVEL_OF.packing;
   return commandTable.get(TYPE.exec(command)?.[1])?.needsLevel ?? 0;
 }
 
@@ -69,27 +59,27 @@ export class LevelledNode extends RaftNode<CommandResult> {
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
     const { current } = this.levels;
     const needed = current < LEVEL ? levelNeededBy(command) : 0;
-    if (needed >= REVISIONS_LEVEL && needed > current)
+    if (needed >= LEVEL_OF.revisions && needed > current)
       return this.proposeAtLevel(needed, command, replyAfter);
     const opener = this.levels.canDowngrade ? openerOf(command) : undefined;
     if (opener === undefined) return super.propose(command, replyAfter);
-    if (opener === 'server' || this.levels.hasPeerBelow(OPENING_LEVEL))
+    if (opener === 'server' || this.levels.hasPeerBelow(LEVEL_OF.openingRequests))
       return super.propose(withoutOpening(command), replyAfter);
-    this.raise(OPENING_LEVEL);
+    this.raise(LEVEL_OF.openingRequests);
     return super.propose(command, replyAfter);
   }
 
   /** In a durable cluster below the level of membership changes, raises the level first, or fails with `levelTooLow`. */
   override changeMembers(change: RequestedChange, index: number): PendingCall<unknown> {
     const { levels } = this;
-    if (levels.current >= MEMBERSHIP_LEVEL || !this.hasDirectory) return super.changeMembers(change, index);
+    if (levels.has('membership') || !this.hasDirectory) return super.changeMembers(change, index);
     // A new leader may not have applied the level in its log yet.
     let call: PendingCall<unknown> = this.read();
     const promise = call.promise.then(async () => {
-      if (levels.current < MEMBERSHIP_LEVEL) {
+      if (!levels.has('membership')) {
         const refusal = levels.refusalOfChange(change.kind === 'add' ? undefined : change.id);
         if (refusal !== undefined) throw refusal;
-        await this.proposeLevel(levels.initialIn(this.status.core) ?? MEMBERSHIP_LEVEL);
+        await this.proposeLevel(levels.initialIn(this.status.core) ?? LEVEL_OF.membership);
       }
       call = super.changeMembers(change, index);
       return call.promise;
@@ -117,7 +107,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
   raiseIfDue(): void {
     if (
       this.hasDirectory &&
-      this.levels.current >= MEMBERSHIP_LEVEL &&
+      this.levels.has('membership') &&
       this.status.core.configuration.index === 0
     )
       this.upgradeMembership();
@@ -172,7 +162,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
    * @throws ServiceError when the proposal is rejected immediately
    */
   private proposeLevel(level: number): Promise<void> {
-    const keepsHistory = level >= HISTORY_LEVEL && level === this.levels.initialIn(this.status.core);
+    const keepsHistory = hasFeature(level, 'history') && level === this.levels.initialIn(this.status.core);
     const command = encodeCommand({
       type: 'raiseLevel',
       level,

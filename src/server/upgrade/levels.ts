@@ -1,10 +1,9 @@
 import type { Transport } from '../../node/transport.js';
-import { REVISIONS_LEVEL } from '../../protocol/records.js';
+import { type Feature, hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
 import { majorityOf, type RaftConfig } from '../../raft/config.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
 import type { CoreStatus } from '../../raft/status.js';
 import type { Message, NodeId, ResponseMessage } from '../../raft/types.js';
-import { CAPACITY_LEVEL, LEVEL, MEMBERSHIP_LEVEL } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { ClusterLevel } from '../stateMachine/level.js';
 import { PeerLevels } from './peerLevels.js';
@@ -48,12 +47,16 @@ export class Levels {
     return this.options.level.current;
   }
 
+  has(feature: Feature): boolean {
+    return hasFeature(this.current, feature);
+  }
+
   /**
    * Whether the log must stay readable by level-0 versions, for a downgrade. This is unnecessary in an in-memory
    * cluster that has never included such a version.
    */
   get canDowngrade(): boolean {
-    return this.current === 0 && !this.risesOnDemand;
+    return !this.has('openingRequests') && !this.risesOnDemand;
   }
 
   /** Whether this server, or a peer that it has heard from, has seen an older version in the cluster. */
@@ -82,8 +85,8 @@ export class Levels {
     readonly isLeader: boolean;
     readonly isTooLong: boolean;
   }): boolean {
-    if (this.current >= CAPACITY_LEVEL) return true;
-    return isTooLong ? this.lowestSeen >= CAPACITY_LEVEL : isLeader && this.risesOnDemandTo(CAPACITY_LEVEL);
+    if (this.has('packing')) return true;
+    return isTooLong ? hasFeature(this.lowestSeen, 'packing') : isLeader && this.risesOnDemandTo(LEVEL_OF.packing);
   }
 
   /** On a leader: the peers whose responses are ignored because their version is below the cluster's feature level. */
@@ -123,8 +126,8 @@ export class Levels {
    * however, every cluster with a configuration looks new.
    */
   initialIn({ configuration }: Pick<CoreStatus, 'configuration'>): number | undefined {
-    if (configuration.index === 0 || this.current >= MEMBERSHIP_LEVEL) return undefined;
-    return Math.min(Math.max(MEMBERSHIP_LEVEL, this.lowestSeen), this.supported);
+    if (configuration.index === 0 || this.has('membership')) return undefined;
+    return Math.min(Math.max(LEVEL_OF.membership, this.lowestSeen), this.supported);
   }
 
   follow({ members }: Configuration): void {
@@ -137,10 +140,10 @@ export class Levels {
    */
   refusalOfChange(excused?: NodeId): ServiceError | undefined {
     const { raft, nowMs } = this.options;
-    const holdingBack = this.peers.holdingBack(MEMBERSHIP_LEVEL, nowMs());
+    const holdingBack = this.peers.holdingBack(LEVEL_OF.membership, nowMs());
     const hasMajority = raft.servers.length - holdingBack.length >= majorityOf(raft.servers.length);
     const mayRise = hasMajority && holdingBack.every((peer) => peer === excused);
-    return mayRise ? undefined : this.tooLow('a membership change', MEMBERSHIP_LEVEL);
+    return mayRise ? undefined : this.tooLow('a membership change', LEVEL_OF.membership);
   }
 
   /** On a leader: the error for a feature that needs a higher level. It says what the cluster is waiting for. */
@@ -161,7 +164,7 @@ export class Levels {
     const { sender } = message;
     if (sender === undefined || !this.isUpgrading || this.current >= this.supported) return message;
     // The mark names no level, so it would stop the recipient from raising any level on demand.
-    if (this.risesOnDemandTo(Math.max(REVISIONS_LEVEL, this.current + 1))) return message;
+    if (this.risesOnDemandTo(Math.max(LEVEL_OF.revisions, this.current + 1))) return message;
     return { ...message, sender: { ...sender, isUpgrading: true } };
   }
 

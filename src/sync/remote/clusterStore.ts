@@ -4,7 +4,8 @@ import { HttpBlocks, type StoredBlocks } from '../../client/cluster/httpBlocks.j
 import { hashListOf } from '../../protocol/hashLists.js';
 import { Batches } from '../../util/batches.js';
 import { codeOf } from '../../util/errors.js';
-import { REVISIONS_LEVEL, CLUSTER_KEY } from '../../protocol/records.js';
+import { CLUSTER_KEY } from '../../protocol/records.js';
+import { hasFeature, LEVEL_OF } from '../../protocol/levels.js';
 import { parseServerAddress, parseServerAddresses } from '../../client/cluster/addresses.js';
 import type { Connection } from '../../client/cluster/connection.js';
 import { discoverServers } from '../../client/cluster/discovery.js';
@@ -123,7 +124,7 @@ export class ClusterStore implements Store {
       if (!isOurs || !isTooLarge(error)) throw error;
       map = prefersFeed ? undefined : await this.readFeed();
       if (map !== undefined) return map;
-      const advice = `or upgrade the cluster to feature level ${REVISIONS_LEVEL}, which lists files in pages`;
+      const advice = `or upgrade the cluster to feature level ${LEVEL_OF.revisions}, which lists files in pages`;
       throw new ClientError('refused', `${error.message}; ${advice}`, 'notDone', error);
     }
   }
@@ -267,7 +268,7 @@ export class ClusterStore implements Store {
       async ({ id }, { denials }) => {
         try {
           const { clusterLevel = 0 } = await this.client.status(id, { deadlineMs: this.statusMs, signal });
-          this.hasFeed = clusterLevel >= REVISIONS_LEVEL;
+          this.hasFeed = hasFeature(clusterLevel, 'revisions');
           return true;
         } catch (error) {
           if (error instanceof TypeError) return false;

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect } from 'chai';
-import { CAPACITY_LEVEL } from '../../../src/protocol/command.js';
+import { LEVEL_OF } from '../../../src/protocol/levels.js';
 import { classifyRefusal } from '../../../src/protocol/errors.js';
 import { historiesAtRisk } from '../../../src/server/health/retentionRisk.js';
 import type { Heap } from '../../../src/process/heap.js';
@@ -70,7 +70,7 @@ describe('the memory limit', () => {
   }
 
   function reachCapacityLevel(): void {
-    Object.defineProperty(state.level, 'current', { value: CAPACITY_LEVEL });
+    Object.defineProperty(state.level, 'current', { value: LEVEL_OF.largeState });
   }
 
   describe('of the state', () => {

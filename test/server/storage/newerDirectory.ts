@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { LEVEL } from '../../../src/protocol/command.js';
+import { LEVEL } from '../../../src/protocol/levels.js';
 import { segmentPathOf } from '../../../src/server/storage/logFiles.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { GroupEncoder, seedOf } from '../../../src/server/storage/records.js';

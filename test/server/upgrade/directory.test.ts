@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { LEVEL, levelIn } from '../../../src/protocol/command.js';
+import { LEVEL, levelIn } from '../../../src/protocol/levels.js';
 import { configurationEntry, firstConfiguration } from '../../../src/raft/membership/configuration.js';
 import { readOwner } from '../../../src/server/storage/directory.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';

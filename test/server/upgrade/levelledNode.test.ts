@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { systemDefer } from '../../../src/node/clock.js';
 import type { Transport } from '../../../src/node/transport.js';
-import { LEVEL } from '../../../src/protocol/command.js';
+import { LEVEL } from '../../../src/protocol/levels.js';
 import { HISTORY_BYTES } from '../../../src/protocol/history.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { RequestedChange } from '../../../src/raft/membership/configuration.js';

@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { crc32 } from 'node:zlib';
-import { LEVEL, levelIn, type HashList } from '../../../src/protocol/command.js';
+import type { HashList } from '../../../src/protocol/command.js';
+import { LEVEL, levelIn } from '../../../src/protocol/levels.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand, isNewerCommand } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';

@@ -1,0 +1,43 @@
+// A cluster uses the features of a level only after a `raiseLevel` entry has enabled it. A released row never changes.
+
+/** The feature level of this binary, which is the highest in the table. Binaries that report no level have level 0. */
+export const LEVEL = 5;
+
+/** What each feature level adds. */
+export const LEVEL_OF = {
+  /** Requests that open their own session. */
+  openingRequests: 1,
+  /** The timestamps of tombstones, and their purging. */
+  purging: 1,
+  /** The checksum of all results, in snapshots. */
+  checksums: 1,
+  /** Revisions, transactions, change feeds and expiry. */
+  revisions: 2,
+  /** `configuration` entries, and so membership changes. */
+  membership: 2,
+  /** Past versions, binary values and names, the deletion of a prefix, and the transactions of the etcd API. */
+  history: 3,
+  leases: 3,
+  /** A retention time for keys, and the etcd API's own compaction revision. */
+  retention: 4,
+  /** Timestamps that survive a wrong clock. */
+  timeIntervals: 4,
+  /** Commands and snapshot records that need no escaping. */
+  packing: 5,
+  /** The higher default limit of a durable server's state. */
+  largeState: 5,
+} as const;
+
+export type Feature = keyof typeof LEVEL_OF;
+
+export function hasFeature(level: number, feature: Feature): boolean {
+  return level >= LEVEL_OF[feature];
+}
+
+/** A `raiseLevel` command, or the first chunk of a snapshot, whose first record names its level. */
+const NAMES_LEVEL = /^(?:\{"type":"raiseLevel",|\[\{)"level":(\d+)[,}]/;
+
+/** The minimum feature level needed to store this command, or the snapshot that starts with this chunk. */
+export function levelIn(text: string): number {
+  return Number(NAMES_LEVEL.exec(text)?.[1] ?? 0);
+}
