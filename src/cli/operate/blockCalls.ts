@@ -1,9 +1,8 @@
-import type { SweepResult } from '../../server/blocks/blockStore.js';
+import type { SweepResult, ReplacedVersions, HistoryOutcome } from '../../protocol/blockCollection.js';
 import { keyOf } from '../../protocol/blocks.js';
 import { ConnectionPool } from '../../client/cluster/pool.js';
 import { readKind } from '../../client/cluster/errorText.js';
 import type { ServerAddress } from '../../config/clusterFile.js';
-import type { ReplacedVersions, HistoryOutcome } from '../../server/service/garbageCollectionService.js';
 import { HttpError } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';
 import { questionTo, reasonIn } from '../../wire/http/idleTimeoutRequest.js';

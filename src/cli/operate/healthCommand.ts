@@ -5,7 +5,7 @@ import { Denials } from '../../client/cluster/denials.js';
 import { ClientError } from '../../client/cluster/errors.js';
 import { serverOf, type ServerAddress } from '../../config/clusterFile.js';
 import type { ClusterReport } from '../../protocol/clusterReport.js';
-import { ANSWER_MS, readSample, reasonOf, RESTART_CHECK_MS } from '../../server/peers/dashboardCalls.js';
+import { ANSWER_MS, readSample, reasonOf, RESTART_CHECK_MS } from '../../health/sampleAnswers.js';
 import { HealthCheck, type SampleAnswer } from '../../health/healthCheck.js';
 import type { HealthStatus } from '../../protocol/sample.js';
 import { messageOf } from '../../util/errors.js';

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { ReplacedVersions } from '../../server/service/garbageCollectionService.js';
+import type { ReplacedVersions } from '../../protocol/blockCollection.js';
 import { forEachOf, tracked, type Progress } from '../../util/concurrency.js';
 import { keyOf, keysIn } from '../../protocol/blocks.js';
 import { copiesIn, homesOf, placementOf } from '../../protocol/placement.js';

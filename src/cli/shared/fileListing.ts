@@ -11,7 +11,7 @@ import {
 } from '../../client/index.js';
 import { listRecords } from '../../protocol/pagedReads.js';
 import { hasFeature } from '../../protocol/levels.js';
-import { hashListToXml } from '../../server/api/xmlrpc/fileXml.js';
+import { hashListToXml } from '../../protocol/hashListXml.js';
 import type { ParsedValue } from '../../wire/xmlrpc/index.js';
 import { FIND_MS } from './clusterArgument.js';
 import type { Session } from './command.js';

@@ -1,6 +1,5 @@
 import { fstatSync } from 'node:fs';
-import { notJson, outsideStrings } from '../../server/service/argumentChecks.js';
-import { valueOfBytes } from '../../server/service/revisionInput.js';
+import { notJson, outsideStrings, valueOfBytes } from '../../protocol/valueInput.js';
 import type { JsonValue, KeyStep } from '../../client/index.js';
 import { shown } from '../../config/savedText.js';
 import { CommandError, EXIT, warn } from './command.js';

@@ -5,7 +5,7 @@ import type { ServerInfo } from '../../client/index.js';
 import { shellWord } from '../../config/ownCommand.js';
 import { serverNames } from '../../health/clusterSummary.js';
 import { clusterReportIn, type ClusterReport } from '../../protocol/clusterReport.js';
-import { ANSWER_MS } from '../../server/peers/dashboardCalls.js';
+import { ANSWER_MS } from '../../health/sampleAnswers.js';
 import { counted } from '../../util/format.js';
 
 const MERGE =

@@ -111,22 +111,6 @@ export interface BlockUsage {
   readonly damaged: number;
 }
 
-/** The result of a garbage collection in one store. */
-export interface SweepResult {
-  readonly blocks: number;
-  readonly bytes: number;
-  /** Blocks that a file refers to. */
-  readonly referenced: number;
-  /** Unreferenced blocks that were kept, for example because they are within the grace period. */
-  readonly spared: number;
-  /** Blocks that were removed, or would have been. */
-  readonly removed: number;
-  readonly removedBytes: number;
-  /** Blocks and folders that were left alone because of an error; present only if there are any. */
-  readonly failed?: number;
-  /** The first of these errors. */
-  readonly failure?: string;
-}
 
 /** Bounds of a store. */
 export interface BlockStoreLimits {

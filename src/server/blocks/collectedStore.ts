@@ -1,14 +1,6 @@
 import { forEachOf } from '../../util/concurrency.js';
-import {
-  type AsideBlock,
-  type AsideBlocks,
-  type BlockStore,
-  BlockStoreFullError,
-  type BlockUsage,
-  type StoredBlock,
-  type PutResult,
-  type SweepResult,
-} from './blockStore.js';
+import { type AsideBlock, type AsideBlocks, type BlockStore, BlockStoreFullError, type BlockUsage, type StoredBlock, type PutResult } from './blockStore.js';
+import type { SweepResult } from '../../protocol/blockCollection.js';
 import { Failures } from '../../util/failures.js';
 
 /** The number of blocks that are removed in one batch. */
@@ -16,11 +8,7 @@ const BATCH = 500;
 /** How long a request for the usage waits for a count. */
 const COUNT_MS = 1_000;
 
-/**
- * The default grace period, within which garbage collection keeps unreferenced blocks. It protects clients that store
- * blocks and refer to them in a later update without sending the epoch. Clients that send the epoch do not need it.
- */
-export const GRACE_MS = 24 * 60 * 60 * 1000;
+
 
 /** A collection that this server does not know, or no longer knows. */
 export class UnknownCollectionError extends Error {

@@ -7,11 +7,7 @@ import {
 import type { ServerSample, ShownLog } from '../../protocol/sample.js';
 import { messageOf } from '../../util/errors.js';
 import { unknownAddressText, type PeerClients } from './peerClient.js';
-
-/** Timeout of a call to a peer. */
-export const ANSWER_MS = 1_000;
-/** How long a server may take for its restart check, which reads its whole log and snapshot. */
-export const RESTART_CHECK_MS = 60_000;
+import { ANSWER_MS, RESTART_CHECK_MS, reasonOf, readSample } from '../../health/sampleAnswers.js';
 
 /** A peer did not answer. The message gives the reason in a few words. */
 export class NoAnswerError extends Error {
@@ -95,27 +91,6 @@ export class DashboardCalls {
   }
 }
 
-/** Messages for the error codes of the operating system. */
-const reasons: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'connection refused',
-  ECONNRESET: 'the connection broke',
-  ENOTFOUND: 'its name is not known',
-};
-
-/** A short reason for a failed call. It omits the address, which is always displayed next to it. */
-export function reasonOf(error: unknown, timeoutMs = ANSWER_MS): string {
-  if (error instanceof XmlRpcFault) return error.faultString;
-  if (error instanceof XmlRpcTransportError && error.code === 'ETIMEDOUT')
-    return `no answer within ${timeoutMs} ms`;
-  const known = error instanceof XmlRpcTransportError ? reasons[error.code] : undefined;
-  if (known !== undefined) return known;
-  return error instanceof Error ? error.message.replace(/^\S+:\d+: /, '') : String(error);
-}
-
-const numbers = ['id', 'atMs', 'term', 'lastIndex', 'commitIndex', 'lastApplied', 'uptimeSeconds'] as const;
-const lists = ['unreachableFrom', 'estranged', 'peers', 'elections'] as const;
-const objects = ['waiting', 'readings'] as const;
-
 /** @throws Error when the value is not the log tail of the given server */
 function readLog(value: ParsedValue, server: number): ShownLog {
   const log: Partial<Record<keyof ShownLog, unknown>> =
@@ -130,22 +105,4 @@ function readLog(value: ParsedValue, server: number): ShownLog {
     base !== null;
   if (!isLog) throw new Error('its response is not a log tail: is it another version?');
   return log as unknown as ShownLog;
-}
-
-/**
- * @param server the expected server id; undefined accepts any
- * @throws Error when the value is not a sample of that server, because another program or version listens there
- */
-export function readSample(value: ParsedValue, server: number | undefined): ServerSample {
-  const sample: Partial<Record<keyof ServerSample, unknown>> =
-    typeof value === 'string' ? (JSON.parse(value) as ServerSample) : {};
-  const isSample =
-    numbers.every((name) => Number.isFinite(sample[name])) &&
-    lists.every((name) => Array.isArray(sample[name])) &&
-    objects.every((name) => typeof sample[name] === 'object' && sample[name] !== null) &&
-    typeof sample.role === 'string' &&
-    typeof sample.lifecycle === 'string' &&
-    (server === undefined || sample.id === server);
-  if (!isSample) throw new Error('its response is not a status sample: is it another version?');
-  return sample as unknown as ServerSample;
 }

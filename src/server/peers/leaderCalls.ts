@@ -16,7 +16,7 @@ import {
   type XmlRpcValue,
 } from '../../wire/xmlrpc/index.js';
 import type { BlockReport } from '../blocks/removalCheck.js';
-import { reasonOf } from './dashboardCalls.js';
+import { reasonOf } from '../../health/sampleAnswers.js';
 import { LinkCutError, unknownAddressText, type PeerClients } from './peerClient.js';
 import type { PeerState } from './peerWatch.js';
 import { MISDIRECTED } from './recipient.js';

@@ -6,7 +6,7 @@ import { AddressBook } from '../../wire/net/addressBook.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
 import { FAULT_CODES, XmlRpcClient, XmlRpcFault } from '../../wire/xmlrpc/index.js';
-import { readSample, reasonOf } from './dashboardCalls.js';
+import { readSample, reasonOf } from '../../health/sampleAnswers.js';
 import type { DenialLog } from './denialLog.js';
 import type { Members } from './members.js';
 import { peerHeaders, type PeerAddress } from './peerClient.js';

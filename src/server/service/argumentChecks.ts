@@ -19,28 +19,6 @@ const CLIENT_ID_CHARS_MAX = 256;
 const PAGE_KEYS = 1_000;
 const PAGE_KEYS_MAX = 10_000;
 
-/** Explains why JSON.parse rejected a text with this error, with hints for common mistakes. */
-export function notJson(what: string, text: string, error: unknown): string {
-  if (text.trim() === '') return `${what} is empty`;
-  const sample = outsideStrings(text.slice(0, HINT_CHARS_MAX));
-  const hint = JSON_MISTAKES.find(([pattern]) => pattern.test(sample))?.[1];
-  return `${what} is not JSON: ${(error as Error).message}${hint === undefined ? '' : `; JSON ${hint}`}`;
-}
-
-/** Searching all of a long text for the mistake would block a server. */
-const HINT_CHARS_MAX = 256 * 1024;
-
-const JSON_MISTAKES = [
-  [/^[^'\u2018-\u201f]*?(?:\/[/*]|#)/, 'allows no comments'],
-  [/['\u2018-\u201f]/, 'requires straight double quotes'],
-  [/,\s*[\]}]/, 'allows no trailing commas'],
-] as const;
-
-/** JSON text with all its strings emptied. */
-export function outsideStrings(json: string): string {
-  return json.replaceAll(/\\./g, '').replaceAll(/"[^"]*"?/g, '""');
-}
-
 /** @throws InputError */
 export function checkKey(key: unknown): string {
   if (typeof key !== 'string') throw new InputError('the key must be a string');

@@ -1,7 +1,6 @@
-import type { HashList } from '../../protocol/command.js';
-import type { NamedChange } from '../../protocol/records.js';
 import type { Backfill } from '../blocks/backfill.js';
-import type { BlockUsage, SweepResult } from '../blocks/blockStore.js';
+import type { BlockUsage } from '../blocks/blockStore.js';
+import type { SweepResult, HistoryOutcome, ReplacedVersions } from '../../protocol/blockCollection.js';
 import type { CollectedStore } from '../blocks/collectedStore.js';
 import { referencedBlocks } from '../blocks/referencedBlocks.js';
 import { type FileMetadata, isTombstone } from '../stateMachine/fileMetadata.js';
@@ -37,19 +36,6 @@ interface Sweep {
 
 /** A dry run ignores the changes before `keptFrom`, which a real run has discarded by then. */
 type MarkedSweep = Sweep & { readonly keptFrom: number };
-
-export interface HistoryOutcome {
-  /** The old versions of files that the sweep has discarded, if there were any. */
-  readonly droppedVersions?: number;
-  /** When the hold of a revert ends. The sweep has kept the versions that the hold covers. */
-  readonly heldUntilMs?: number;
-}
-
-export interface ReplacedVersions {
-  readonly versions: readonly (NamedChange & { readonly hashlist: HashList })[];
-  /** The `after` of the next page. */
-  readonly next: number | null;
-}
 
 interface StoreUsage extends BlockUsage {
   readonly missing: number | null;

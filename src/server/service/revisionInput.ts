@@ -1,5 +1,4 @@
 // Validates the arguments of the calls on records, history and leases, in their JSON form.
-import { isUtf8 } from 'node:buffer';
 import type { ServerOptions } from '../../config/options.js';
 import { BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { type Moment, isLeaseId } from '../../protocol/history.js';
@@ -21,6 +20,7 @@ import {
   isBinaryKey,
 } from './argumentChecks.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
+import { valueOfBytes } from '../../protocol/valueInput.js';
 
 export type Members = Readonly<Record<string, unknown>>;
 
@@ -182,13 +182,6 @@ function withBytes({ encoding, value, ...others }: Members): Members {
       'encoding must be "base64", and value must then be Base64 with padding and without line breaks',
     );
   return { ...others, ...valueOfBytes(bytes) };
-}
-
-/** The members of a step that store these bytes. Text is always stored as a string, so equal bytes are equal values. */
-export function valueOfBytes(bytes: Buffer): { readonly value: string; readonly encoding?: 'base64' } {
-  return isUtf8(bytes)
-    ? { value: bytes.toString() }
-    : { value: bytes.toString('base64'), encoding: 'base64' };
 }
 
 /** A revision may be a decimal string, because XML-RPC has no long integers. */

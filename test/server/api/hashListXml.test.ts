@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { hashListFromXml, hashListToXml } from '../../../src/server/api/xmlrpc/fileXml.js';
+import { hashListFromXml } from '../../../src/server/api/xmlrpc/fileXml.js';
+import { hashListToXml } from '../../../src/protocol/hashListXml.js';
 import type { HashList } from '../../../src/protocol/command.js';
 import {
   CALL_LIMITS,

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { expect } from 'chai';
-import type { SweepResult } from '../../../src/server/blocks/blockStore.js';
+import type { SweepResult } from '../../../src/protocol/blockCollection.js';
 import { S3BlockStore } from '../../../src/server/blocks/s3BlockStore.js';
 import { collectShared, type SharedCollection } from '../../../src/server/blocks/collectedStore.js';
 import { Prng } from '../../../lab/kit/prng.js';

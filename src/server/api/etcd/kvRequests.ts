@@ -3,7 +3,7 @@
 import { InputError } from '../../../protocol/inputError.js';
 import type { RangeQuery } from '../../revisions/keyView.js';
 import { KEY_BYTES_MAX } from '../../service/argumentChecks.js';
-import { valueOfBytes } from '../../service/revisionInput.js';
+import { valueOfBytes } from '../../../protocol/valueInput.js';
 import type { RangeAction } from '../../service/txnAnswers.js';
 import type { KeyRange } from '../../stateMachine/keyRange.js';
 import {

@@ -5,7 +5,7 @@ import type { RangeQuery, KeyVersion } from '../../revisions/keyView.js';
 import { checkAnyKey } from '../../service/argumentChecks.js';
 import { type RequestContext, detached } from '../../service/context.js';
 import { ObstacleError } from '../../service/keyRangeService.js';
-import { valueOfBytes } from '../../service/revisionInput.js';
+import { valueOfBytes } from '../../../protocol/valueInput.js';
 import type { RangeAction, TxnAnswer, ActionAnswer } from '../../service/txnAnswers.js';
 import type { KeyRange } from '../../stateMachine/keyRange.js';
 import type { Txn } from '../../stateMachine/etcdTxn.js';

@@ -1,6 +1,7 @@
 import type { Principal } from '../../../config/tokensFile.js';
 import { InputError } from '../../../protocol/inputError.js';
-import { GRACE_MS, UnknownCollectionError } from '../../blocks/collectedStore.js';
+import { UnknownCollectionError } from '../../blocks/collectedStore.js';
+import { GRACE_MS } from '../../../protocol/blockCollection.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { type GarbageCollectionService, OutOfStepError } from '../../service/garbageCollectionService.js';
 import type { RequestContext } from '../../service/context.js';

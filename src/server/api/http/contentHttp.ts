@@ -20,13 +20,8 @@ import { bodyStream, sendStream } from '../../../wire/http/streams.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
 import { checkKey, checkRange } from '../../service/argumentChecks.js';
 import { type RequestContext, untimed } from '../../service/context.js';
-import {
-  valueOfBytes,
-  requireMembers,
-  optional,
-  checkMoment,
-  checkLeaseId,
-} from '../../service/revisionInput.js';
+import { requireMembers, optional, checkMoment, checkLeaseId } from '../../service/revisionInput.js';
+import { valueOfBytes } from '../../../protocol/valueInput.js';
 import type { Services } from '../../service/services.js';
 import { addHeaders } from '../addedHeaders.js';
 import type { Route } from '../apis.js';

@@ -14,7 +14,8 @@ import { isShort } from '../../../util/slices/values.js';
 import { jsonPieces } from '../../../util/slices/writeJson.js';
 import { BlockTooLargeError } from '../../blocks/blockStore.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
-import { notJson, requestIdFromHeader, checkTimeout } from '../../service/argumentChecks.js';
+import { requestIdFromHeader, checkTimeout } from '../../service/argumentChecks.js';
+import { notJson } from '../../../protocol/valueInput.js';
 import { PermissionError } from '../../service/permissions.js';
 import { refuse } from '../access.js';
 

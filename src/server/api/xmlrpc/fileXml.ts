@@ -1,17 +1,10 @@
 import type { Principal } from '../../../config/tokensFile.js';
 import { SLICE_CHARS } from '../../../util/slices/sliced.js';
 import type { HashList } from '../../../protocol/command.js';
-import type { FileList, FileRecord } from '../../stateMachine/fileMetadata.js';
-import {
-  escapeText,
-  type ParsedValue,
-  PrebuiltXml,
-  serializeValuePieces,
-  XmlRpcDateTime,
-  XmlRpcDouble,
-  type XmlRpcValue,
-} from '../../../wire/xmlrpc/index.js';
+import type { FileList, StoredFile } from '../../stateMachine/fileMetadata.js';
+import { escapeText, type ParsedValue, PrebuiltXml, serializeValuePieces, XmlRpcDateTime, XmlRpcDouble } from '../../../wire/xmlrpc/index.js';
 import { invalidParams } from './method.js';
+import { hashListToXml } from '../../../protocol/hashListXml.js';
 
 /** Files whose XML is cached together. An update rebuilds only one group, and a reply consists of few pieces. */
 const FILES_PER_PIECE = 32;
@@ -122,22 +115,8 @@ export function hashListFromXml(value: ParsedValue): HashList {
   return { struct: [...value].map(([name, member]) => [name, hashListFromXml(member)] as const) };
 }
 
-/** The value that the client sent, of the same types in the same order. */
-export function hashListToXml(hashList: HashList): XmlRpcValue {
-  if (typeof hashList !== 'object') return hashList;
-  if (isArray(hashList)) return hashList.map(hashListToXml);
-  if ('base64' in hashList) return Buffer.from(hashList.base64, 'base64');
-  if ('i8' in hashList) return BigInt(hashList.i8);
-  if ('double' in hashList) return new XmlRpcDouble(Number(hashList.double), hashList.double);
-  return new Map(hashList.struct.map(([name, member]) => [name, hashListToXml(member)]));
-}
-
 function unsupported(type: string): Error {
   return invalidParams(
     `a hash list holds strings, numbers, booleans or base64, and arrays or structs of them; ${type} is not supported`,
   );
-}
-
-function isArray(hashList: HashList): hashList is readonly HashList[] {
-  return Array.isArray(hashList);
 }

@@ -12,7 +12,7 @@ import {
   serializeValuePieces,
   type XmlRpcValue,
 } from '../../../wire/xmlrpc/index.js';
-import { hashListToXml } from './fileXml.js';
+import { hashListToXml } from '../../../protocol/hashListXml.js';
 
 /** Whatever is long is converted only while the reply is written, where it counts towards the limit on replies. */
 export function recordsToXml(records: readonly NamedRecord[]): XmlRpcValue {

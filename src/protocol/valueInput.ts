@@ -1,0 +1,31 @@
+// How the servers and the commands read the values that users give them.
+import { isUtf8 } from 'node:buffer';
+
+/** The members of a step that store these bytes. Text is always stored as a string, so equal bytes are equal values. */
+export function valueOfBytes(bytes: Buffer): { readonly value: string; readonly encoding?: 'base64' } {
+  return isUtf8(bytes)
+    ? { value: bytes.toString() }
+    : { value: bytes.toString('base64'), encoding: 'base64' };
+}
+
+/** Explains why JSON.parse rejected a text with this error, with hints for common mistakes. */
+export function notJson(what: string, text: string, error: unknown): string {
+  if (text.trim() === '') return `${what} is empty`;
+  const sample = outsideStrings(text.slice(0, HINT_CHARS_MAX));
+  const hint = JSON_MISTAKES.find(([pattern]) => pattern.test(sample))?.[1];
+  return `${what} is not JSON: ${(error as Error).message}${hint === undefined ? '' : `; JSON ${hint}`}`;
+}
+
+/** Searching all of a long text for the mistake would block a server. */
+const HINT_CHARS_MAX = 256 * 1024;
+
+const JSON_MISTAKES = [
+  [/^[^'\u2018-\u201f]*?(?:\/[/*]|#)/, 'allows no comments'],
+  [/['\u2018-\u201f]/, 'requires straight double quotes'],
+  [/,\s*[\]}]/, 'allows no trailing commas'],
+] as const;
+
+/** JSON text with all its strings emptied. */
+export function outsideStrings(json: string): string {
+  return json.replaceAll(/\\./g, '').replaceAll(/"[^"]*"?/g, '""');
+}
