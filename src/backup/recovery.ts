@@ -5,7 +5,7 @@ import { recoveredConfiguration } from '../raft/membership/configuration.js';
 import type { Identity, NodeId } from '../raft/types.js';
 import { generateId } from '../server/storage/dataDirectory.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
-import { beginHistory, type FirstSnapshot, firstSnapshot } from './newHistory.js';
+import { beginTimeline, type FirstSnapshot, firstSnapshot } from './newTimeline.js';
 
 /** What a recovered data directory holds. */
 interface Recovery {
@@ -40,7 +40,7 @@ export async function recoveryOf(
   for (const entry of stored.entries) if (entry.index > state.lastApplied) state.apply(entry);
   // A directory that has never taken part in an election has term 0, which no entry may have.
   const term = Math.max(1, stored.hardState.term);
-  beginHistory(state, { term, firstRevision });
+  beginTimeline(state, { term, firstRevision });
   reviseAfter(state, committed);
   const [cluster, directory] = [generateId(), generateId()];
   return {

@@ -15,7 +15,7 @@ import { close } from '../server/storage/promised.js';
 import type { Backup } from './backupFile.js';
 import { BackupError } from '../protocol/backupFormat.js';
 import { NewDirectory } from './newDirectory.js';
-import { beginHistory, type FirstSnapshot, firstSnapshot, writeFirstSnapshot } from './newHistory.js';
+import { beginTimeline, type FirstSnapshot, firstSnapshot, writeFirstSnapshot } from './newTimeline.js';
 import { type BlockCount, blocksText, type SavedBlocks } from './savedBlocks.js';
 
 /** Where a backup is restored. */
@@ -53,7 +53,7 @@ export async function restoreBackup(
 ): Promise<RestoreResult> {
   const { cluster, bucket, reusePrefix = false, firstRevision } = target;
   const { header, state } = backup;
-  beginHistory(state, { term: header.term, firstRevision, savedAt: header.time });
+  beginTimeline(state, { term: header.term, firstRevision, savedAt: header.time });
   const id = generateId();
   const directories = new Map<ServerAddress, NewDirectory>();
   try {

@@ -3,7 +3,7 @@ import type { Content } from './plan/plan.js';
 import { TRANSFERS_AT_ONCE, type Round } from './round.js';
 
 /** The size of the largest block; a client that sent a larger one did not use this store. */
-const BLOCK_BYTES_MAX = 64 * 1024 * 1024;
+const FOREIGN_BLOCK_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Thrown when one of a file's blocks is neither in the folder nor in the store. */
 export class MissingBlock extends Error {
@@ -126,7 +126,7 @@ export class BlockSource {
     if (own !== undefined) return this.spared(own);
     const block = await store.getBlock(hash);
     // Wrong bytes count as a missing block.
-    if (block === undefined || block.length > BLOCK_BYTES_MAX || hashOf(block) !== hash) return undefined;
+    if (block === undefined || block.length > FOREIGN_BLOCK_BYTES_MAX || hashOf(block) !== hash) return undefined;
     emit({ kind: 'bytes', direction: 'down', bytes: block.length });
     return block;
   }

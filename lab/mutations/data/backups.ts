@@ -8,10 +8,10 @@ const blocks = 'src/backup/savedBlocks.ts';
 const source = 'src/backup/backupSource.ts';
 const save = 'src/backup/save.ts';
 const prune = 'src/backup/prune.ts';
-const newHistory = 'src/backup/newHistory.ts';
+const newTimeline = 'src/backup/newTimeline.ts';
 const restore = 'src/backup/restore.ts';
 const directory = 'src/backup/newDirectory.ts';
-const history = 'src/backup/newHistory.ts';
+const history = 'src/backup/newTimeline.ts';
 const extract = 'src/backup/extract.ts';
 
 type Row = readonly [title: string, file: string, find: string, replace: string];
@@ -20,7 +20,7 @@ type Row = readonly [title: string, file: string, find: string, replace: string]
 const rows: readonly Row[] = [
   [
     'a restore leaves out the sessions',
-    newHistory,
+    newTimeline,
     '  epoch.install();',
     '  epoch.install();\n  state.sessions.load().install();',
   ],
@@ -60,7 +60,7 @@ const rows: readonly Row[] = [
   ['an abandoned backup keeps its frozen view', service, 'context.caller.onHangUp(release);', ''],
   [
     'a restore raises the epoch by one, which the old cluster may have reached',
-    newHistory,
+    newTimeline,
     'randomInt(EPOCH_JUMP_MIN, EPOCH_JUMP_MAX)',
     '1',
   ],

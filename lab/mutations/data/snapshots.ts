@@ -395,8 +395,8 @@ export const snapshotMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/stateMachine/fileMetadata.ts',
-        find: '    const files = new SizedMap<FileRecord>(bytesOfFile);',
-        replace: '    const files = new SizedMap<FileRecord>(bytesOfFile);\n    this.files = files;',
+        find: '    const files = new SizedMap<StoredFile>(bytesOfFile);',
+        replace: '    const files = new SizedMap<StoredFile>(bytesOfFile);\n    this.files = files;',
       },
     ],
   },

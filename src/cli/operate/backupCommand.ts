@@ -6,7 +6,7 @@ import { BackupSource } from '../../backup/backupSource.js';
 import { type BackupSummary, readFiles, summarizeBackup } from '../../backup/backupSummary.js';
 import { BackupError } from '../../protocol/backupFormat.js';
 import { extractBackup } from '../../backup/extract.js';
-import { FIRST_REVISION_MAX, historyText } from '../../backup/newHistory.js';
+import { FIRST_REVISION_MAX, describeTimeline } from '../../backup/newTimeline.js';
 import { pruneBackups } from '../../backup/prune.js';
 import { restoreBackup, type RestoreTarget } from '../../backup/restore.js';
 import { saveBackup } from '../../backup/save.js';
@@ -233,7 +233,7 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
       );
     const content = contentText({ header: backup.header, files: files.size, keys: keys.size }, result.blocks);
     print(`restored ${content} as the new cluster ${result.cluster}`);
-    print(historyText(result.firstRevision, result.level));
+    print(describeTimeline(result.firstRevision, result.level));
     print(whatToDo(config, id, flags, directories.size < withoutPlaceholders(cluster.servers).length));
   } finally {
     bucket?.close();

@@ -34,8 +34,8 @@ export async function* blocksIn(
         if (!entry.isFile()) continue;
         // In a data directory or a backup, each file is one block, of any size.
         const bytes = isKey(entry.name) ? (await stat(path)).size : 0;
-        if (bytes > 0 && bytes <= BLOCK_BYTES_MAX) yield* blocksOf(path, bytes);
-        for (const size of sizesOf(path)) yield* blocksOf(path, size);
+        if (bytes > 0 && bytes <= BLOCK_BYTES_MAX) yield* readBlocks(path, bytes);
+        for (const size of sizesOf(path)) yield* readBlocks(path, size);
       } catch (error) {
         onSkipped(error);
       }
@@ -50,7 +50,7 @@ async function addRecordedSizes(folder: string, sizes: Map<string, number>): Pro
   for (const [name, { blockSize }] of state.base) sizes.set(join(folder, name).normalize(), blockSize);
 }
 
-async function* blocksOf(path: string, blockSize: number): AsyncIterable<Buffer> {
+async function* readBlocks(path: string, blockSize: number): AsyncIterable<Buffer> {
   const file = await open(path);
   try {
     for (let at = 0; ; at += blockSize) {

@@ -1,7 +1,7 @@
 import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
-import { historyText, writeFirstSnapshot } from '../../backup/newHistory.js';
+import { describeTimeline, writeFirstSnapshot } from '../../backup/newTimeline.js';
 import { recoveryOf } from '../../backup/recovery.js';
 import { serverOf } from '../../config/clusterFile.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
@@ -62,7 +62,7 @@ async function run(
     const members = withoutPlaceholders(cluster.servers).map(({ id }) => id);
     const recovery = await recoveryOf(stored, server.id, members, { firstRevision, reader: storage.reader });
     await writeFirstSnapshot(storage, recovery.snapshot, recovery.identity);
-    print(historyText(recovery.firstRevision, recovery.level));
+    print(describeTimeline(recovery.firstRevision, recovery.level));
     print(whatToDo(server.id, members.length));
   } finally {
     await close(storage);

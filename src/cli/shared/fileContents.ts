@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { type BlockStore, ContentError, readContent, writeContent } from '../../client/api/contents.js';
+import { type RemoteBlocks, ContentError, readContent, writeContent } from '../../client/api/contents.js';
 import { StoreRefusal } from '../../client/cluster/httpBlocks.js';
 import type { Moment, SurfStoreClient } from '../../client/index.js';
 import { isTombstone } from '../../protocol/hashLists.js';
@@ -17,7 +17,7 @@ import { getFile } from './fileListing.js';
  */
 export class FileContents {
   /** The block store, with the timeout. */
-  readonly blocks: BlockStore = {
+  readonly blocks: RemoteBlocks = {
     storedBlocks: (hashes) => this.limited(this.store.storedBlocks(hashes)),
     putBlock: (hash, block) => this.limited(this.store.putBlock(hash, block)),
     getBlock: (hash) => this.limited(this.store.getBlock(hash)),

@@ -1,4 +1,4 @@
-import { type BlockStore, ContentError } from './contents.js';
+import { type RemoteBlocks, ContentError } from './contents.js';
 import type { Connection } from '../cluster/connection.js';
 import { ClientError } from '../cluster/errors.js';
 import { HttpBlocks, StoreRefusal } from '../cluster/httpBlocks.js';
@@ -18,7 +18,7 @@ export class ClientBlocks {
     this.http = new HttpBlocks(connection, undefined, SILENCE_MS);
   }
 
-  with(limits: OperationOptions): BlockStore {
+  with(limits: OperationOptions): RemoteBlocks {
     const { http } = this;
     return {
       storedBlocks: (hashes) => this.request(limits, (signal) => http.stored(hashes, signal)),

@@ -18,7 +18,7 @@ export class ContentError extends ClientError {
 }
 
 /** The blocks of a cluster. Each method retries by itself. */
-export interface BlockStore {
+export interface RemoteBlocks {
   storedBlocks(hashes: readonly string[]): Promise<StoredBlocks>;
   /** When it resolves, the block is stored as durably as the store allows. */
   putBlock(hash: string, block: Uint8Array): Promise<void>;
@@ -29,9 +29,9 @@ export interface BlockStore {
 /** How many blocks the store is asked for at once. */
 export const HASHES_PER_QUESTION = 1_000;
 
-/** Like {@link BlockStore.storedBlocks}, for any number of hashes. */
+/** Like {@link RemoteBlocks.storedBlocks}, for any number of hashes. */
 export async function storedAmong(
-  store: Pick<BlockStore, 'storedBlocks'>,
+  store: Pick<RemoteBlocks, 'storedBlocks'>,
   hashes: Iterable<string>,
 ): Promise<StoredBlocks> {
   const all = [...hashes];
@@ -69,7 +69,7 @@ export async function* splitContent(
  * @param commit writes the entry, unless a garbage collection has begun since the epoch
  */
 export async function writeContent<Result>(
-  store: BlockStore,
+  store: RemoteBlocks,
   blocks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   commit: (hashes: readonly string[], epoch: number | undefined) => Promise<Result | 'epochMoved'>,
 ): Promise<Result> {
@@ -107,7 +107,7 @@ export async function writeContent<Result>(
 
 /** The verified blocks of a file. A deleted file has none. @throws ContentError */
 export async function* readContent(
-  store: BlockStore,
+  store: RemoteBlocks,
   name: string,
   hashList: unknown,
 ): AsyncIterable<Uint8Array> {

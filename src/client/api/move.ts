@@ -25,7 +25,7 @@ import {
 import { bytesOf, RevertError } from '../../revert/store.js';
 import type { ClientBlocks } from './clientBlocks.js';
 import { transactUnder, type WriteOptions } from './collection.js';
-import { type BlockStore, ContentError, readContent, writeContent } from './contents.js';
+import { type RemoteBlocks, ContentError, readContent, writeContent } from './contents.js';
 import { ClientError, conflict, fileNotFound } from '../cluster/errors.js';
 import { warnOnce } from '../cluster/ignoredArguments.js';
 import { Semaphore } from '../cluster/operation.js';
@@ -33,7 +33,7 @@ import type { RecordCalls } from './recordCalls.js';
 import { requireOptions } from './strictOptions.js';
 
 /** What a move needs of the cluster. */
-export interface MoveStore extends BlockStore {
+export interface MoveStore extends RemoteBlocks {
   getFiles(names: readonly string[]): Promise<Records['files']>;
   transact(steps: readonly FileStep[], epoch?: number): Promise<TransactionOutcome>;
 }

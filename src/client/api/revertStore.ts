@@ -1,11 +1,11 @@
 import { hashListOf } from '../../protocol/hashLists.js';
 import type { FileStep } from '../../protocol/records.js';
 import type { RevertStore } from '../../revert/store.js';
-import { type BlockStore, ContentError, readContent, writeContent } from './contents.js';
+import { type RemoteBlocks, ContentError, readContent, writeContent } from './contents.js';
 import { ClientError, isCompacted, isEpochMoved, kindOf } from '../cluster/errors.js';
 
 /** Connects the planner of reverts to the library's client. */
-export function revertStore(client: RevertStore['client'], blocks: BlockStore): RevertStore {
+export function revertStore(client: RevertStore['client'], blocks: RemoteBlocks): RevertStore {
   return {
     client,
     read: ({ name, hashlist }) => readContent(blocks, name, hashlist),

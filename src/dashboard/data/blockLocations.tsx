@@ -5,7 +5,7 @@ import type { FileBlocks } from '../../server/service/browseTypes.js';
 import { messageOf } from '../../util/errors.js';
 import { counted, listed } from '../../util/format.js';
 import { call } from './calls.js';
-import { blocksOf } from './fileContent.js';
+import { listHashes } from './fileContent.js';
 import { Problem } from './parts.js';
 
 /** The number of hash characters that are shown, which is enough to tell blocks apart. */
@@ -13,7 +13,7 @@ const HASH_SHOWN = 16;
 
 /** The blocks of a file, one line each, with a mark below each server that has the block. */
 export function BlockLocations({ record }: { readonly record: FileRecord }): JSX.Element | null {
-  const [count] = useState(() => blocksOf(record.hashlist)?.length ?? 0);
+  const [count] = useState(() => listHashes(record.hashlist)?.length ?? 0);
   const [{ found, problem }, setResult] = useState<{
     readonly found?: FileBlocks;
     readonly problem?: string;

@@ -4,7 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { messageOf } from '../../util/errors.js';
 import { bytes } from '../format.js';
 import { readRecord } from './calls.js';
-import { blocksOf, readText, TEXT_BYTES_MAX } from './fileContent.js';
+import { listHashes, readText, TEXT_BYTES_MAX } from './fileContent.js';
 import { Problem } from './parts.js';
 import type { Place } from './place.js';
 
@@ -58,7 +58,7 @@ async function textAt({ of, path }: Place, revision: number): Promise<string> {
   const record = await readRecord(of, path, revision);
   if ('value' in record && record.encoding === undefined)
     return typeof record.value === 'string' ? record.value : JSON.stringify(record.value, null, 2);
-  const hashes = 'hashlist' in record ? blocksOf(record.hashlist) : null;
+  const hashes = 'hashlist' in record ? listHashes(record.hashlist) : null;
   const text = hashes && (await readText(hashes));
   if (text === null)
     throw new Error(`revision ${revision} is not UTF-8 text of at most ${bytes(TEXT_BYTES_MAX)}`);

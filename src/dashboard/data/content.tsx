@@ -3,7 +3,7 @@ import { useEffect, useMemo, useState } from 'preact/hooks';
 import { type FileRecord, type NamedRecord, type NameSpace, NOUNS } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
 import { bytes } from '../format.js';
-import { blocksOf, exists, readText, TEXT_BYTES_MAX, sizeText } from './fileContent.js';
+import { listHashes, exists, readText, TEXT_BYTES_MAX, sizeText } from './fileContent.js';
 import { Problem, TextBox } from './parts.js';
 
 /** The whole value of a key, or the text of a file. */
@@ -27,7 +27,7 @@ export function Content({
 }
 
 function FileContent({ record }: { readonly record: FileRecord }): JSX.Element {
-  const [hashes] = useState(() => blocksOf(record.hashlist));
+  const [hashes] = useState(() => listHashes(record.hashlist));
   const [read, setRead] = useState<{ readonly text?: string | null; readonly problem?: string }>({});
   const [size, setSize] = useState<string>();
   useEffect(() => {

@@ -12,7 +12,7 @@ import {
 } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
 import { transact } from './calls.js';
-import { blocksOf, exists, readText, storeContent } from './fileContent.js';
+import { listHashes, exists, readText, storeContent } from './fileContent.js';
 import { hrefOf, type Place } from './place.js';
 
 export interface Draft {
@@ -65,7 +65,7 @@ export async function draftOf(of: NameSpace, record: NamedRecord): Promise<Draft
       ? { ...draft, ttl, kept, format: 'text', text: value }
       : { ...draft, ttl, kept, text: JSON.stringify(value, null, 2) };
   }
-  const hashes = 'hashlist' in record && exists(record) ? blocksOf(record.hashlist) : null;
+  const hashes = 'hashlist' in record && exists(record) ? listHashes(record.hashlist) : null;
   // A file whose blocks are lost can still be replaced.
   const text = hashes && (await readText(hashes).catch(() => null));
   if (text === null) return draft;

@@ -23,7 +23,7 @@ export function exists(record: NamedRecord): boolean {
 }
 
 /** The blocks of a file, as `sync` reads a hash list; null unless all items are SHA-256 hashes. */
-export function blocksOf(hashList: HashList): string[] | null {
+export function listHashes(hashList: HashList): string[] | null {
   const content = contentIn(hashList);
   if (content === null || 'reason' in content) return null;
   // Clients do not always store the empty block.

@@ -10,7 +10,7 @@ import { BlockLocations } from './blockLocations.js';
 import { readRecord, transact } from './calls.js';
 import { Content } from './content.js';
 import { draftOf, setDraft } from './drafts.js';
-import { blocksOf, exists, readContent, saveAs } from './fileContent.js';
+import { listHashes, exists, readContent, saveAs } from './fileContent.js';
 import { useAction, useLive } from './hooks.js';
 import { Countdown, focusOnMount, focusTitle, Problem } from './parts.js';
 import { goTo, notice, type Place, leaseHref } from './place.js';
@@ -90,7 +90,7 @@ function Actions({
   /** The revision whose deletion the user is asked to confirm. */
   const [confirming, setConfirming] = useState<number | null>(null);
   const [progress, setProgress] = useState<number | null>(null);
-  const hashes = 'hashlist' in record ? blocksOf(record.hashlist) : null;
+  const hashes = 'hashlist' in record ? listHashes(record.hashlist) : null;
 
   const edit = async (): Promise<void> => {
     setDraft(place, await draftOf(of, await readRecord(of, name)));

@@ -4,7 +4,7 @@ import type { TransactionOutcome } from '../../protocol/records.js';
 import { Reverter } from '../../revert/reverter.js';
 import { RevertError, type RevertStore } from '../../revert/store.js';
 import { CallError, postJson } from './calls.js';
-import { blocksOf, readBlock, storeContent } from './fileContent.js';
+import { listHashes, readBlock, storeContent } from './fileContent.js';
 import type { Place } from './place.js';
 
 export const revertStore: RevertStore = {
@@ -17,7 +17,7 @@ export const revertStore: RevertStore = {
     transact: (steps, { epoch }) => postJson('../transactions', { steps, epoch }),
   },
   async *read({ hashlist }) {
-    const hashes = blocksOf(hashlist);
+    const hashes = listHashes(hashlist);
     if (hashes === null) throw new RevertError('its hash list names no blocks');
     for (const at of hashes.keys()) yield await readBlock(hashes, at);
   },

@@ -5,7 +5,7 @@ import type { KeyRecord, NamedRecord } from '../../protocol/records.js';
 import type { VersionEntry, VersionList } from '../../server/service/browseTypes.js';
 import { readRecord } from './calls.js';
 import { Comparison } from './comparison.js';
-import { blocksOf, exists, readContent, saveAs } from './fileContent.js';
+import { listHashes, exists, readContent, saveAs } from './fileContent.js';
 import { useAction, useLive } from './hooks.js';
 import { Problem } from './parts.js';
 import { goTo, type Place } from './place.js';
@@ -128,7 +128,7 @@ async function restore(place: Place, revision: number, current: number): Promise
 
 async function download({ of, path: name }: Place, revision: number): Promise<void> {
   const old = await readRecord(of, name, revision);
-  const hashes = 'hashlist' in old ? blocksOf(old.hashlist) : null;
+  const hashes = 'hashlist' in old ? listHashes(old.hashlist) : null;
   if ('value' in old) saveAs(name, new Blob([bytesOf(old)]));
   else if (hashes === null) throw new Error('this hash list names no blocks');
   else saveAs(name, await readContent(hashes, () => undefined));

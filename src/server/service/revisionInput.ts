@@ -8,7 +8,7 @@ import type { Sliced } from '../../util/slices/sliced.js';
 import type { ActivityQuery } from '../revisions/activity.js';
 import type { ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { VersionQuery } from '../stateMachine/pastReads.js';
-import { isRevision } from '../stateMachine/revisions.js';
+import { isWholeNumber } from '../stateMachine/revisions.js';
 import { FILE_MEMBERS, KEY_MEMBERS } from '../stateMachine/transactionSteps.js';
 import {
   checkBound,
@@ -155,7 +155,7 @@ function* checkStep(item: unknown, checkText: ((text: string) => void) | undefin
   let checked = step['encoding'] === undefined ? step : withBytes(step);
   if (step['restore'] !== undefined)
     checked = { ...checked, restore: revisionIn(step['restore'], 'restore must be a revision of the file') };
-  if (ifRevision !== undefined && !isRevision(ifRevision))
+  if (ifRevision !== undefined && !isWholeNumber(ifRevision))
     checked = {
       ...checked,
       ifRevision: revisionIn(
@@ -187,7 +187,7 @@ function withBytes({ encoding, value, ...others }: Members): Members {
 /** A revision may be a decimal string, because XML-RPC has no long integers. */
 function revisionIn(given: unknown, problem: string): number {
   const revision = typeof given === 'string' && /^\d+$/.test(given) ? Number(given) : given;
-  if (!isRevision(revision)) throw new InputError(problem);
+  if (!isWholeNumber(revision)) throw new InputError(problem);
   return revision;
 }
 

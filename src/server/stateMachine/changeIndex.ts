@@ -1,7 +1,7 @@
 import { completed, type Sliced } from '../../util/slices/sliced.js';
 import type { NamedChange, NameSpace } from '../../protocol/records.js';
 import { changeOrder, RemovedNames } from './removedNames.js';
-import { isRevision, type Revisions } from './revisions.js';
+import { isWholeNumber, type Revisions } from './revisions.js';
 import { SortedKeys } from './sortedKeys.js';
 import type { SortedSet } from './sortedSet.js';
 import { chained, recordsFrom, SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
@@ -222,8 +222,8 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
       add: (record) => {
         const { removed: space, name, r, horizon } = record as Readonly<Record<string, unknown>>;
         const isNewName = typeof name === 'string' && removed.revisions.get(name) === undefined;
-        if (space === this.space && isNewName && isRevision(r)) removed.add(name, r);
-        else if (space === this.space && isRevision(horizon) && removed.horizon === 0)
+        if (space === this.space && isNewName && isWholeNumber(r)) removed.add(name, r);
+        else if (space === this.space && isWholeNumber(horizon) && removed.horizon === 0)
           removed.horizon = horizon;
         else
           throw new SnapshotError('a record of the snapshot is not a valid removed name, or is a duplicate');

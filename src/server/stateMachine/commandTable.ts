@@ -15,7 +15,7 @@ import { type Deduplicated, type Definition, nothingToValidate } from './definit
 import { historyCommands } from './historyCommands.js';
 import type { KeyValue } from './keyValue.js';
 import { leaseCommands } from './leaseCommands.js';
-import { isRevision } from './revisions.js';
+import { isWholeNumber } from './revisions.js';
 import { bytesOfItems, bytesOfRecord, bytesOfValue } from './sizes.js';
 import {
   applySteps,
@@ -204,7 +204,7 @@ const raiseLevel: Definition<RaiseLevel> = {
     ...(historyBytes !== undefined && { historyBytes }),
   }),
   isValid: ({ request, level, atLeast = 0, historyBytes = 0 }) =>
-    request === undefined && Number.isSafeInteger(level) && isRevision(atLeast) && isRevision(historyBytes),
+    request === undefined && Number.isSafeInteger(level) && isWholeNumber(atLeast) && isWholeNumber(historyBytes),
   label: ({ level }) => `level ${level}`,
   apply: (state, { level, atLeast, historyBytes }) => {
     const result = state.level.raise(level);
@@ -313,7 +313,7 @@ const expireKeys: Definition<ExpireKeys> = {
   isValid: ({ request, keys }) =>
     request === undefined &&
     Array.isArray(keys) &&
-    keys.every((pair) => Array.isArray(pair) && typeof pair[0] === 'string' && isRevision(pair[1])),
+    keys.every((pair) => Array.isArray(pair) && typeof pair[0] === 'string' && isWholeNumber(pair[1])),
   label: ({ keys }) => `expire ${keys.length}`,
   apply: ({ keys }, command) => {
     const expired = expiredKeys(keys, command);
@@ -344,7 +344,7 @@ const beginTimeline: Definition<BeginTimeline> = {
   needsLevel: LEVEL_OF.revisions,
   write: ({ type, id, atLeast }) => (atLeast === undefined ? { type, id } : { type, id, atLeast }),
   isValid: ({ request, id, atLeast }) =>
-    request === undefined && typeof id === 'string' && (atLeast === undefined || isRevision(atLeast)),
+    request === undefined && typeof id === 'string' && (atLeast === undefined || isWholeNumber(atLeast)),
   label: () => 'timeline',
   apply: ({ revisions, files, keys }, { id, atLeast }) => {
     const result = revisions.beginTimeline(id, atLeast);

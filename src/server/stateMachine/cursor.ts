@@ -1,6 +1,6 @@
 // The cursor of a listing or change feed. It holds the reader's whole position, so servers keep no state per reader.
 import { fingerprint } from './decodedCommands.js';
-import { isRevision } from './revisions.js';
+import { isWholeNumber } from './revisions.js';
 
 export interface Cursor {
   /** The timeline that was open at the last page. */
@@ -42,7 +42,7 @@ export function writeCursor({ timeline, seen, since, after }: Cursor, scope: Sco
 /** @throws CursorError `invalid` if the text is not a cursor, or is a cursor for another scope */
 export function readCursor(text: string, scope: Scope): Cursor {
   const [hash, timeline, seen, since, after] = fieldsIn(text);
-  const isPosition = isRevision(seen) && isRevision(since) && since <= seen;
+  const isPosition = isWholeNumber(seen) && isWholeNumber(since) && since <= seen;
   if (typeof timeline !== 'string' || !isPosition || (after !== null && typeof after !== 'string'))
     throw new CursorError('invalid', 'this is not a cursor; pass the cursor of the previous page unchanged');
   if (hash !== hashOf(scope))

@@ -1,15 +1,15 @@
 import type { ChangeResult, HashList } from '../../protocol/command.js';
 import type { ChangeTracker, Revised } from './changeIndex.js';
-import type { FileRecord as NamedFile } from '../../protocol/records.js';
+import type { FileRecord } from '../../protocol/records.js';
 import type { Footprint } from './footprint.js';
 import { History, type Versioned } from './history.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
-import { isRevision } from './revisions.js';
+import { isWholeNumber } from './revisions.js';
 import { bytesOfRecord, bytesOfValue, SizedMap } from './sizes.js';
 import { type PartLoader, SnapshotError, type StatePart, chained, recordsFrom } from './stateMachine.js';
 
 /** The record of a file. Never changed in place: an update makes a new record. */
-export interface FileRecord extends Revised {
+export interface StoredFile extends Revised {
   readonly version: number;
   readonly hashList: HashList;
   /** Present only for a deleted file. */
@@ -23,7 +23,7 @@ interface DeletionDate {
 }
 
 /** A tombstone. Its timestamp is not part of its value: clients see only a version and a hash list. */
-class DeletedFile implements FileRecord {
+class DeletedFile implements StoredFile {
   readonly #deletion: DeletionDate;
   readonly #revision: number | undefined;
 
@@ -54,7 +54,7 @@ export interface Forgotten {
 
 const NOTHING_FORGOTTEN: Forgotten = { forgotten: 0, version: 0 };
 
-type FileUpdate = FileRecord & { readonly name: string };
+type FileUpdate = StoredFile & { readonly name: string };
 
 /**
  * Whether the hash list marks a deleted file. An empty list does not, because many clients use it for an empty file.
@@ -64,13 +64,13 @@ export function isTombstone(hashList: HashList): boolean {
   return only === '0' || only === 0;
 }
 
-type NamedRecord = readonly [string, FileRecord];
+type NamedFile = readonly [string, StoredFile];
 
 /** Names and records, in order of the first update. */
-export type FileList = readonly NamedRecord[];
+export type FileList = readonly NamedFile[];
 
 /** Names and records, which can be read only once. */
-export type FileView = Iterable<NamedRecord>;
+export type FileView = Iterable<NamedFile>;
 
 /**
  * The file map: name -> version and hash list. An update is applied only if its version is exactly one above the stored
@@ -86,14 +86,14 @@ export type FileView = Iterable<NamedRecord>;
 export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | HistoryRecord> {
   /** Called with the name of each file that is written, and without one when a snapshot replaces all files. */
   onChange: ((name?: string) => void) | undefined;
-  private files = new SizedMap<FileRecord>(bytesOfFile);
+  private files = new SizedMap<StoredFile>(bytesOfFile);
   /** Replaced when a snapshot is installed. */
   history = new History(versioned(this.files));
   /**
    * A cached list of all files, built on first use. An update replaces one element, after copying the list if a reader
    * holds it: rebuilding a list of 100,000 files takes 10 ms, and copying it less than 1 ms.
    */
-  private listed: NamedRecord[] | undefined;
+  private listed: NamedFile[] | undefined;
   private isListShared = false;
   /** Shared by the deletions since the last `dateDeletions` entry; undefined if there were none. */
   private undated: DeletionDate | undefined;
@@ -155,7 +155,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
     if (this.tracker?.isTracking === true) this.tracker.changing(name, this.files.get(name), exists);
   }
 
-  private updateList(name: string, record: FileRecord): void {
+  private updateList(name: string, record: StoredFile): void {
     if (this.listed === undefined) return;
     if (this.isListShared) this.listed = this.listed.slice();
     this.isListShared = false;
@@ -224,12 +224,12 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
   }
 
   /** The record of a file; undefined when it was never written. */
-  recordOf(name: string): FileRecord | undefined {
+  recordOf(name: string): StoredFile | undefined {
     return this.files.get(name);
   }
 
   /** A current or past record as clients get it. */
-  named(name: string, { version, hashList }: FileRecord, revision: number): NamedFile {
+  named(name: string, { version, hashList }: StoredFile, revision: number): FileRecord {
     return { name, revision, version, hashlist: hashList };
   }
 
@@ -262,7 +262,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
    */
   viewWithHistory(revision = 0): FileView {
     const [current, changes] = [this.view(), this.history.frozen(revision)];
-    return (function* (): Generator<NamedRecord, void, undefined> {
+    return (function* (): Generator<NamedFile, void, undefined> {
       yield* current;
       for (const { name, previous } of changes) if (previous !== undefined) yield [name, previous];
     })();
@@ -295,7 +295,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
   load(): PartLoader<readonly unknown[] | Forgotten | HistoryRecord> {
     const dates = new Map<number | undefined, DeletionDate>();
     let lost = NOTHING_FORGOTTEN;
-    const files = new SizedMap<FileRecord>(bytesOfFile);
+    const files = new SizedMap<StoredFile>(bytesOfFile);
     const past = new HistoryLoader(versioned(files), pastFileIn);
     return {
       add: (record) => {
@@ -316,24 +316,24 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
 }
 
 /** A record without a revision has no property for it, which saves memory. */
-function liveFile(version: number, hashList: HashList, revision: number | undefined): FileRecord {
+function liveFile(version: number, hashList: HashList, revision: number | undefined): StoredFile {
   return revision === undefined ? { version, hashList } : { version, hashList, revision };
 }
 
-function bytesOfFile(name: string, { hashList }: FileRecord): number {
+function bytesOfFile(name: string, { hashList }: StoredFile): number {
   return bytesOfRecord(name, bytesOfValue(hashList));
 }
 
-function versioned(files: SizedMap<FileRecord>): Versioned<FileRecord> {
+function versioned(files: SizedMap<StoredFile>): Versioned<StoredFile> {
   return { current: (name) => files.get(name), bytesOf: bytesOfFile };
 }
 
 function pastFileIn(
   _name: string,
   { version, v, r }: Readonly<Record<string, unknown>>,
-): FileRecord | undefined {
+): StoredFile | undefined {
   if (v === undefined) return undefined;
-  if (v === null || !isRevision(version) || (r !== undefined && !isRevision(r)))
+  if (v === null || !isWholeNumber(version) || (r !== undefined && !isWholeNumber(r)))
     throw new SnapshotError('a record of the snapshot is not a valid version of a file');
   return liveFile(version, v as HashList, r);
 }
@@ -346,7 +346,7 @@ function forgottenIn({ forgotten, version }: Forgotten): Forgotten {
 
 /** @param dates the deletion dates loaded so far, by timestamp */
 function addRecord(
-  files: SizedMap<FileRecord>,
+  files: SizedMap<StoredFile>,
   dates: Map<number | undefined, DeletionDate>,
   record: readonly unknown[],
 ): void {
@@ -357,7 +357,7 @@ function addRecord(
     hashList !== undefined &&
     hashList !== null &&
     (time === undefined || Number.isSafeInteger(time) || (time === null && revision !== undefined)) &&
-    (revision === undefined || isRevision(revision)) &&
+    (revision === undefined || isWholeNumber(revision)) &&
     files.get(name) === undefined;
   if (!isFile) throw new SnapshotError('a record of the snapshot is not a valid file, or is a duplicate');
   const file = liveFile(version as number, hashList as HashList, revision);

@@ -3,7 +3,7 @@ import type { HistorySettings } from '../../protocol/history.js';
 import { LEVEL_OF } from '../../protocol/levels.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
-import { isRevision } from './revisions.js';
+import { isWholeNumber } from './revisions.js';
 
 /** None of these commands changes the size of the state, and a nearly full disk accepts them all. */
 const common = { needsLevel: LEVEL_OF.history, growth: () => 0, freesSpace: () => true };
@@ -27,7 +27,7 @@ const keepHistory: Definition<KeepHistory> = {
     ...(files_for_ms !== undefined && { files_for_ms }),
   }),
   isValid: ({ files_bytes = 0, keys_bytes = 0, files_for_ms = 0 }) =>
-    [files_bytes, keys_bytes, files_for_ms].every(isRevision),
+    [files_bytes, keys_bytes, files_for_ms].every(isWholeNumber),
   label: () => 'history',
   apply: ({ files, keys, revisions }, settings) => {
     files.history.keep(revisions.current, settings.files_bytes, settings.files_for_ms);
@@ -53,7 +53,7 @@ const retainHistory: Definition<RetainHistory> = {
     type,
     keys_for_ms,
   }),
-  isValid: (members) => keepHistory.isValid(members) && isRevision(members['keys_for_ms']),
+  isValid: (members) => keepHistory.isValid(members) && isWholeNumber(members['keys_for_ms']),
   label: () => 'history',
   apply: (state, command, index) => {
     keepHistory.apply(state, { ...command, type: 'keepHistory' }, index);
@@ -73,7 +73,7 @@ const offerHistory: Definition<OfferHistory> = {
   ...common,
   type: 'offerHistory',
   write: ({ type, bytes }) => ({ type, bytes }),
-  isValid: ({ bytes }) => isRevision(bytes),
+  isValid: ({ bytes }) => isWholeNumber(bytes),
   label: () => 'history',
   apply: ({ keys: { history }, revisions }, { bytes }) => {
     if (history.retention.budgetSetByOperator === true) return 'refused';
@@ -95,7 +95,7 @@ const compact: Definition<Compact> = {
   ...common,
   type: 'compact',
   write: ({ type, of, revision }) => ({ type, of, revision }),
-  isValid: ({ request, of, revision }) => request === undefined && isSpace(of) && isRevision(revision),
+  isValid: ({ request, of, revision }) => request === undefined && isSpace(of) && isWholeNumber(revision),
   label: ({ of }) => `compact ${of}`,
   apply: (state, { of, revision }) => {
     state[of].history.compact(Math.min(revision, state.revisions.current));
@@ -120,7 +120,7 @@ const compactForEtcd: Definition<CompactForEtcd> = {
   type: 'compactForEtcd',
   needsLevel: LEVEL_OF.retention,
   write: ({ type, revision, atMs }) => ({ type, revision, atMs }),
-  isValid: ({ request, revision, atMs }) => request === undefined && isRevision(revision) && isRevision(atMs),
+  isValid: ({ request, revision, atMs }) => request === undefined && isWholeNumber(revision) && isWholeNumber(atMs),
   label: () => 'compact keys',
   apply: ({ keys: { history } }, { revision, atMs }) => {
     history.compactForEtcd(revision);
@@ -144,7 +144,7 @@ const holdHistory: Definition<HoldHistory> = {
   type: 'holdHistory',
   write: ({ type, of, revision, untilMs }) => ({ type, of, revision, untilMs }),
   isValid: ({ request, of, revision, untilMs }) =>
-    request === undefined && isSpace(of) && isRevision(revision) && isRevision(untilMs),
+    request === undefined && isSpace(of) && isWholeNumber(revision) && isWholeNumber(untilMs),
   label: ({ of }) => `hold ${of}`,
   apply: (state, { of, revision, untilMs }) =>
     state[of].history.hold(revision, untilMs) ? 'applied' : 'refused',
@@ -162,7 +162,7 @@ const dateHistory: Definition<DateHistory> = {
   ...common,
   type: 'dateHistory',
   write: ({ type, atMs }) => ({ type, atMs }),
-  isValid: ({ request, atMs }) => request === undefined && isRevision(atMs),
+  isValid: ({ request, atMs }) => request === undefined && isWholeNumber(atMs),
   label: () => 'time',
   apply: ({ files, keys, revisions }, { atMs }) => {
     for (const { history } of [files, keys]) history.date(revisions.current, atMs);
@@ -183,7 +183,7 @@ const dateChanges: Definition<DateChanges> = {
   needsLevel: LEVEL_OF.timeIntervals,
   write: ({ type, atMs, seen, seenAtMs }) => ({ type, atMs, seen, seenAtMs }),
   isValid: ({ request, atMs, seen, seenAtMs }) =>
-    request === undefined && [atMs, seen, seenAtMs].every(isRevision),
+    request === undefined && [atMs, seen, seenAtMs].every(isWholeNumber),
   label: () => 'time',
   apply: ({ files, keys, revisions }, { atMs, seen, seenAtMs }) => {
     for (const { history } of [files, keys]) history.date(revisions.current, atMs, [seen, seenAtMs]);

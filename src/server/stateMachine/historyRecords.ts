@@ -3,7 +3,7 @@ import type { NameSpace } from '../../protocol/records.js';
 import type { Revised } from './changeIndex.js';
 import { History, type Versioned, type Retention } from './history.js';
 import type { DateMark } from './historyDates.js';
-import { isRevision } from './revisions.js';
+import { isWholeNumber } from './revisions.js';
 import { SnapshotError } from './stateMachine.js';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -74,7 +74,7 @@ export class HistoryLoader<Stored extends Revised> {
       this.history = new History(table, retentionOf(retention), this.dates);
       this.revision = retention.compacted;
     } else if (revision !== undefined && isDate(date)) this.dates.push(date);
-    else if (typeof name === 'string' && isRevision(changed) && changed >= (revision ?? Infinity)) {
+    else if (typeof name === 'string' && isWholeNumber(changed) && changed >= (revision ?? Infinity)) {
       const previous = this.read(name, record);
       if ('part' in record) return;
       this.history.add(name, changed, previous, table.current(name) !== undefined, 'shared' in record);
@@ -88,7 +88,7 @@ export class HistoryLoader<Stored extends Revised> {
 }
 
 function isDate(value: unknown): value is DateMark {
-  return Array.isArray(value) && [2, 3].includes(value.length) && value.every(isRevision);
+  return Array.isArray(value) && [2, 3].includes(value.length) && value.every(isWholeNumber);
 }
 
 function storedFormOf(retention: Retention): StoredRetention {
@@ -138,5 +138,5 @@ function isRetention(value: unknown): value is StoredRetention {
     etcdCompaction,
     ...(hold === null ? [] : [hold?.revision, hold?.untilMs]),
   ];
-  return numbers.every(isRevision) && typeof isFull === 'boolean' && typeof isUndated === 'boolean';
+  return numbers.every(isWholeNumber) && typeof isFull === 'boolean' && typeof isUndated === 'boolean';
 }

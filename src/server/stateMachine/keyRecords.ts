@@ -3,7 +3,7 @@ import type { JsonValue } from '../../protocol/command.js';
 import { isLeaseId } from '../../protocol/history.js';
 import { isShort } from '../../util/slices/values.js';
 import type { VersionCodec } from './historyRecords.js';
-import { isRevision } from './revisions.js';
+import { isWholeNumber } from './revisions.js';
 import { charsOfItem, type SizedMap } from './sizes.js';
 import { SnapshotError } from './stateMachine.js';
 import {
@@ -27,9 +27,9 @@ interface FirstRecord {
 }
 
 /** A record of a snapshot: a key with its value, or more items of the list in the record before. */
-export type KeyRecord = FirstRecord | { readonly more: readonly JsonValue[] };
+export type KeySnapshotRecord = FirstRecord | { readonly more: readonly JsonValue[] };
 
-export function recordsOfKey(key: string, stored: StoredValue): Iterable<KeyRecord> {
+export function recordsOfKey(key: string, stored: StoredValue): Iterable<KeySnapshotRecord> {
   return 'list' in stored
     ? recordsOfList(key, stored.list, stored)
     : [firstRecord(key, stored.value, stored)];
@@ -57,7 +57,7 @@ function* recordsOfList(
   key: string,
   { items, length }: List,
   metadata: KeyMetadata,
-): Generator<KeyRecord, void, undefined> {
+): Generator<KeySnapshotRecord, void, undefined> {
   let from = 0;
   do {
     const to = endOfPart(items, from, length);
@@ -80,7 +80,7 @@ function endOfPart(items: readonly JsonValue[], from: number, length: number): n
 /** Adds a record, and returns the key whose list a following `more` record would extend. */
 export function addRecord(
   keys: SizedMap<StoredValue>,
-  record: KeyRecord,
+  record: KeySnapshotRecord,
   lastKey: string | undefined,
 ): string | undefined {
   if ('more' in record) {
@@ -101,9 +101,9 @@ export function addRecord(
 /** Undefined if the members are not valid. */
 function metadataIn({ r, ttl, at, created, version, lease, encoding }: Fields): KeyMetadata | undefined {
   const isPair = (one: unknown, other: unknown): boolean =>
-    one === undefined ? other === undefined : isRevision(one) && isRevision(other);
+    one === undefined ? other === undefined : isWholeNumber(one) && isWholeNumber(other);
   const isValid =
-    (r === undefined ? (ttl ?? version ?? lease ?? encoding) === undefined : isRevision(r)) &&
+    (r === undefined ? (ttl ?? version ?? lease ?? encoding) === undefined : isWholeNumber(r)) &&
     isPair(ttl, at) &&
     isPair(created, version) &&
     (lease === undefined || isLeaseId(lease)) &&
@@ -155,7 +155,7 @@ export function pastKeyReader(keys: SizedMap<StoredValue>): VersionCodec<StoredV
       sharing.delete(key);
       return withMetadata(stored, metadata);
     }
-    if (metadata === undefined || !isRevision(length) || !isRevision(chars) || !isRevision(bytes))
+    if (metadata === undefined || !isWholeNumber(length) || !isWholeNumber(chars) || !isWholeNumber(bytes))
       throw new SnapshotError('a record of the snapshot is not a valid version of a key');
     const list = { items: itemsIn(keys.get(key)), length, chars, bytes };
     if (sharing.get(key)?.push(list) === undefined) sharing.set(key, [list]);

@@ -5,8 +5,8 @@ import type { Footprint } from './footprint.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
 import type { Revisions } from './revisions.js';
 import { charsOf, SizedMap } from './sizes.js';
-import type { KeyRecord as NamedKey } from '../../protocol/records.js';
-import { type KeyRecord, recordsOfKey, pastKeyFields, pastKeyReader, addRecord } from './keyRecords.js';
+import type { KeyRecord } from '../../protocol/records.js';
+import { type KeySnapshotRecord, recordsOfKey, pastKeyFields, pastKeyReader, addRecord } from './keyRecords.js';
 import { SortedKeys, type KeyQuery } from './sortedKeys.js';
 import { recordsFrom, type PartLoader, type StatePart } from './stateMachine.js';
 import {
@@ -77,7 +77,7 @@ class Keys extends SizedMap<StoredValue> {
 }
 
 /** The key/value map: key -> any JSON value (assignments 000 and 001, which store lists of strings and any value). */
-export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
+export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
   /** Called for each key whose entry in {@link expiring} has changed, or without a key if any may have changed. */
   onExpiryChanged: ((key?: string) => void) | undefined;
   private keys = this.observed(new Keys());
@@ -111,7 +111,7 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
   }
 
   /** A current or past record as clients get it. */
-  named(name: string, stored: StoredValue, revision: number): NamedKey {
+  named(name: string, stored: StoredValue, revision: number): KeyRecord {
     const { expiry, created = revision, version = 1, lease, encoding } = stored;
     const value = valueOf(stored, stored === this.keys.get(name));
     const record =
@@ -276,7 +276,7 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
     return emptyAt === undefined ? this.history.countAsPinned(records) : records;
   }
 
-  load(): PartLoader<KeyRecord | HistoryRecord> {
+  load(): PartLoader<KeySnapshotRecord | HistoryRecord> {
     const keys = new Keys();
     const past = new HistoryLoader(keys.versioned, pastKeyReader(keys));
     let lastKey: string | undefined;

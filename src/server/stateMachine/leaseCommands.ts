@@ -4,7 +4,7 @@ import { isLeaseId } from '../../protocol/history.js';
 import { LEVEL_OF } from '../../protocol/levels.js';
 import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
 import { bytesOfLease, type Leases } from './leases.js';
-import { isRevision } from './revisions.js';
+import { isWholeNumber } from './revisions.js';
 
 /** Refused if the id is in use. */
 interface GrantLease extends Deduplicated {
@@ -17,7 +17,7 @@ const grantLease: Definition<GrantLease> = {
   type: 'grantLease',
   needsLevel: LEVEL_OF.leases,
   write: ({ type, id, ttlMs }) => ({ type, id, ttlMs }),
-  isValid: ({ id, ttlMs }) => isLeaseId(id) && isRevision(ttlMs) && ttlMs > 0,
+  isValid: ({ id, ttlMs }) => isLeaseId(id) && isWholeNumber(ttlMs) && ttlMs > 0,
   label: () => 'lease',
   apply: ({ leases }, { id, ttlMs }) => leases.grant(id, ttlMs),
   growth: ({ leases }, { id }) => (leases.has(id) ? 0 : bytesOfLease(id)),
@@ -75,7 +75,7 @@ const expireLeases: Definition<ExpireLeases> = {
   isValid: ({ request, leases }) =>
     request === undefined &&
     Array.isArray(leases) &&
-    leases.every((pair) => Array.isArray(pair) && isLeaseId(pair[0]) && isRevision(pair[1])),
+    leases.every((pair) => Array.isArray(pair) && isLeaseId(pair[0]) && isWholeNumber(pair[1])),
   label: ({ leases }) => `expire ${leases.length} leases`,
   apply: ({ leases }, command) => {
     const expired = expiredLeases(leases, command);

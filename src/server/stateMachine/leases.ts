@@ -1,7 +1,7 @@
 import type { ChangeResult } from '../../protocol/command.js';
 import { isLeaseId } from '../../protocol/history.js';
 import type { KeyValue } from './keyValue.js';
-import { type Revisions, isRevision } from './revisions.js';
+import { type Revisions, isWholeNumber } from './revisions.js';
 import { bytesOfRecord, SizedMap } from './sizes.js';
 import { SortedKeys } from './sortedKeys.js';
 import { type StatePart, recordsFrom, type PartLoader, SnapshotError } from './stateMachine.js';
@@ -88,7 +88,7 @@ export class Leases implements StatePart<LeaseRecord> {
     const [leases, ids] = [new SizedMap<Expiry>(bytesOfLease), new SortedKeys()];
     return {
       add: ({ leaseId, ttl, at }) => {
-        if (!isLeaseId(leaseId) || !isRevision(ttl) || !isRevision(at) || leases.get(leaseId) !== undefined)
+        if (!isLeaseId(leaseId) || !isWholeNumber(ttl) || !isWholeNumber(at) || leases.get(leaseId) !== undefined)
           throw new SnapshotError('a record of the snapshot is not a valid lease, or is a duplicate');
         leases.set(leaseId, { ttlMs: ttl, renewedAt: at });
         ids.add(leaseId);

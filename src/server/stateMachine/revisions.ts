@@ -5,7 +5,7 @@ import { SnapshotError, type PartLoader, type StatePart } from './stateMachine.j
 const TIMELINES_MAX = 1_000;
 
 /**
- * A part of the log that was written within one term, named by a random id. Two histories can have the same indexes and
+ * A part of the log that was written within one term, named by a random id. Two logs can have the same indexes and
  * terms, for example after an in-memory cluster has restarted, but they never have the same timeline.
  */
 interface Timeline {
@@ -32,7 +32,7 @@ export interface RevisionsRecord {
 }
 
 /**
- * Numbers the changes of files and keys, and identifies the history that the numbers belong to. An entry's revision is
+ * Numbers the changes of files and keys, and identifies the log that the numbers belong to. An entry's revision is
  * its log index plus an offset, which lets a restored cluster continue above the revisions of the lost cluster.
  */
 export class Revisions implements StatePart<RevisionsRecord> {
@@ -75,7 +75,7 @@ export class Revisions implements StatePart<RevisionsRecord> {
     return last?.until === undefined ? last?.id : undefined;
   }
 
-  /** Whether this server's history includes the given timeline up to the given revision. */
+  /** Whether this server's log includes the given timeline up to the given revision. */
   includes(id: string, revision: number): boolean {
     // A forwarded `beginTimeline` that was retried can open the same timeline again in a later term.
     const timeline = this.numbering?.timelines.findLast((each) => each.id === id);
@@ -95,7 +95,7 @@ export class Revisions implements StatePart<RevisionsRecord> {
 
   /**
    * Enables revisions from the current entry on.
-   * @param atLeast begins a new history: the current entry gets at least this revision, and all timelines are dropped
+   * @param atLeast begins anew: the current entry gets at least this revision, and all timelines are dropped
    */
   enable(atLeast?: number): void {
     if (this.numbering !== undefined && atLeast === undefined) return;
@@ -138,16 +138,16 @@ export class Revisions implements StatePart<RevisionsRecord> {
 }
 
 /** Whether the value is a safe integer that is not negative. */
-export function isRevision(value: unknown): value is number {
+export function isWholeNumber(value: unknown): value is number {
   return Number.isSafeInteger(value) && Number(value) >= 0;
 }
 
 function isNumbering(value: unknown): boolean {
   const { first, offset, timelines } = (value ?? {}) as Partial<Record<keyof Numbering, unknown>>;
-  return isRevision(first) && isRevision(offset) && Array.isArray(timelines) && timelines.every(isTimeline);
+  return isWholeNumber(first) && isWholeNumber(offset) && Array.isArray(timelines) && timelines.every(isTimeline);
 }
 
 function isTimeline(value: unknown): boolean {
   const { id, term, until } = (value ?? {}) as Partial<Record<keyof Timeline, unknown>>;
-  return typeof id === 'string' && Number.isSafeInteger(term) && (until === undefined || isRevision(until));
+  return typeof id === 'string' && Number.isSafeInteger(term) && (until === undefined || isWholeNumber(until));
 }

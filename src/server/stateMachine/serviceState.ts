@@ -15,7 +15,7 @@ import { definitionOf } from './commandTable.js';
 import { isNewerCommand } from './commandText.js';
 import { DecodedCommands } from './decodedCommands.js';
 import { FileMetadata, type Forgotten } from './fileMetadata.js';
-import type { KeyRecord } from './keyRecords.js';
+import type { KeySnapshotRecord } from './keyRecords.js';
 import { KeyValue } from './keyValue.js';
 import { ClusterLevel, type LevelRecord } from './level.js';
 import { Revisions, type RevisionsRecord } from './revisions.js';
@@ -217,7 +217,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     const addPast = (record: HistoryRecord): void => (record.history === 'files' ? files : keys).add(record);
     function addRecord(record: unknown): void {
       if (Array.isArray(record)) files.add(record);
-      else if (hasOneOf(record, 'k', 'more')) keys.add(record as KeyRecord);
+      else if (hasOneOf(record, 'k', 'more')) keys.add(record as KeySnapshotRecord);
       else if (hasOneOf(record, 's', 'n')) sessions.add(record as SessionRecord);
       else if (hasOneOf(record, 'epoch')) epoch.add(record as EpochRecord);
       else if (hasOneOf(record, 'level')) level.add(record as LevelRecord);

@@ -5,7 +5,7 @@ import type { FileStep, Step } from '../../protocol/records.js';
 import { type FileMetadata, isTombstone } from './fileMetadata.js';
 import type { KeyValue } from './keyValue.js';
 import type { Leases } from './leases.js';
-import { isRevision, type Revisions } from './revisions.js';
+import { isWholeNumber, type Revisions } from './revisions.js';
 import { bytesOfRecord, bytesOfValue } from './sizes.js';
 
 interface Store {
@@ -57,9 +57,9 @@ function isStep(step: unknown): step is Step {
     Object.keys(members).every((name) => allowed.includes(name)) &&
     typeof (file ?? key) === 'string' &&
     [hashlist, value, isDelete, renew, restore].filter((action) => action !== undefined).length <= 1 &&
-    (ifRevision === undefined || isRevision(ifRevision)) &&
+    (ifRevision === undefined || isWholeNumber(ifRevision)) &&
     hashlist !== null &&
-    (restore === undefined || isRevision(restore)) &&
+    (restore === undefined || isWholeNumber(restore)) &&
     (lease === undefined || (isLeaseId(lease) && value !== undefined && ttlMs === undefined)) &&
     (encoding === undefined || (encoding === 'base64' && typeof value === 'string')) &&
     (version === undefined || (hashlist !== undefined && Number.isSafeInteger(version))) &&

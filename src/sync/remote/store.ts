@@ -1,4 +1,4 @@
-import type { BlockStore } from '../../client/api/contents.js';
+import type { RemoteBlocks } from '../../client/api/contents.js';
 import type { ForgottenNames } from '../../client/index.js';
 import { contentIn } from '../../protocol/hashLists.js';
 import type { Content, RemoteFile } from '../plan/plan.js';
@@ -42,7 +42,7 @@ export type UpdateResult = 'applied' | 'refused' | 'epochMoved' | { readonly rea
  * The store as the client sees it. Every method retries by itself, whichever server leads and whichever are up, and
  * rejects only when another attempt cannot help or the deadline has passed.
  */
-export interface Store extends BlockStore {
+export interface Store extends RemoteBlocks {
   /** Linearizable. The result is valid until the next call. */
   readMap(): Promise<RemoteMap>;
   update(update: FileUpdate): Promise<UpdateResult>;

@@ -14,7 +14,7 @@ import {
 } from './frames.js';
 import { HpackDecoder } from './hpack.js';
 
-const BLOCK_BYTES_MAX = 64 * 1024;
+const HEADER_BLOCK_BYTES_MAX = 64 * 1024;
 const FRAGMENTS_MAX = 32;
 const SETTING_BYTES = 6;
 const PRIORITY_BYTES = 5;
@@ -167,7 +167,7 @@ export class FrameParser {
     // The copy lets go of the socket's buffer.
     if (
       block.fragments.push(Buffer.from(fragment)) > FRAGMENTS_MAX ||
-      (block.bytes += fragment.length) > BLOCK_BYTES_MAX
+      (block.bytes += fragment.length) > HEADER_BLOCK_BYTES_MAX
     )
       throw new ConnectionError(ERROR.enhanceYourCalm, 'the field block is too long');
     if ((flags & FLAG.endHeaders) === 0) return;

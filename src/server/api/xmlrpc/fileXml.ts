@@ -2,7 +2,15 @@ import type { Principal } from '../../../config/tokensFile.js';
 import { SLICE_CHARS } from '../../../util/slices/sliced.js';
 import type { HashList } from '../../../protocol/command.js';
 import type { FileList, StoredFile } from '../../stateMachine/fileMetadata.js';
-import { escapeText, type ParsedValue, PrebuiltXml, serializeValuePieces, XmlRpcDateTime, XmlRpcDouble } from '../../../wire/xmlrpc/index.js';
+import {
+  escapeText,
+  type ParsedValue,
+  PrebuiltXml,
+  serializeValuePieces,
+  XmlRpcDateTime,
+  XmlRpcDouble,
+  type XmlRpcValue,
+} from '../../../wire/xmlrpc/index.js';
 import { invalidParams } from './method.js';
 import { hashListToXml } from '../../../protocol/hashListXml.js';
 
@@ -14,7 +22,7 @@ const CLOSING = Buffer.from('</struct></value>');
 
 /** The cached XML of adjacent files. Records are immutable, so it is valid as long as the files have these records. */
 interface Piece {
-  readonly records: readonly FileRecord[];
+  readonly records: readonly StoredFile[];
   /** One buffer, unless the files are long. */
   readonly bytes: readonly Buffer[];
 }

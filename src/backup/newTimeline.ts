@@ -1,5 +1,5 @@
 // A restored or recovered cluster has lost writes whose revisions clients may still hold, in cursors, conditions and
-// fencing tokens. It therefore begins a new history, above every revision that the lost cluster can have reached.
+// fencing tokens. It therefore begins a new timeline, above every revision that the lost cluster can have reached.
 import { randomInt } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Storage, StreamedSnapshot } from '../node/storage.js';
@@ -14,7 +14,7 @@ import type { ServiceState } from '../server/stateMachine/serviceState.js';
 import { persist, stage } from '../server/storage/promised.js';
 
 /**
- * A new history raises the garbage collection epoch by a random amount in this range. Clients may hold any epoch that
+ * A new timeline raises the garbage collection epoch by a random amount in this range. Clients may hold any epoch that
  * the lost cluster reached, or the epoch of an earlier restore. If the new cluster accepted such an epoch, their updates
  * could refer to blocks that it does not have.
  */
@@ -24,11 +24,11 @@ const EPOCH_JUMP_MAX = 1_000_000;
 /** No cluster commits this many entries per millisecond, so its revisions never overtake the clock. */
 const REVISIONS_PER_MS = 1_000;
 
-/** That of the year 2200. Revisions must stay below 2^53, and the offset never falls again. */
+/** The first revision that the clock gives in the year 2200. Revisions must stay below 2^53, and the offset never falls again. */
 export const FIRST_REVISION_MAX = Date.UTC(2200, 0) * REVISIONS_PER_MS;
 
-/** Where the first revision of a new history comes from. */
-interface HistoryStart {
+/** Where the first revision of a new timeline comes from. */
+interface TimelineStart {
   /** The term of its first entry. */
   readonly term: number;
   /** The operator's choice, which replaces the clock. */
@@ -38,12 +38,12 @@ interface HistoryStart {
 }
 
 /**
- * Applies the entry that begins a new history: it refuses all earlier cursors, and has the first of the new
+ * Applies the entry that begins a new timeline: it refuses all earlier cursors, and has the first of the new
  * revisions. It also enables revisions if the state has none, because the lost cluster may have enabled them later.
  *
  * @throws BackupError if the clock is evidently wrong
  */
-export function beginHistory(state: ServiceState, { term, firstRevision, savedAt }: HistoryStart): void {
+export function beginTimeline(state: ServiceState, { term, firstRevision, savedAt }: TimelineStart): void {
   const atLeast = firstRevision ?? revisionOfClock(state.revisions.current, savedAt);
   const apply = (command: Command): unknown =>
     state.apply({ term, index: state.lastApplied + 1, kind: 'command', command: encodeCommand(command) });
@@ -110,8 +110,8 @@ export async function writeFirstSnapshot(
   });
 }
 
-/** What the operator is told about a new history. */
-export function historyText(firstRevision: number, level: number): string {
+/** What the operator is told about a new timeline. */
+export function describeTimeline(firstRevision: number, level: number): string {
   return `Revisions continue from ${firstRevision}, at feature level ${level}; earlier cursors are refused.`;
 }
 
