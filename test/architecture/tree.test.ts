@@ -62,6 +62,10 @@ describe('the source tree', () => {
     .map(({ path, text }) => moduleOf(path, text));
   const pathsMatching = (pattern: RegExp): string[] =>
     files.filter(({ text }) => pattern.test(text)).map(({ path }) => path);
+  const clientFilesMatching = (pattern: RegExp): string[] =>
+    pathsMatching(pattern)
+      .filter((path) => /^src\/(?:client|sync|backup|revert|cli)\//.test(path))
+      .sort();
 
   it('has the same line ends wherever it is checked out', () => {
     const paths = files.map(({ path }) => path);
@@ -82,9 +86,29 @@ describe('the source tree', () => {
     expect(upward.filter((line) => line.includes('-> src/server/'))).to.deep.equal([]);
   });
 
+  it('has layers in src/client', () => {
+    const upward = upwardImports(modules, [['cluster'], ['api'], ['released'], ['index']], 'src/client/');
+    expect(upward.filter((line) => line.includes('-> src/client/'))).to.deep.equal([]);
+  });
+
+  it('imports the server only in the commands that run a server or work on its files', () => {
+    const importing = modules.filter(
+      ({ file, uses }) =>
+        /^src\/cli\/(?!run\/)/.test(file) && uses.some((use) => use.file.startsWith('src/server/')),
+    );
+    expect(importing.map(({ file }) => file)).to.have.members([
+      'src/cli/operate/backupCommand.ts',
+      'src/cli/operate/recoverCommand.ts',
+      // It knows the exit codes of the server's errors.
+      'src/cli/program.ts',
+    ]);
+  });
+
   for (const [folder, forbidden] of [
     ['src/server/service/', /^src\/wire\/(?:http|xmlrpc)\//],
     ['lab/', /^chaos\//],
+    ['chaos/', /^lab\/(?!kit\/)/],
+    ['lab/kit/', /^lab\/(?!kit\/)/],
   ] as const)
     it(`has no import of ${forbidden.source} in ${folder}`, () => {
       const importing = modules.filter(
@@ -101,9 +125,9 @@ describe('the source tree', () => {
   });
 
   it('opens connections, chooses servers and classifies HTTP statuses only in src/client/cluster', () => {
-    expect(clientFilesMatching(/\b(?:HttpClient|XmlRpcClient|requestWithIdleTimeout)\b/)).to.deep.equal([
-      'src/client/cluster/pool.ts',
-    ]);
+    expect(
+      clientFilesMatching(/\b(?:HttpClient|XmlRpcClient|requestWithIdleTimeout)\b/),
+    ).to.deep.equal(['src/client/cluster/pool.ts']);
     expect(clientFilesMatching(/% (?:this\.)?servers\.length|\.round\(\)/)).to.deep.equal([
       'src/client/cluster/leaderFinder.ts',
       'src/client/cluster/rounds.ts',
