@@ -15,8 +15,7 @@ if (folder === undefined || more.length > 0) {
 }
 
 /** These modules are compiled, and so is every module that they import. */
-const SHIPPED =
-  /^(?:src\/(?!dashboard\/)|chaos\/|lab\/(?:[^/]+$|explore\/|kit\/|sim\/(?!sync\/)))/;
+const SHIPPED = /^(?:src\/(?!dashboard\/)|chaos\/|lab\/(?:[^/]+$|explore\/|kit\/|sim\/(?!sync\/)))/;
 
 const root = join(import.meta.dirname, '..');
 const options = { absWorkingDir: root, platform: 'node', target: 'node20', format: 'esm', logLevel: 'error' };

@@ -50,11 +50,15 @@ const parts = mochaSuite('parts', 'src/', [
 ]);
 
 /** The stores of blocks, and their collection. */
-const blocks = mochaSuite('blocks', ['src/server/blocks/', 'src/protocol/placement'], [
-  'test/server/blocks',
-  'test/server/api/referencedBlocks.test.ts',
-  'test/server/stateMachine/collectionEpoch.test.ts',
-]);
+const blocks = mochaSuite(
+  'blocks',
+  ['src/server/blocks/', 'src/protocol/placement'],
+  [
+    'test/server/blocks',
+    'test/server/api/referencedBlocks.test.ts',
+    'test/server/stateMachine/collectionEpoch.test.ts',
+  ],
+);
 
 /** Authentication and authorization. */
 const access = mochaSuite(
@@ -76,7 +80,13 @@ const health = mochaSuite('verdict', 'src/health/', [
 /** TLS on clients and servers, and the issuing of certificates. */
 const tls = mochaSuite(
   'tls',
-  ['src/certs/', 'src/config/tls', 'src/server/listener/tls', 'src/wire/net/tls', 'src/client/cluster/denials'],
+  [
+    'src/certs/',
+    'src/config/tls',
+    'src/server/listener/tls',
+    'src/wire/net/tls',
+    'src/client/cluster/denials',
+  ],
   ['test/server/listener/tls'],
 );
 

@@ -49,8 +49,16 @@ const command = new Command('robustness')
     `passed to the servers (default: ${defaultPlan.snapshotEntries})`,
     positive,
   )
-  .option('--pause-ms <n>', `the longest pause of a client of writes (default: ${defaultPlan.pauseMs})`, wholeNumber)
-  .option('--sync-ms <n>', 'while a leader-* fault replaces the leader, each sync takes this much longer', wholeNumber)
+  .option(
+    '--pause-ms <n>',
+    `the longest pause of a client of writes (default: ${defaultPlan.pauseMs})`,
+    wholeNumber,
+  )
+  .option(
+    '--sync-ms <n>',
+    'while a leader-* fault replaces the leader, each sync takes this much longer',
+    wholeNumber,
+  )
   .option('--mbit <n>', 'the speed of each link between two servers, in each direction', positive)
   .option('--flags <list>', 'further flags of the servers, separated by commas', (text) => text.split(','))
   .option('--secure', 'with TLS and tokens')

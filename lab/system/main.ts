@@ -29,7 +29,8 @@ command('languages', 'clients in six languages, each with a token and a private 
       if ('skipped' in result) console.log(`${result.name.padEnd(8)}skipped: ${result.skipped}`);
       else if (result.problems.length > 0)
         problems.push(...result.problems.map((one) => `${result.name} ${one}`));
-      else console.log(`${result.name.padEnd(8)}served; fails with a wrong token, and with another authority`);
+      else
+        console.log(`${result.name.padEnd(8)}served; fails with a wrong token, and with another authority`);
     });
     finish(problems, { ran, skipped });
   },

@@ -144,7 +144,10 @@ export function addScenarioCommands(command: (name: string, description: string)
   scenario('noise')
     .option('--minutes <n>', 'how long faults are injected, for each size', wholeNumber, 10)
     .option(...SIZES, [3])
-    .option('--refusal-at-all', 'also make the leader appear down to all followers, which may cause an election')
+    .option(
+      '--refusal-at-all',
+      'also make the leader appear down to all followers, which may cause an election',
+    )
     .action((options: Flags<{ minutes: number; servers: number[]; refusalAtAll?: true }>) => {
       const { minutes, servers: sizes, refusalAtAll, ...flags } = options;
       const faults = [refusalAtAll === true ? 'noise-with-refusals' : 'noise'];
@@ -153,7 +156,13 @@ export function addScenarioCommands(command: (name: string, description: string)
     });
 }
 
-function* planFailovers({ losses, servers: sizes, idle, against, ...flags }: Flags<FailoverFlags>): Iterable<Flags> {
+function* planFailovers({
+  losses,
+  servers: sizes,
+  idle,
+  against,
+  ...flags
+}: Flags<FailoverFlags>): Iterable<Flags> {
   const builds = against === undefined ? [flags.main] : [flags.main, against];
   const forEachBuild = (plan: Flags): Flags[] =>
     builds.map((main) => ({ ...scenarios.failover.run, ...flags, ...plan, main }));

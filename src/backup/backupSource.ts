@@ -195,7 +195,10 @@ function failureOf(answer: HttpResponse | HttpError): Failure {
   if (denial !== undefined) return new Failure(denial.error.message, false);
   if (answer instanceof HttpError) return new Failure(answer.message);
   if (answer.status === 200) return new Failure('its answer is not what was asked for');
-  return new Failure(reasonIn(answer), isServerErrorStatus(answer.status) || isTransientStatus(answer.status));
+  return new Failure(
+    reasonIn(answer),
+    isServerErrorStatus(answer.status) || isTransientStatus(answer.status),
+  );
 }
 
 function isOutOfReach(failures: readonly Failure[]): boolean {

@@ -55,10 +55,7 @@ export {
 } from './released/keyValueClient.js';
 export { hashesOf } from './cluster/values.js';
 export type { OperationOptions } from './cluster/operation.js';
-export {
-  MetadataClient,
-  type MetadataClientOptions,
-} from './released/metadataClient.js';
+export { MetadataClient, type MetadataClientOptions } from './released/metadataClient.js';
 export type { ChangeQuery, HistoryQuery, TransactionOptions } from './api/queries.js';
 export type { WatchBatch } from './api/feed.js';
 export type { Lease } from './api/lease.js';

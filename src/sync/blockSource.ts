@@ -126,7 +126,8 @@ export class BlockSource {
     if (own !== undefined) return this.spared(own);
     const block = await store.getBlock(hash);
     // Wrong bytes count as a missing block.
-    if (block === undefined || block.length > FOREIGN_BLOCK_BYTES_MAX || hashOf(block) !== hash) return undefined;
+    if (block === undefined || block.length > FOREIGN_BLOCK_BYTES_MAX || hashOf(block) !== hash)
+      return undefined;
     emit({ kind: 'bytes', direction: 'down', bytes: block.length });
     return block;
   }

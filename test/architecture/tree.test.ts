@@ -126,7 +126,7 @@ describe('the source tree', () => {
 
   it('opens connections, chooses servers and classifies HTTP statuses only in src/client/cluster', () => {
     expect(
-      clientFilesMatching(/\b(?:HttpClient|XmlRpcClient|requestWithIdleTimeout)\b/),
+      clientFilesMatching(/\b(?:HttpClient|XmlRpcClient|requestWithIdleTimeout)\b|\bfetch\(/),
     ).to.deep.equal(['src/client/cluster/pool.ts']);
     expect(clientFilesMatching(/% (?:this\.)?servers\.length|\.round\(\)/)).to.deep.equal([
       'src/client/cluster/leaderFinder.ts',

@@ -143,9 +143,7 @@ describe('what is private', function () {
       await server.output(`touch to{0..19}; ${sync}; rm to*; for n in {0..19}; do echo $n >from$n; done`);
       await server.output(`chmod 600 *; touch -d 2020-01-01 *; ${sync} --allow mass-deletion`);
       const expected = describeTree(server.folder).map((line) => line.replace('from', 'to'));
-      await Promise.all(
-        expected.map((_line, at) => files.move(`app/many/from${at}`, `app/many/to${at}`)),
-      );
+      await Promise.all(expected.map((_line, at) => files.move(`app/many/from${at}`, `app/many/to${at}`)));
       await server.output(sync);
       expect(describeTree(server.folder)).to.deep.equal(expected);
     });

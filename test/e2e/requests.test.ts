@@ -5,7 +5,13 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
-import { atEnd, Cluster, stopEverything, temporaryFolder, writeClusterFile } from '../../lab/cluster/cluster.js';
+import {
+  atEnd,
+  Cluster,
+  stopEverything,
+  temporaryFolder,
+  writeClusterFile,
+} from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { connect, KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { startRecordingProxy } from '../support/recordingProxy.js';
@@ -124,7 +130,10 @@ function stepsOfRecords(client: MetadataClient, lines: readonly string[]): Steps
     getLeases: () => client.getLeases({ limit: 5 }),
     lock: async () => {
       const lock = await client.lock('lock', { ttlMs: TTL_MS });
-      await until("the search for etcd's contenders", () => lines.some((line) => line.includes('lock/')) || undefined);
+      await until(
+        "the search for etcd's contenders",
+        () => lines.some((line) => line.includes('lock/')) || undefined,
+      );
       await lock.release();
     },
   };

@@ -200,9 +200,7 @@ export const blockMutations: readonly Mutation[] = [
     id: 'b20',
     title: 'one copy of a block is enough',
     source: ours,
-    edits: [
-      { file: 'src/protocol/placement.ts', find: 'return majorityOf(servers);', replace: 'return 1;' },
-    ],
+    edits: [{ file: 'src/protocol/placement.ts', find: 'return majorityOf(servers);', replace: 'return 1;' }],
   },
   {
     id: 'b21',

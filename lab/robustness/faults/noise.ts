@@ -37,13 +37,17 @@ function noiseFault(heavy: readonly NoiseKind[]): Fault {
         return {};
       });
       const probes = proxies.all.reduce((sum, proxy) => sum + proxy.probes, 0);
-      say(`${JSON.stringify(maker.counts)}, ${maker.misses} without a target; ${probes} probes of the leader`);
+      say(
+        `${JSON.stringify(maker.counts)}, ${maker.misses} without a target; ${probes} probes of the leader`,
+      );
       for (const { at, role, term, server } of bed.roles.since(beganAt)) {
         const before = maker.records.filter((record) => record.at <= at && record.at > at - BEFORE_MS);
         if (role !== 'candidate' || before.some(({ kind }) => kind === 'refusal at all')) continue;
         const causes = before.map((record) => `${at - record.at} ms before: ${record.kind}, ${record.text}`);
         const starvation = bed.starvation.before(at, BEFORE_MS);
-        assert.fail([`server ${server} began term ${term} beside a live leader`, ...causes, starvation].join('\n'));
+        assert.fail(
+          [`server ${server} began term ${term} beside a live leader`, ...causes, starvation].join('\n'),
+        );
       }
     },
   });
@@ -55,7 +59,12 @@ async function makeForAPeriod(
   heavy: readonly NoiseKind[],
 ): Promise<void> {
   const endsAt = performance.now() + PERIOD_MS;
-  const repeat = async (kinds: readonly NoiseKind[], own: Prng, minMs: number, maxMs: number): Promise<void> => {
+  const repeat = async (
+    kinds: readonly NoiseKind[],
+    own: Prng,
+    minMs: number,
+    maxMs: number,
+  ): Promise<void> => {
     while (performance.now() < endsAt) {
       await sleep(own.between(minMs, maxMs));
       await maker.make(own.pick(kinds), own);

@@ -28,7 +28,9 @@ export const partialPartition = timedFault({
         servers.filter((_id, from) => from !== to && !shape.arrives(from, to));
       await cluster.crash(...servers.filter((_id, part) => shape.crashed.includes(part)));
       await Promise.all(servers.map((id, to) => cluster.call(id, 'makeUnreachableFrom', [unheardBy(to)])));
-      const waiting = new OpenCall(cluster.call(leader, 'updatefile', [`waits ${turn}`, 1, []], LONG_TIMEOUT_MS));
+      const waiting = new OpenCall(
+        cluster.call(leader, 'updatefile', [`waits ${turn}`, 1, []], LONG_TIMEOUT_MS),
+      );
       const probe = operator.withClient((client) => client.updateFile('probe', 1, []), EAGER);
       const served = await timed(() => probe).catch((error: unknown) => {
         if (connectedMajority(shape).length === 0) return undefined;

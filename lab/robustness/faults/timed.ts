@@ -50,7 +50,9 @@ export async function measure(
 }
 
 /** Waits until all servers are ready, and follow one leader. */
-async function settle({ bed: { cluster, members } }: FaultContext): Promise<{ leader: number; term: number }> {
+async function settle({
+  bed: { cluster, members },
+}: FaultContext): Promise<{ leader: number; term: number }> {
   await cluster.heal(LONG_TIMEOUT_MS);
   for (const id of members)
     await until(`server ${id} is ready`, () => isReady(cluster.port(id)), LONG_TIMEOUT_MS);

@@ -18,7 +18,10 @@ export const writes: Workload = {
     const useFile = (name: string): Operation => {
       const client = clientOf(bed, SurfStoreClient);
       return async (version) => {
-        assert.ok(await client().updateFile(name, version, ['h']), `version ${version} of ${name} was refused`);
+        assert.ok(
+          await client().updateFile(name, version, ['h']),
+          `version ${version} of ${name} was refused`,
+        );
         versions.set(name, version);
         acknowledged += 1;
       };

@@ -2,7 +2,13 @@ import { canonicalJson } from '../../kit/linearizability/index.js';
 import { Deadline } from '../../../src/node/deadline.js';
 import { SINGLE, type CommandResult } from '../../../src/protocol/command.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
-import { transactionOutcomeOf, type NamedRecord, type NameSpace, type Step, type TransactionOutcome } from '../../../src/protocol/records.js';
+import {
+  transactionOutcomeOf,
+  type NamedRecord,
+  type NameSpace,
+  type Step,
+  type TransactionOutcome,
+} from '../../../src/protocol/records.js';
 import { hasFeature } from '../../../src/protocol/levels.js';
 import { ChangeReader, type ReadLimits } from '../../../src/server/revisions/changeReader.js';
 import type { Command, KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';

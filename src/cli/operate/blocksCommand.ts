@@ -194,7 +194,8 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
     await withCalls(async (calls) => {
       const versions =
         leader !== undefined && hasFeature(clusterLevel, 'history') ? await oldVersions(calls, leader) : [];
-      const isRetained = versions.length > 0 && (await new MetadataClient(connection).getHistory()).files_for_ms > 0;
+      const isRetained =
+        versions.length > 0 && (await new MetadataClient(connection).getHistory()).files_for_ms > 0;
       const options = { repair, from, blockSize: size };
       const verifyOf = (current: typeof files, old: typeof versions): Promise<Verification> =>
         withProgress('verifying', 'blocks', (progress) =>

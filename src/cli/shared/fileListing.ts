@@ -63,14 +63,14 @@ async function readFiles(
     (await anyStatus(session, deadlineMs)) ??
     (await client.status((await client.findLeader()).id).catch(() => NO_LEVELS));
   const metadata = new MetadataClient(connection);
-    if (at !== undefined || hasFeature(clusterLevel, 'revisions')) return byRevision(metadata);
-    return client.getFileInfoMap().catch((error: unknown) => {
-      if (!hasFeature(programLevel, 'revisions') || !(error instanceof ClientError) || error.code !== 'refused')
-        throw error;
-      return byRevision(metadata).catch((other: unknown) =>
-        Promise.reject(isUnsupported(other) ? error : (other as Error)),
-      );
-    });
+  if (at !== undefined || hasFeature(clusterLevel, 'revisions')) return byRevision(metadata);
+  return client.getFileInfoMap().catch((error: unknown) => {
+    if (!hasFeature(programLevel, 'revisions') || !(error instanceof ClientError) || error.code !== 'refused')
+      throw error;
+    return byRevision(metadata).catch((other: unknown) =>
+      Promise.reject(isUnsupported(other) ? error : (other as Error)),
+    );
+  });
 }
 
 /** The first status of a server that knows a leader. The leader itself may be out of reach. */

@@ -193,7 +193,10 @@ export async function transactUnder(
 }
 
 /** @internal The client for code that makes many calls, each with these limits. */
-export function withLimits(client: Pick<RecordCalls, keyof RevertStore['client']>, limits: OperationOptions): RevertStore['client'] {
+export function withLimits(
+  client: Pick<RecordCalls, keyof RevertStore['client']>,
+  limits: OperationOptions,
+): RevertStore['client'] {
   return {
     getChanges: (query) => client.getChanges(query, limits),
     getVersions: (query) => client.getVersions(query, limits),

@@ -61,8 +61,11 @@ export class Files extends Collection<FileRecord> {
       await this.entry(name, limits);
       const commit = (hashlist: readonly string[], epoch: number | undefined): Promise<number> =>
         writeStep(this.client, { file: name, hashlist }, conditions, epoch);
-      return await this.client.connection.operations.run('read', { ...limits, deadlineMs: Infinity }, (operation) =>
-        writeContent(this.blocks.with(limits), splitContent(source.chunks(operation), size), commit),
+      return await this.client.connection.operations.run(
+        'read',
+        { ...limits, deadlineMs: Infinity },
+        (operation) =>
+          writeContent(this.blocks.with(limits), splitContent(source.chunks(operation), size), commit),
       );
     } finally {
       source.close();

@@ -66,10 +66,10 @@ export async function moveFile(
   const repeat = async (): Promise<number> =>
     (await tryMove(store, from, to, options.ifRevision)) ?? repeat();
   return (
-      (await tryMove(store, from, to, options.ifRevision)) ??
-      (await client.connection.operations.run('read', { ...limits, deadlineMs: Infinity }, (operation) =>
-        turn.pass(operation, repeat),
-      ))
+    (await tryMove(store, from, to, options.ifRevision)) ??
+    (await client.connection.operations.run('read', { ...limits, deadlineMs: Infinity }, (operation) =>
+      turn.pass(operation, repeat),
+    ))
   );
 }
 

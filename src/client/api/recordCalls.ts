@@ -34,12 +34,18 @@ export class RecordCalls {
 
   async write<Result>(path: Path, query: object, options: OperationOptions): Promise<Result> {
     const members = membersOf(query);
-    return this.connection.records.write((request) => ({ path, members, request }), options) as Promise<Result>;
+    return this.connection.records.write(
+      (request) => ({ path, members, request }),
+      options,
+    ) as Promise<Result>;
   }
 
   /** For the calls that take no request id, because a repetition does no harm. */
   async writeIdempotent<Result>(path: Path, query: object, options: OperationOptions): Promise<Result> {
-    return this.connection.records.writeNamed({ path, members: membersOf(query) }, options) as Promise<Result>;
+    return this.connection.records.writeNamed(
+      { path, members: membersOf(query) },
+      options,
+    ) as Promise<Result>;
   }
 
   getRecords(names: Names & Pick<HistoryQuery, 'at'>, options: OperationOptions): Promise<Records> {

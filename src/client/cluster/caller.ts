@@ -212,10 +212,7 @@ export class Caller<Call, Answer> {
    * Takes a sequence number only after the write has acquired the semaphore: a session may be idle by then, which saves
    * opening a new one.
    */
-  private async numbered(
-    callFor: CallFor<Call>,
-    operation: ClientOperation,
-  ): Promise<Answer> {
+  private async numbered(callFor: CallFor<Call>, operation: ClientOperation): Promise<Answer> {
     const write = new NumberedWrite(this.parts.sessions);
     // An unrecognized error leaves the outcome unknown.
     let outcome: ClientError['outcome'] = 'unknown';
@@ -350,7 +347,11 @@ export class Caller<Call, Answer> {
   ): Promise<Attempt<Answer>> {
     const timeoutMs = operation.remainingMs();
     const headMs = Math.min(attemptMs, timeoutMs);
-    const attempt = this.protocol.attempt(this.parts.pool, server, call, { timeoutMs, headMs, signal: operation.signal });
+    const attempt = this.protocol.attempt(this.parts.pool, server, call, {
+      timeoutMs,
+      headMs,
+      signal: operation.signal,
+    });
     // An attempt without a time limit is the only attempt, so it must not be abandoned.
     return Number.isFinite(attemptMs) ? this.watch.over(server, attempt) : attempt;
   }

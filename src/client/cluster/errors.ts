@@ -1,7 +1,13 @@
 import { shareAcrossBuilds } from '../../util/errors.js';
 import type { ErrorKind, FailureOutcome } from '../../protocol/errors.js';
 import { addressOf, type Endpoint } from '../../wire/net/connections.js';
-import { classifyMessage, type ClientErrorKind, CONFLICT, NOT_FOUND, NOTHING_LISTENING } from './errorText.js';
+import {
+  classifyMessage,
+  type ClientErrorKind,
+  CONFLICT,
+  NOT_FOUND,
+  NOTHING_LISTENING,
+} from './errorText.js';
 
 /** The key of an error's kind. It is registered, because an error may come from the other build of the library. */
 const KIND = Symbol.for('surfstore.errorKind');

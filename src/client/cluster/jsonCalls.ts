@@ -139,7 +139,9 @@ async function sendRecordCall(
   if (page.status === 404 && path in RETENTION_PATHS)
     return { failure: olderServer(server, path, LEVEL_OF.retention) };
   if (page.status === 404)
-    return { failure: olderServer(server, path, path in HISTORY_PATHS ? LEVEL_OF.history : LEVEL_OF.revisions) };
+    return {
+      failure: olderServer(server, path, path in HISTORY_PATHS ? LEVEL_OF.history : LEVEL_OF.revisions),
+    };
   const missing = page.status === 400 ? readMissingFeature(page.text) : undefined;
   if (missing === 'retention')
     return { failure: olderServer(server, 'retention time for keys or partial reverts', LEVEL_OF.retention) };

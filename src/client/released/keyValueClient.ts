@@ -143,7 +143,9 @@ export class KeyValueClient {
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
     const { ifRevision } = conditionIn(options);
     if (ifRevision === undefined)
-      return (await this[CONNECTION].keys.write((request) => ({ type: 'delete', key, request }), options)) === true;
+      return (
+        (await this[CONNECTION].keys.write((request) => ({ type: 'delete', key, request }), options)) === true
+      );
     await transact(this[CONNECTION].keys, { key, ifRevision, delete: true }, options);
     return ifRevision > 0;
   }

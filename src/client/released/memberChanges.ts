@@ -68,7 +68,8 @@ export async function changeMembers(
       return;
     } catch (error) {
       // An earlier attempt with an unknown outcome may have made the change, which somebody has reverted since.
-      const isStale = error instanceof ClientError && kindOf(error) === 'staleConfiguration' && error.outcome === 'notDone';
+      const isStale =
+        error instanceof ClientError && kindOf(error) === 'staleConfiguration' && error.outcome === 'notDone';
       if (!isStale || attempt === STALE_ATTEMPTS_MAX) throw error;
       const after = await readMembers(caller, undefined, limits());
       if (after.cluster !== before.cluster || isChangedByCommand(memberIn(before, id), memberIn(after, id)))

@@ -144,7 +144,10 @@ export class SurfStoreClient {
     updates: readonly NamedUpdate[],
     options: OperationOptions = {},
   ): Promise<(boolean | undefined)[]> {
-    const results = await this[CONNECTION].rpc.writeNamed(call('updatefiles', updates.map(paramsOf)), options);
+    const results = await this[CONNECTION].rpc.writeNamed(
+      call('updatefiles', updates.map(paramsOf)),
+      options,
+    );
     return updates.map((_update, at) => {
       const result = Array.isArray(results) ? results[at] : undefined;
       return Array.isArray(result) && result.length === 1 ? result[0] === true : undefined;

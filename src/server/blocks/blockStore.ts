@@ -111,7 +111,6 @@ export interface BlockUsage {
   readonly damaged: number;
 }
 
-
 /** Bounds of a store. */
 export interface BlockStoreLimits {
   /** The total size of all blocks. */

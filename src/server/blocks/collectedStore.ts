@@ -1,5 +1,13 @@
 import { forEachOf } from '../../util/concurrency.js';
-import { type AsideBlock, type AsideBlocks, type BlockStore, BlockStoreFullError, type BlockUsage, type StoredBlock, type PutResult } from './blockStore.js';
+import {
+  type AsideBlock,
+  type AsideBlocks,
+  type BlockStore,
+  BlockStoreFullError,
+  type BlockUsage,
+  type StoredBlock,
+  type PutResult,
+} from './blockStore.js';
 import type { SweepResult } from '../../protocol/blockCollection.js';
 import { Failures } from '../../util/failures.js';
 
@@ -7,8 +15,6 @@ import { Failures } from '../../util/failures.js';
 const BATCH = 500;
 /** How long a request for the usage waits for a count. */
 const COUNT_MS = 1_000;
-
-
 
 /** A collection that this server does not know, or no longer knows. */
 export class UnknownCollectionError extends Error {

@@ -53,8 +53,9 @@ export class BackupService {
     await this.log.linearizableRead(context);
     node.requireRunning();
     if (state.backupLevel > levelMax) {
-      const reason =
-        !hasFeature(state.backupLevel, 'history') ? '' : 'the store holds leases or binary values or names, so ';
+      const reason = !hasFeature(state.backupLevel, 'history')
+        ? ''
+        : 'the store holds leases or binary values or names, so ';
       throw new InputError(
         `${reason}this backup needs feature level ${state.backupLevel}, and the caller reads only ${levelMax}; save it with version ${this.server.program}`,
       );

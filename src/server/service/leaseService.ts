@@ -72,10 +72,9 @@ export class LeaseService {
     await this.log.linearizableRead(context);
     requireLease(context, 'write', state.keys.leasedTo(id));
     // The lease may be gone because an earlier attempt has revoked it; only the log knows.
-    const result =
-      !state.level.has('leases')
-        ? 'missing'
-        : await this.log.propose({ type: 'revokeLease', id }, context);
+    const result = !state.level.has('leases')
+      ? 'missing'
+      : await this.log.propose({ type: 'revokeLease', id }, context);
     if (result === 'missing') throw leaseNotFound(id);
     return removedCountIn(result);
   }

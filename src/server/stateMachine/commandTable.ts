@@ -204,7 +204,10 @@ const raiseLevel: Definition<RaiseLevel> = {
     ...(historyBytes !== undefined && { historyBytes }),
   }),
   isValid: ({ request, level, atLeast = 0, historyBytes = 0 }) =>
-    request === undefined && Number.isSafeInteger(level) && isWholeNumber(atLeast) && isWholeNumber(historyBytes),
+    request === undefined &&
+    Number.isSafeInteger(level) &&
+    isWholeNumber(atLeast) &&
+    isWholeNumber(historyBytes),
   label: ({ level }) => `level ${level}`,
   apply: (state, { level, atLeast, historyBytes }) => {
     const result = state.level.raise(level);

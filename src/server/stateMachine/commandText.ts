@@ -2,7 +2,14 @@
 import type { Entry } from '../../raft/types.js';
 import { parseJson } from '../../util/slices/parseJson.js';
 import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
-import { isRequestId, named, NO_SALT, type HashList, type JsonValue, type RequestId } from '../../protocol/command.js';
+import {
+  isRequestId,
+  named,
+  NO_SALT,
+  type HashList,
+  type JsonValue,
+  type RequestId,
+} from '../../protocol/command.js';
 import { LEVEL, levelIn } from '../../protocol/levels.js';
 import { commandTable, definitionOf, type Command } from './commandTable.js';
 import { isPacked, unpackCommand } from './packedCommands.js';

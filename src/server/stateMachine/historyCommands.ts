@@ -120,7 +120,8 @@ const compactForEtcd: Definition<CompactForEtcd> = {
   type: 'compactForEtcd',
   needsLevel: LEVEL_OF.retention,
   write: ({ type, revision, atMs }) => ({ type, revision, atMs }),
-  isValid: ({ request, revision, atMs }) => request === undefined && isWholeNumber(revision) && isWholeNumber(atMs),
+  isValid: ({ request, revision, atMs }) =>
+    request === undefined && isWholeNumber(revision) && isWholeNumber(atMs),
   label: () => 'compact keys',
   apply: ({ keys: { history } }, { revision, atMs }) => {
     history.compactForEtcd(revision);

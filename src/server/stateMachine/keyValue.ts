@@ -6,7 +6,13 @@ import { type HistoryRecord, historyRecords, HistoryLoader } from './historyReco
 import type { Revisions } from './revisions.js';
 import { charsOf, SizedMap } from './sizes.js';
 import type { KeyRecord } from '../../protocol/records.js';
-import { type KeySnapshotRecord, recordsOfKey, pastKeyFields, pastKeyReader, addRecord } from './keyRecords.js';
+import {
+  type KeySnapshotRecord,
+  recordsOfKey,
+  pastKeyFields,
+  pastKeyReader,
+  addRecord,
+} from './keyRecords.js';
 import { SortedKeys, type KeyQuery } from './sortedKeys.js';
 import { recordsFrom, type PartLoader, type StatePart } from './stateMachine.js';
 import {

@@ -88,7 +88,12 @@ export class Leases implements StatePart<LeaseRecord> {
     const [leases, ids] = [new SizedMap<Expiry>(bytesOfLease), new SortedKeys()];
     return {
       add: ({ leaseId, ttl, at }) => {
-        if (!isLeaseId(leaseId) || !isWholeNumber(ttl) || !isWholeNumber(at) || leases.get(leaseId) !== undefined)
+        if (
+          !isLeaseId(leaseId) ||
+          !isWholeNumber(ttl) ||
+          !isWholeNumber(at) ||
+          leases.get(leaseId) !== undefined
+        )
           throw new SnapshotError('a record of the snapshot is not a valid lease, or is a duplicate');
         leases.set(leaseId, { ttlMs: ttl, renewedAt: at });
         ids.add(leaseId);

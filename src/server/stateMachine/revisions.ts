@@ -144,10 +144,14 @@ export function isWholeNumber(value: unknown): value is number {
 
 function isNumbering(value: unknown): boolean {
   const { first, offset, timelines } = (value ?? {}) as Partial<Record<keyof Numbering, unknown>>;
-  return isWholeNumber(first) && isWholeNumber(offset) && Array.isArray(timelines) && timelines.every(isTimeline);
+  return (
+    isWholeNumber(first) && isWholeNumber(offset) && Array.isArray(timelines) && timelines.every(isTimeline)
+  );
 }
 
 function isTimeline(value: unknown): boolean {
   const { id, term, until } = (value ?? {}) as Partial<Record<keyof Timeline, unknown>>;
-  return typeof id === 'string' && Number.isSafeInteger(term) && (until === undefined || isWholeNumber(until));
+  return (
+    typeof id === 'string' && Number.isSafeInteger(term) && (until === undefined || isWholeNumber(until))
+  );
 }

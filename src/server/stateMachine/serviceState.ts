@@ -159,11 +159,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     }
     const { index } = entry;
     // For release 0.4 such a transaction is not a command, so it must not change a session either.
-    if (
-      !this.level.has('history') &&
-      command.type === 'transact' &&
-      command.steps.some(needsHistoryLevel)
-    )
+    if (!this.level.has('history') && command.type === 'transact' && command.steps.some(needsHistoryLevel))
       return 'none';
     if ((definitionOf(command).needsLevel ?? 0) > this.level.current) return 'refused';
     if (command.request === undefined) return definitionOf(command).apply(this, command, index);

@@ -105,11 +105,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
    * first configuration. Call about once a second.
    */
   raiseIfDue(): void {
-    if (
-      this.hasDirectory &&
-      this.levels.has('membership') &&
-      this.status.core.configuration.index === 0
-    )
+    if (this.hasDirectory && this.levels.has('membership') && this.status.core.configuration.index === 0)
       this.upgradeMembership();
     if (!this.isLeader || this.isRaising) return;
     if ((this.levels.initialIn(this.status.core) ?? this.levels.due) === undefined) return;

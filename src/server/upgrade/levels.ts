@@ -86,7 +86,9 @@ export class Levels {
     readonly isTooLong: boolean;
   }): boolean {
     if (this.has('packing')) return true;
-    return isTooLong ? hasFeature(this.lowestSeen, 'packing') : isLeader && this.risesOnDemandTo(LEVEL_OF.packing);
+    return isTooLong
+      ? hasFeature(this.lowestSeen, 'packing')
+      : isLeader && this.risesOnDemandTo(LEVEL_OF.packing);
   }
 
   /** On a leader: the peers whose responses are ignored because their version is below the cluster's feature level. */

@@ -336,7 +336,10 @@ export class ClusterStore implements Store {
   /** Undefined when there is a leader and blocks are available: then the cluster is merely slow. */
   private async reasonToWait(): Promise<string | undefined> {
     const deadlineMs = this.transfers > 0 ? STATUS_MAX_MS : this.statusMs;
-    return (await askWhyWaiting(this.client, [...this.options.connection.servers], deadlineMs)) ?? this.blocks?.trouble;
+    return (
+      (await askWhyWaiting(this.client, [...this.options.connection.servers], deadlineMs)) ??
+      this.blocks?.trouble
+    );
   }
 }
 

@@ -164,7 +164,8 @@ async function followFeed(
 function readNews(
   answer: HttpResponse | HttpError,
 ): { readonly index: number; readonly changed: boolean } | 'silent' | 'unknown' {
-  if (answer instanceof HttpError || (isServerErrorStatus(answer.status) && answer.status !== 501)) return 'silent';
+  if (answer instanceof HttpError || (isServerErrorStatus(answer.status) && answer.status !== 501))
+    return 'silent';
   const { index, changed } = membersOf(answer);
   return typeof index === 'number' && typeof changed === 'boolean' ? { index, changed } : 'unknown';
 }

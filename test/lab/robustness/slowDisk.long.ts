@@ -43,7 +43,11 @@ describe('servers with slow disk syncs', function () {
   it(`replace a leader within 5 s when each takes ${SYNC_MS} ms`, async () => {
     const seed = randomInt(2 ** 30);
     const measurements = new Measurements();
-    await runPlan({ ...scenarios['slow-disk'].run, syncMs: SYNC_MS, rounds: 1, seed }, undefined, measurements);
+    await runPlan(
+      { ...scenarios['slow-disk'].run, syncMs: SYNC_MS, rounds: 1, seed },
+      undefined,
+      measurements,
+    );
     const replaced = Object.values(measurements.series).map(({ times }) => times['replaced']?.maxMs);
     expect(replaced).to.have.length(2);
     // The new leader's vote is one of the slow syncs.

@@ -180,7 +180,10 @@ describe('blocks over slow links and through proxies', () => {
     const small = ['kelp', 'eel'].map((text) => Buffer.from(text));
     await Promise.all(small.map((block) => blocks.put(keyOf(block), block, ended.signal)));
     expect(urls).to.have.members(small.map((block) => `/blocks/${keyOf(block)}`));
-    expect(await syncWith([login, real]).stored([hash], ended.signal)).to.deep.equal({ stored: new Set(), epoch: 3 });
+    expect(await syncWith([login, real]).stored([hash], ended.signal)).to.deep.equal({
+      stored: new Set(),
+      epoch: 3,
+    });
   });
 
   it('reach another server however long they take, more of them than there are connections', async () => {

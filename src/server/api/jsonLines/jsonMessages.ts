@@ -15,7 +15,13 @@ import type { Members } from '../../peers/members.js';
 import { type Access, type Needs, refuse } from '../access.js';
 import { whenElsewhereOf } from '../forwarding.js';
 import { readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
-import { checkKey, checkKeyQuery, checkTimeout, checkValue, requestIdFrom } from '../../service/argumentChecks.js';
+import {
+  checkKey,
+  checkKeyQuery,
+  checkTimeout,
+  checkValue,
+  requestIdFrom,
+} from '../../service/argumentChecks.js';
 import { notJson } from '../../../protocol/valueInput.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
 import { SharedJson } from '../http/sharedJson.js';

@@ -9,7 +9,6 @@ import {
   serializeValuePieces,
   XmlRpcDateTime,
   XmlRpcDouble,
-  type XmlRpcValue,
 } from '../../../wire/xmlrpc/index.js';
 import { invalidParams } from './method.js';
 import { hashListToXml } from '../../../protocol/hashListXml.js';
