@@ -1,6 +1,4 @@
-import { type CommanderError, InvalidArgumentError, Option } from 'commander';
-import { bugs } from '../sim/bugs.js';
-import { allConditions, defaultConditions, type Condition } from '../sim/conditions.js';
+import { type CommanderError, InvalidArgumentError } from 'commander';
 
 /** For `exitOverride`: the message is printed, and bad usage ends the program with 2, as everywhere in this project. */
 export function exitOnBadUsage({ exitCode }: CommanderError): never {
@@ -12,32 +10,4 @@ export function wholeNumber(text: string): number {
   const number = Number(text);
   if (!Number.isSafeInteger(number) || number < 0) throw new InvalidArgumentError('Write a whole number.');
   return number;
-}
-
-/** The flag of the simulator and of the scenarios. */
-export function conditionsFlag(): Option {
-  return new Option(
-    '--with <conditions>',
-    'optional faults and checks to enable, as a comma-separated list, or "all"',
-  )
-    .argParser(conditionsNamed)
-    .default(defaultConditions, defaultConditions.join());
-}
-
-/** @throws InvalidArgumentError */
-function conditionsNamed(text: string): readonly Condition[] {
-  if (text === 'all') return allConditions;
-  return text.split(',').map((name) => {
-    const condition = allConditions.find((each) => each === name);
-    if (condition === undefined)
-      throw new InvalidArgumentError(`Choose from ${allConditions.join(', ')}, or all.`);
-    return condition;
-  });
-}
-
-/** Reads the id of a bug. @throws InvalidArgumentError */
-export function bugNamed(text: string): string {
-  const ids = bugs.map(({ id }) => id);
-  if (!ids.includes(text)) throw new InvalidArgumentError(`Choose from ${ids.join(', ')}.`);
-  return text;
 }

@@ -1,7 +1,8 @@
 import { Command } from 'commander';
 import type { Condition } from './conditions.js';
 import { playScenario, scenariosUnder, type Scenario } from './scenarios/index.js';
-import { conditionsFlag, exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
+import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
+import { conditionsFlag } from './simFlags.js';
 
 interface Flags {
   readonly seeds: number;
