@@ -64,6 +64,14 @@ function condensed(text) {
     .join('\n\n');
 }
 
+/** Anchors are numbered in the order of the page, so that order must not depend on where a file is. */
+function sortByExports(module) {
+  const index = readFileSync(join(root, 'src', 'client', 'index.ts'), 'utf8');
+  const names = index.slice(index.indexOf('\nexport ')).match(/\w+(?=,| \})/g);
+  for (const { children } of [module, ...module.groups])
+    children.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
+}
+
 try {
   const app = await Application.bootstrapWithPlugins({
     plugin: ['typedoc-plugin-markdown'],
@@ -102,6 +110,7 @@ try {
   const project = await app.convert();
   if (project !== undefined) app.validate(project);
   if (project === undefined || app.logger.hasWarnings()) throw new Error('fix the doc comments, see above');
+  sortByExports(project.getChildByName('surfstore'));
   await app.generateOutputs(project);
   const text = onePage(project.children.map(({ name }) => readFileSync(join(out, `${name}.md`), 'utf8')));
   const options = { ...(await resolveConfig(page)), filepath: page, proseWrap: 'always', printWidth: 100 };

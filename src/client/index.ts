@@ -27,85 +27,85 @@
  *
  * @module surfstore
  */
-export { connect, type Client, type RevertOptions } from './api/connect.js';
-export type { KeyEntry, Keys, SetOptions } from './api/keys.js';
-export type { FileContent, Files } from './api/files.js';
-export type {
-  Change,
-  Collection,
-  Progress,
-  ReadOptions,
-  WatchOptions,
-  WriteOptions,
-} from './api/collection.js';
-export type { RevertFlags } from '../revert/request.js';
-export type { RevertResult } from '../revert/result.js';
-export type {
-  Addresses,
-  ClientSettings,
-  ClusterLocation,
-  SurfStoreClientOptions,
-} from './cluster/options.js';
+// The reference lists the exports in this order.
 export { SurfStoreClient, type NamedUpdate } from './released/surfStoreClient.js';
 export {
   KeyValueClient,
-  type DeleteOptions,
   type KeyValueClientOptions,
+  type DeleteOptions,
   type PutOptions,
 } from './released/keyValueClient.js';
-export { hashesOf } from './cluster/values.js';
-export type { OperationOptions } from './cluster/operation.js';
-export { MetadataClient, type MetadataClientOptions } from './released/metadataClient.js';
-export type { ChangeQuery, HistoryQuery, TransactionOptions } from './api/queries.js';
-export type { WatchBatch } from './api/feed.js';
-export type { Lease } from './api/lease.js';
-export type { FairLock, Lock, LockOptions } from './api/lock.js';
+export type {
+  Collection,
+  Change,
+  ReadOptions,
+  WriteOptions,
+  WatchOptions,
+  Progress,
+} from './api/collection.js';
+export { connect, type Client, type RevertOptions } from './api/connect.js';
 export {
   ClientError,
-  isCompacted,
-  isConflict,
-  isCursorRefused,
-  isLeaseNotFound,
-  isNotFound,
   isUnsupported,
+  isCursorRefused,
+  isCompacted,
+  isLeaseNotFound,
+  isConflict,
+  isNotFound,
   type ClientErrorCode,
 } from './cluster/errors.js';
-export type { MemberChangeOptions } from './cluster/operation.js';
-export type { ClusterMember, ClusterMembers } from '../protocol/members.js';
+export type { WatchBatch } from './api/feed.js';
+export type { Files, FileContent } from './api/files.js';
+export type { Keys, KeyEntry, SetOptions } from './api/keys.js';
 export type { ServerInfo } from './cluster/leaderFinder.js';
+export type { Lease } from './api/lease.js';
+export type { LockOptions, Lock, FairLock } from './api/lock.js';
+export { MetadataClient, type MetadataClientOptions } from './released/metadataClient.js';
+export type { ChangeQuery, HistoryQuery, TransactionOptions } from './api/queries.js';
+export type { OperationOptions, MemberChangeOptions } from './cluster/operation.js';
 export type {
-  FileInfo,
-  ForgottenNames,
-  HashListInput,
-  KeyPageQuery,
-  PeerInfo,
-  ServerStatus,
-  TracedStep,
+  Addresses,
+  ClusterLocation,
+  ClientSettings,
+  SurfStoreClientOptions,
+} from './cluster/options.js';
+export {
+  hashesOf,
+  type HashListInput,
+  type FileInfo,
+  type KeyPageQuery,
+  type PeerInfo,
+  type ServerStatus,
+  type ForgottenNames,
+  type TracedStep,
 } from './cluster/values.js';
-export type { HashList, JsonValue, KeyPage } from '../protocol/command.js';
+export type { BurstKind, Burst, Activity } from '../protocol/activity.js';
+export type { JsonValue, HashList, KeyPage } from '../protocol/command.js';
 export type {
-  ChangePage,
-  FileRecord,
-  FileStep,
-  KeyRecord,
-  KeyStep,
-  NamedRecord,
-  NameSpace,
-  RecordOf,
-  Records,
-  RemovedRecord,
-  Step,
-  TransactionOutcome,
-} from '../protocol/records.js';
-export type { Activity, Burst, BurstKind } from '../protocol/activity.js';
-export type {
-  ForgetPreview,
-  GrantedLease,
-  HistorySettings,
-  HistoryStatus,
-  HistoryUsage,
-  LeaseInfo,
-  LeasePage,
   Moment,
   VersionPage,
+  HistoryUsage,
+  HistoryStatus,
+  ForgetPreview,
+  HistorySettings,
+  GrantedLease,
+  LeaseInfo,
+  LeasePage,
 } from '../protocol/history.js';
+export type { ClusterMember, ClusterMembers } from '../protocol/members.js';
+export type {
+  NameSpace,
+  NamedRecord,
+  Step,
+  TransactionOutcome,
+  RecordOf,
+  FileRecord,
+  KeyRecord,
+  RemovedRecord,
+  Records,
+  ChangePage,
+  FileStep,
+  KeyStep,
+} from '../protocol/records.js';
+export type { RevertFlags } from '../revert/request.js';
+export type { RevertResult } from '../revert/result.js';

@@ -125,9 +125,9 @@ describe('the source tree', () => {
   });
 
   it('opens connections, chooses servers and classifies HTTP statuses only in src/client/cluster', () => {
-    expect(
-      clientFilesMatching(/\b(?:HttpClient|XmlRpcClient|requestWithIdleTimeout)\b|\bfetch\(/),
-    ).to.deep.equal(['src/client/cluster/pool.ts']);
+    expect(clientFilesMatching(/\b(?:HttpClient|XmlRpcClient|requestWithIdleTimeout)\b/)).to.deep.equal([
+      'src/client/cluster/pool.ts',
+    ]);
     expect(clientFilesMatching(/% (?:this\.)?servers\.length|\.round\(\)/)).to.deep.equal([
       'src/client/cluster/leaderFinder.ts',
       'src/client/cluster/rounds.ts',

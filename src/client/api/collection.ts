@@ -55,7 +55,7 @@ export interface Progress {
 export abstract class Collection<Entry> {
   /** @internal */
   constructor(
-    /** @internal */ protected readonly client: RecordCalls,
+    /** @internal @hidden */ protected readonly client: RecordCalls,
     private readonly of: NameSpace,
   ) {}
 

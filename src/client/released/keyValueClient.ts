@@ -53,7 +53,7 @@ type KeyCaller = Connection['keys'];
 export class KeyValueClient {
   private readonly [CONNECTION]: Connection;
 
-  /** @internal Shares a connection, which `close` closes. */
+  /** @internal @hidden Shares a connection, which `close` closes. */
   constructor(connection: Connection);
   /**
    * Connects on the first operation, and finds the other servers then.

@@ -72,7 +72,7 @@ export class MetadataClient {
   private readonly [CONNECTION]: Connection;
   private readonly [RECORDS]: RecordCalls;
 
-  /** @internal Shares a connection, which `close` closes. */
+  /** @internal @hidden Shares a connection, which `close` closes. */
   constructor(connection: Connection);
   /**
    * Connects on the first operation, and finds the other servers then.

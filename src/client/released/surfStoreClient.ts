@@ -65,7 +65,7 @@ export interface NamedUpdate {
 export class SurfStoreClient {
   private readonly [CONNECTION]: Connection;
 
-  /** @internal Shares a connection, which `close` closes. */
+  /** @internal @hidden Shares a connection, which `close` closes. */
   constructor(connection: Connection);
   /**
    * Connects on the first operation, and finds the other servers then.
