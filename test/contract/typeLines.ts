@@ -21,7 +21,9 @@ export class TypeLines {
     exported: readonly ts.Symbol[],
   ) {
     this.exported = exported;
-    for (const symbol of exported) {
+    // A type keeps its own name, in whatever order it and its aliases are exported.
+    const isAlias = (symbol: ts.Symbol): number => this.original(symbol).flags & ts.SymbolFlags.TypeAlias;
+    for (const symbol of exported.toSorted((a, b) => isAlias(a) - isAlias(b))) {
       const type = this.checker.getDeclaredTypeOfSymbol(this.original(symbol));
       if (isNamedType(this.original(symbol)) && !this.names.has(type)) this.names.set(type, symbol.name);
     }
