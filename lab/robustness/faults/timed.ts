@@ -1,4 +1,4 @@
-// A timed fault measures the gap in the writes and the new terms that it causes, and fails if they exceed a guarantee.
+// A timed fault measures the gap in the writes and the new terms that it causes, and checks a guarantee on times or terms.
 import { LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
 import { isReady } from '../../cluster/probes.js';
 import { until } from '../../cluster/waiting.js';

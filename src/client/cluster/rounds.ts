@@ -1,4 +1,4 @@
-// The one loop in which a client tries the servers, and the order for requests that any server accepts.
+// The loop in which a request tries one server after another, and the order for requests that any server accepts.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HttpError } from '../../wire/http/client.js';
 import { questionTo } from '../../wire/http/idleTimeoutRequest.js';
