@@ -9,9 +9,6 @@ import {
   NOTHING_LISTENING,
 } from './errorText.js';
 
-/** The key of an error's kind. It is registered, because an error may come from the other build of the library. */
-const KIND = Symbol.for('surfstore.errorKind');
-
 /**
  * Why an operation failed:
  *
@@ -58,14 +55,13 @@ export class ClientError extends Error {
     cause?: unknown,
   ) {
     super(message, { cause });
-    Object.defineProperty(this, KIND, { value: classifyMessage(this.message) });
   }
 }
 shareAcrossBuilds(ClientError, 'ClientError');
 
-/** @internal The kind of a `ClientError`; undefined for any other error. */
+/** @internal The kind is not stored in the error, because the error may come from another release of this library. */
 export function kindOf(error: unknown): ClientErrorKind | undefined {
-  return error instanceof ClientError ? (Reflect.get(error, KIND) as ClientErrorKind | undefined) : undefined;
+  return error instanceof ClientError ? classifyMessage(error.message) : undefined;
 }
 
 /**
