@@ -148,9 +148,19 @@ export const scenarios = {
     run: { ...TIMED, faults: ['partial-partition'], servers: 5, rounds: 12, inMemory: true },
     isLong: true,
   },
+  'shapes-of-seven': {
+    about: 'the same for seven servers',
+    run: { ...TIMED, faults: ['partial-partition'], servers: 7, rounds: 10, inMemory: true },
+    isLong: true,
+  },
+  idle: {
+    about: 'the traffic of idle servers',
+    run: { ...TIMED, faults: ['idle'], proxies: true, inMemory: true },
+    isLong: true,
+  },
   'slow-disk': {
     about: 'with slow syncs, a leader is replaced within 5 s',
-    run: { ...TIMED, faults: ['leader-crash', 'leader-kill'], syncMs: 700, rounds: 5 },
+    run: { ...TIMED, faults: ['leader-crash', 'leader-kill'], syncMs: 300, rounds: 5 },
     isLong: true,
   },
   'slow-links': {

@@ -8,6 +8,10 @@ import { needsThreeMembers, type Fault } from './fault.js';
 import { delaySyncs, slowDisk } from './slowDisk.js';
 import { measure, timedFault } from './timed.js';
 
+/** A server that returns must follow the leader within this time, and that of some syncs one after another. */
+const RECOVER_MS = 10_000;
+const SYNCS_TO_RECOVER = 15;
+
 type Step = (bed: Testbed, id: number) => unknown;
 
 export const leaderCrash = leaderLoss(
@@ -57,9 +61,10 @@ function leaderLoss(how: string, lose: Step, bringBack: Step): Fault {
       };
       const label = `the leader is ${how}${syncMs > 0 ? `, with syncs of ${syncMs} ms` : ''}`;
       await measure(context, label, replace, async (leader) => {
-        if (syncMs > 0) delaySyncs(bed, bed.members, 0);
         await bringBack(bed, leader);
+        await bed.cluster.heal(RECOVER_MS + SYNCS_TO_RECOVER * syncMs);
       });
+      if (syncMs > 0) delaySyncs(bed, bed.members, 0);
     },
   });
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { XmlRpcFault } from '../../../src/wire/xmlrpc/index.js';
-import { ELECTION_MS, LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
+import { type Cluster, ELECTION_MS, LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
 import { OpenCall, timed } from '../../cluster/waiting.js';
 import type { FaultContext } from './fault.js';
 import { connectedMajority, type Shape, shapes } from './shapes.js';
@@ -21,16 +21,14 @@ export const partialPartition = timedFault({
     const { bed, operator, prng, turn } = context;
     const { cluster, members } = bed;
     const shape = pickShape(context) ?? assert.fail();
-    let hasFailed = false as boolean;
-    const terms = await measure(context, shape.name, async (leader) => {
+    await measure(context, shape.name, async (leader) => {
+      const term = Number((await cluster.status(leader))['term']);
       const servers = [leader, ...prng.shuffle(bed.others(leader))];
       const unheardBy = (to: number): number[] =>
         servers.filter((_id, from) => from !== to && !shape.arrives(from, to));
       await cluster.crash(...servers.filter((_id, part) => shape.crashed.includes(part)));
       await Promise.all(servers.map((id, to) => cluster.call(id, 'makeUnreachableFrom', [unheardBy(to)])));
-      const waiting = new OpenCall(
-        cluster.call(leader, 'updatefile', [`waits ${turn}`, 1, []], LONG_TIMEOUT_MS),
-      );
+      const waiting = new OpenCall(writeAtOldLeader(cluster, leader, term, `waits ${turn}`));
       const probe = operator.withClient((client) => client.updateFile('probe', 1, []), EAGER);
       const served = await timed(() => probe).catch((error: unknown) => {
         if (connectedMajority(shape).length === 0) return undefined;
@@ -39,17 +37,23 @@ export const partialPartition = timedFault({
       });
       await Promise.all(members.map((id) => cluster.call(id, 'makeUnreachableFrom', [[]])));
       await cluster.heal(LONG_TIMEOUT_MS);
-      hasFailed = await waiting.value(ELECTION_MS, 'the end of the write that waited').then(
-        () => false,
-        (error: unknown) =>
-          (error instanceof XmlRpcFault && REPLACED_FAULTS.includes(error.faultCode)) ||
-          assert.fail(`${shape.name}: the write that waited ended in ${String(error)}`),
-      );
+      await waiting.value(ELECTION_MS, 'the end of the write that waited');
       return served === undefined ? {} : { served: served.tookMs };
     });
-    assert.ok(terms > 0 || !hasFailed, `${shape.name}: the write at the leader failed without an election`);
   },
 });
+
+async function writeAtOldLeader(cluster: Cluster, leader: number, term: number, name: string): Promise<void> {
+  try {
+    await cluster.call(leader, 'updatefile', [name, 1, []], LONG_TIMEOUT_MS);
+  } catch (error) {
+    if (!(error instanceof XmlRpcFault) || !REPLACED_FAULTS.includes(error.faultCode)) throw error;
+    // A leader that hears of an election steps down just before that election is won.
+    const hasSuccessor = (await cluster.leaders()).some((id) => id !== leader);
+    const hasNewTerm = Number((await cluster.status(leader))['term']) > term;
+    assert.ok(hasSuccessor || hasNewTerm, `a write ended in ${error.message} without an election`);
+  }
+}
 
 function pickShape({ bed, turn }: FaultContext): Shape | undefined {
   const fitting = shapes.filter(({ servers }) => servers === bed.members.length);

@@ -19,7 +19,7 @@ export const writes: Workload = {
       const client = clientOf(bed, SurfStoreClient);
       return async (version) => {
         assert.ok(
-          await client().updateFile(name, version, ['h']),
+          await client().updateFile(name, version, [`write ${version}`]),
           `version ${version} of ${name} was refused`,
         );
         versions.set(name, version);
@@ -47,6 +47,9 @@ export const writes: Workload = {
       async verify() {
         await runner.end();
         const client = clientOf(bed, SurfStoreClient)();
+        const map = await client.getFileInfoMap();
+        for (const [name, version] of versions)
+          assert.deepEqual(map.get(name), { version, hashList: [`write ${version}`] });
         for (const id of bed.members)
           for (const [name, version] of versions) {
             const hasIt = async (): Promise<boolean> => (await client.versionAt(id, name)) === version;

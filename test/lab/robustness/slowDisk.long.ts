@@ -40,6 +40,11 @@ describe('servers with slow disk syncs', function () {
     console.log(`      ${WRITES} writes, ${gapMs} ms without one at most`);
   });
 
+  it('fail the harness if they are too slow for a leader within 5 s', async () => {
+    const plan = { ...scenarios['slow-disk'].run, faults: ['leader-crash'], syncMs: 6_000, rounds: 1 };
+    expect(await runPlan(plan).catch(String)).to.include('the leader was replaced only after');
+  });
+
   it(`replace a leader within 5 s when each takes ${SYNC_MS} ms`, async () => {
     const seed = randomInt(2 ** 30);
     const measurements = new Measurements();
