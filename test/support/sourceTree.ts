@@ -116,7 +116,7 @@ export class Tree {
       mkdirSync(this.path(page), { recursive: true });
       this.write(`${page}/main.tsx`, `document.title = '${page}';\n`);
     }
-    mkdirSync(this.path('lab/sim'));
+    for (const folder of ['lab/kit', 'lab/sim']) mkdirSync(this.path(folder));
     for (const name of ['lab/kit/runRecord.ts', 'lab/sim/plan.ts']) this.write(name, 'export {};\n');
     this.write('lab/playground/style.css', 'body { margin: 0 }\n');
     for (const name of ['index.html', 'icon.svg', 'worker.ts']) this.write(`src/dashboard/${name}`, '');
