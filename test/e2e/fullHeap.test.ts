@@ -142,16 +142,28 @@ describe('a server with a small heap', function () {
     await cluster.restart(0, 1);
     const leader = await cluster.leader(LONG_TIMEOUT_MS);
     await cluster.launch(2, flags, heapOf(128)).firstLine(LONG_TIMEOUT_MS);
-    expect(await fill(leader, 2, 'x'.repeat(100_000)))
-      .to.include('overloaded')
-      .and.include('the heap of server 2 is nearly full');
-    const put = await fetch(url(1 - leader, '/v3/kv/put'), {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/json' },
-      body: JSON.stringify({ key: btoa('new'), value: btoa('x') }),
-    });
-    expect(await put.text()).to.include('database space exceeded');
-    expect((await health(cluster.configFile)).text).to.include('server 2 has a full heap');
+    // The first refusals end by themselves, when a snapshot or a collection has freed memory.
+    const observeFullHeap = async () => {
+      const refusal = await fill(leader, 2, 'x'.repeat(100_000));
+      const put = await fetch(url(1 - leader, '/v3/kv/put'), {
+        method: 'POST',
+        headers: { 'Content-Type': 'application/json' },
+        body: JSON.stringify({ key: btoa('new'), value: btoa('x') }),
+      });
+      const seen = { refusal, etcd: await put.text(), report: (await health(cluster.configFile)).text };
+      const isStillFull =
+        (await send(leader, 'PUT', `last${await metric(leader, 'server_keys')}`, 'x'.repeat(100_000))) !==
+        undefined;
+      return refusal.includes('delete keys') && isStillFull && seen;
+    };
+    const { refusal, etcd, report } = await until(
+      'the heap stays full',
+      observeFullHeap,
+      4 * LONG_TIMEOUT_MS,
+    );
+    expect(refusal).to.include('overloaded').and.include('the heap of server 2 is nearly full');
+    expect(etcd).to.include('database space exceeded');
+    expect(report).to.include('server 2 has a full heap');
     expect(await send(leader, 'DELETE', 'k0')).to.equal(undefined);
     await cluster.kill(2);
     await untilAccepted(leader, 'new', 'x');
