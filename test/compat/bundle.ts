@@ -59,7 +59,7 @@ const ownWatchdog: Plugin = {
   name: 'own watchdog',
   setup: (bundle) =>
     bundle.onLoad({ filter: /\/config\/builtFiles\.ts$/ }, async ({ path }) => ({
-      contents: (await readFile(path, 'utf8')).replace('../cli/lock/watchdogMain.js', './watchdog.mjs'),
+      contents: (await readFile(path, 'utf8')).replace('../cli/data/lock/watchdogMain.js', './watchdog.mjs'),
       loader: 'ts',
     })),
 };
