@@ -39,6 +39,13 @@ export interface RaftConfig {
   readonly electionMinTicks: number;
   /** The maximum election timeout. With check-quorum, a leader steps down after this long without a majority. */
   readonly electionMaxTicks: number;
+  /**
+   * The time for which a live peer may currently be paused. A follower waits this much longer for a silent leader, and
+   * so does a leader with check-quorum for a majority. Elections themselves keep their timeouts.
+   *
+   * @default 0
+   */
+  readonly peerPauseTicks?: () => number;
   /** The length of an election slot: when a leader is lost, its followers campaign this many ticks apart. */
   readonly turnTicks: number;
   /**

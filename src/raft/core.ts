@@ -292,7 +292,10 @@ export class RaftCore {
     state.leaderContactTicks += 1;
     if (leader === null) return this.election.tick();
     // The leader has not counted this tick yet.
-    if (!state.config.checkQuorum || leader.hasQuorumWithin(state.config.electionMaxTicks - 1))
+    if (
+      !state.config.checkQuorum ||
+      leader.hasQuorumWithin(state.config.electionMaxTicks + state.peerPauseTicks - 1)
+    )
       return leader.tick();
     this.roles.stepDown();
     return true;

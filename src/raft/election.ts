@@ -138,8 +138,15 @@ export class Elections {
     if (!this.mayCampaign || state.isVoting) return hasAskedAgain;
     state.electionTimer.elapsed += 1;
     if (state.electionTimer.ticksLeft > 0 || !membership.isAnnounced) return hasAskedAgain;
+    if (this.mayLeaderBePaused) return hasAskedAgain;
     this.campaign(state.electionTimer.isShortened ? 'leaderLost' : 'electionTimeout');
     return true;
+  }
+
+  /** Whether the election timeout has passed so recently that a pause of the leader would explain its silence. */
+  private get mayLeaderBePaused(): boolean {
+    const { leaderId, electionTimer, peerPauseTicks } = this.state;
+    return leaderId !== null && !electionTimer.isShortened && -electionTimer.ticksLeft < peerPauseTicks;
   }
 
   /** Campaigns without waiting for the election timeout. */

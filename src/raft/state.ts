@@ -93,6 +93,10 @@ export class RaftState {
     return this.config.id;
   }
 
+  get peerPauseTicks(): number {
+    return this.config.peerPauseTicks?.() ?? 0;
+  }
+
   /** Number of the storage batch that this step would write. */
   get nextBatch(): number {
     return this.batchNumber + 1;

@@ -31,6 +31,40 @@ describe('a leader that steps down without its majority', () => {
   });
 });
 
+describe('servers whose peers may pause for two seconds', () => {
+  async function ledByServer0(): Promise<ManualCluster> {
+    const cluster = new ManualCluster(3, { raft: { checkQuorum: true, peerPauseTicks: () => 200 } });
+    await cluster.campaign(0);
+    await cluster.advance(1000);
+    return cluster;
+  }
+  const rolesIn = (cluster: ManualCluster) => cluster.servers.map(({ status }) => status.role);
+
+  it('keep their roles through a silence of that length, and change them soon after', async () => {
+    const cluster = await ledByServer0();
+    cluster.isolate(0);
+    await cluster.advance(2300);
+    expect(rolesIn(cluster)).to.deep.equal(['leader', 'follower', 'follower']);
+    await cluster.advance(1000);
+    expect(cluster.leader).to.equal(1);
+    expect(cluster.server(0).node.isLeader).to.equal(false);
+  });
+
+  it('replace a leader that is known to be down without waiting', async () => {
+    const cluster = await ledByServer0();
+    cluster.crash(0);
+    for (const id of [1, 2]) cluster.server(id).node.leaderLost(0);
+    await cluster.advance(300);
+    expect(cluster.leader).to.equal(1);
+  });
+
+  it('elect their first leader within the ordinary timeout', async () => {
+    const cluster = new ManualCluster(3, { raft: { peerPauseTicks: () => 200 } });
+    await cluster.advance(1200);
+    expect(cluster.leader).to.equal(0);
+  });
+});
+
 describe('a leader whose disk hangs', () => {
   it('steps down for a server that can commit', async () => {
     const cluster = new ManualCluster(3);

@@ -145,8 +145,8 @@ export const crashes: readonly Mutation[] = [
     edits: [
       {
         file: core,
-        find: '!state.config.checkQuorum || leader.hasQuorumWithin',
-        replace: 'leader.hasQuorumWithin',
+        find: '!state.config.checkQuorum ||',
+        replace: '',
       },
     ],
   },

@@ -16,6 +16,7 @@ import { RaftReceiver } from '../peers/raftReceiver.js';
 import { nameHashOf } from '../peers/serverClaim.js';
 import { defaultRaftConfig, type RaftConfig } from '../../raft/config.js';
 import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
+import { collectionPauseMs } from './collectionPause.js';
 import { ElectionLog } from '../../health/electionLog.js';
 import type { MemoryLimit } from './memoryLimit.js';
 import { MembershipLog } from './membershipLog.js';
@@ -271,6 +272,7 @@ function statusSource(
  * the record of an earlier vote.
  */
 function raftConfig({ cluster, server, options }: ServerSetup, stored: StateAndStorage): RaftConfig {
+  const { state } = stored;
   const ticks = (ms: number): number => ms / options.tickMs;
   const electionMaxTicks = ticks(options.electionMaxMs);
   return {
@@ -287,6 +289,7 @@ function raftConfig({ cluster, server, options }: ServerSetup, stored: StateAndS
     stickyTicks: Math.ceil((ticks(options.electionMinMs) * 5) / 6),
     electionMinTicks: ticks(options.electionMinMs),
     electionMaxTicks,
+    peerPauseTicks: () => Math.floor(ticks(collectionPauseMs(options, state.bytes + state.historyBytes))),
     turnTicks: Math.max(1, ticks(TURN_MS)),
     voteDelayTicks: stored.isEmpty && cluster.servers.length > 1 ? electionMaxTicks : 0,
     checkQuorum: options.checkQuorum,

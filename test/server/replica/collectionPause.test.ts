@@ -1,0 +1,17 @@
+import { expect } from 'chai';
+import { defaultOptions } from '../../../src/config/options.js';
+import { collectionPauseMs } from '../../../src/server/replica/collectionPause.js';
+
+const MIB = 1024 * 1024;
+
+describe('the time that election timeouts allow for garbage collection', () => {
+  it('is a millisecond for each MiB of data beyond 512', () => {
+    const pauses = [0, 512, 1024, 3072].map((mib) => collectionPauseMs(defaultOptions, mib * MIB));
+    expect(pauses).to.deep.equal([0, 0, 512, 2560]);
+  });
+
+  it('is not added to timeouts that the operator has changed', () => {
+    for (const changed of [{ electionMinMs: 700 }, { electionMaxMs: 4000 }])
+      expect(collectionPauseMs({ ...defaultOptions, ...changed }, 3072 * MIB)).to.equal(0);
+  });
+});
