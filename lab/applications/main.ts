@@ -5,9 +5,10 @@ import { shellWord } from '../../src/config/ownCommand.js';
 import { stopEverything, temporaryFolder } from '../cluster/cluster.js';
 import { surfstore } from '../cluster/program.js';
 import { buildGo } from '../etcd/goPrograms.js';
-import { install, SKIPPED, type Package } from '../etcd/installation.js';
+import { type Package, provide } from '../etcd/installation.js';
 import type { RunRecord } from '../kit/runRecord.js';
 import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
+import { forEachOf } from '../../src/util/concurrency.js';
 
 interface Counter {
   readonly name: string;
@@ -84,19 +85,12 @@ async function runsAsExpected({ name, isWrong }: Counter, command: string, seed:
 }
 
 async function check(counter: Counter): Promise<void> {
-  const advice = install(counter.needs ?? []);
-  if (advice.length > 0) {
-    console.log(`SKIPPED ${counter.name}: ${advice.join('; ')}`);
-    process.exitCode ??= SKIPPED;
-    return;
-  }
+  if (!provide(counter.name, counter.needs ?? [])) return;
   const command = await counter.command();
-  const waiting = Array.from({ length: seeds }, (_, place) => place + 1).values();
   let expected = 0;
-  const work = async (): Promise<void> => {
-    for (const seed of waiting) if (await runsAsExpected(counter, command, seed)) expected += 1;
-  };
-  await Promise.all(Array.from({ length: jobs }, work));
+  await forEachOf(Array(seeds).keys(), jobs, async (place) => {
+    if (await runsAsExpected(counter, command, place + 1)) expected += 1;
+  });
   const isMet = expected >= seeds * (counter.isWrong ? CAUGHT_SHARE_MIN : 1);
   const verb = counter.isWrong ? 'was caught' : 'passed';
   console.log(`${isMet ? 'PASS' : 'FAIL'} ${counter.name} ${verb} with ${expected} of ${seeds} seeds`);

@@ -1,134 +1,75 @@
-import { readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { LocalCluster } from '../kit/processes/localCluster.js';
-import type { ProcessGroup } from '../kit/processes/processGroup.js';
 import { SurfStoreClient } from '../../src/client/index.js';
-import { freePorts } from '../../src/wire/net/freePorts.js';
+import { atEnd, Cluster, temporaryFolder, type ClusterOptions } from '../cluster/cluster.js';
+import { freePorts } from '../cluster/ports.js';
+import type { Program } from '../cluster/program.js';
+import { ClusterSecrets, newToken } from '../cluster/secrets.js';
+import { memoryMib } from '../cluster/usage.js';
+import { until } from '../cluster/waiting.js';
 import type { LoopDelay } from './loopDelay.js';
-import { atEnd, memoryMib, startProcess, temporaryDirectory } from './processes.js';
 import type { Roles, System } from './results.js';
 import { rolesOf } from './rounds.js';
-import { makeSecrets, type Secrets } from './secrets.js';
 
-/** The program of this build. */
-export const main = fileURLToPath(new URL('../../dist/src/cli/main.js', import.meta.url));
-const probe = fileURLToPath(new URL('loopDelay.ts', import.meta.url));
+/** A start with a million files takes a while on a busy machine. */
+const START_MS = 600_000;
+const DELAY_PROBE = ['--import', 'tsx', '--import', join(import.meta.dirname, 'loopDelay.ts')];
 
-/** How the servers of a cluster are started. */
-interface ClusterOptions {
-  readonly servers: number;
-  /** Whether each server has a data directory. */
-  readonly durable: boolean;
-  /** Whether the servers demand tokens and TLS. */
-  readonly secure?: boolean;
-  /** Whether the clients' token is limited to the prefixes that the benchmark uses. */
-  readonly limited?: boolean;
-  readonly flags?: readonly string[];
-  /** The `main.js` of another build, instead of this tree's. */
-  readonly main?: string | undefined;
-  /** Flags for Node.js itself. */
-  readonly nodeFlags?: readonly string[];
+interface BenchOptions extends Pick<ClusterOptions, 'durable' | 'flags' | 'main' | 'nodeFlags'> {
+  /** Turns on TLS and tokens. The token of the clients has this permission. */
+  readonly permission?: string | undefined;
   /** Whether the servers measure the delays of their event loops. */
   readonly measuresDelays?: boolean;
 }
 
-/** Servers of this build on free ports of this machine. They are stopped, and their directory removed, at the end. */
-export class BenchCluster extends LocalCluster<ProcessGroup> implements System {
-  readonly addresses: readonly { readonly id: number; readonly host: string; readonly port: number }[];
-  readonly secrets: Secrets | undefined;
-  private readonly secureFlags: readonly string[];
-  private readonly config: string;
+/** A cluster that is measured. The warnings of its servers are printed at the end. */
+export class BenchCluster extends Cluster implements System {
+  private readonly delays = temporaryFolder();
+  private finder: SurfStoreClient | undefined;
 
-  private constructor(
-    ports: readonly number[],
-    private readonly options: ClusterOptions,
-  ) {
-    const [host, folder] = ['127.0.0.1', temporaryDirectory('cluster')];
-    super(ports, { host, folder, dataRoot: options.durable ? folder : undefined });
-    this.addresses = ports.map((port, id) => ({ id, host, port }));
-    this.config = this.writeConfig();
-    const made =
-      options.secure === true ? makeSecrets(main, this.config, folder, options.limited) : undefined;
-    this.secrets = made?.secrets;
-    this.secureFlags = made?.flags ?? [];
-  }
-
-  static async start(options: ClusterOptions): Promise<BenchCluster> {
-    const cluster = new BenchCluster(await freePorts(options.servers), options);
-    await Promise.all(cluster.ids.map((id) => cluster.startServer(id)));
-    // Clean-ups run in reverse order, so the servers are first asked to stop, and have time to write their profiles.
-    atEnd(() => cluster.stop());
+  static async open(size: number, options: BenchOptions): Promise<BenchCluster> {
+    const { permission, measuresDelays = false, flags = [], nodeFlags = [] } = options;
+    const cluster = new BenchCluster(await freePorts(size), ['--log-level', 'warn', ...flags], {
+      ...options,
+      nodeFlags: [...(measuresDelays ? DELAY_PROBE : []), ...nodeFlags],
+      env: { NODE_OPTIONS: process.env['NODE_OPTIONS'] ?? '' },
+      startMs: START_MS,
+    });
+    atEnd(() => process.stderr.write(cluster.stderr));
+    await (permission === undefined ? cluster.restart(...cluster.ids) : cluster.startSecurely(permission));
     return cluster;
   }
 
+  override launch(id: number, flags?: readonly string[]): Program {
+    return super.launch(id, flags, { LOOP_DELAY_FILE: join(this.delays, String(id)) });
+  }
+
   async roles(): Promise<Roles> {
-    const { secrets } = this;
-    const client = new SurfStoreClient({ servers: this.addresses, ...secrets });
-    try {
-      const { id: leader } = await client.findLeader();
-      const servers = this.addresses.map((address) => ({
-        ...address,
-        secrets,
-        pid: this.started(address.id).pid,
-      }));
-      return rolesOf(servers, ({ port }) => port === this.addresses[leader]?.port);
-    } finally {
-      client.close();
-    }
+    const { id } = await (this.finder ??= this.connect(SurfStoreClient)).findLeader();
+    const secrets = this.credentials;
+    const servers = this.servers.map((server) => ({ ...server, secrets, pid: this.process(server.id).pid }));
+    return rolesOf(servers, ({ port }) => port === this.port(id));
   }
 
-  /** Starts a server; resolves, once it answers, to the milliseconds that this took. */
-  async startServer(id: number): Promise<number> {
-    const { flags = [], nodeFlags = [], measuresDelays = false } = this.options;
-    const startedAt = performance.now();
-    const delays = measuresDelays ? ['--import', 'tsx', '--import', probe] : [];
-    const args = this.serverArgs(id, this.config, ['--log-level', 'warn', ...this.secureFlags, ...flags]);
-    const server = startProcess(
-      [process.execPath, ...delays, ...nodeFlags, this.options.main ?? main, ...args],
-      {
-        stdout: 'pipe',
-        stderr: 'inherit',
-        env: { ...process.env, LOOP_DELAY_FILE: this.delayFile(id) },
-      },
-    );
-    this.latest.set(id, server);
-    if (!(await server.becomesReady()))
-      throw new Error(`server ${id} ended with ${server.deathCause ?? 'SIGKILL'}`);
-    return performance.now() - startedAt;
-  }
-
-  /** Resident memory of a server in MiB. */
-  residentMib(id: number): number {
-    return memoryMib(this.started(id).pid, 'VmRSS');
-  }
-
-  /** The resident memory without mapped files, which the system can reclaim. */
-  ownMib(id: number): number {
-    return memoryMib(this.started(id).pid, 'RssAnon');
+  memoryMib(id: number, field: Parameters<typeof memoryMib>[1] = 'VmRSS'): number {
+    return memoryMib(this.process(id).pid, field);
   }
 
   /** The delays of a server's event loop since the last call. */
   async loopDelay(id: number): Promise<LoopDelay> {
-    const file = this.delayFile(id);
+    const file = join(this.delays, String(id));
     rmSync(file, { force: true });
-    this.started(id).signal('SIGUSR2');
-    for (;;) {
-      try {
-        return JSON.parse(readFileSync(file, 'utf8')) as LoopDelay;
-      } catch {
-        await new Promise((resolve) => setTimeout(resolve, 5));
-      }
-    }
+    this.process(id).signal('SIGUSR2');
+    await until(`server ${id} reports its delays`, () => existsSync(file), START_MS);
+    return JSON.parse(readFileSync(file, 'utf8')) as LoopDelay;
   }
 
-  private async stop(): Promise<void> {
-    const servers = [...this.latest.values()];
-    for (const server of servers) server.signal('SIGTERM');
-    await Promise.all(servers.map(({ ended }) => ended));
-  }
-
-  private delayFile(id: number): string {
-    return join(this.layout.folder, `delay${id}.json`);
+  private async startSecurely(permission: string): Promise<void> {
+    const secrets = new ClusterSecrets(this);
+    await secrets.certs();
+    this.credentials = { token: newToken(), ca: secrets.ca };
+    const tokens = [`peer ${newToken()} servers`, `${permission} ${this.credentials.token} bench`];
+    for (const id of this.ids) secrets.copyTo(id, tokens);
+    await Promise.all(this.ids.map((id) => this.startServer(id, [...this.flags, ...secrets.flagsOf(id)])));
   }
 }

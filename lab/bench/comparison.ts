@@ -1,4 +1,4 @@
-import type { Subject } from './results.js';
+import type { Subject, Result, Results } from './results.js';
 import { writeFileSync } from 'node:fs';
 import { KeyValueClient } from '../../src/client/index.js';
 import { chartSvg, type Series } from './chart.js';
@@ -6,10 +6,9 @@ import { BenchCluster } from './cluster.js';
 import { DiskSyncs } from './diskSyncs.js';
 import { compareFeeds, type FeedSettings } from './feedCases.js';
 import type { LoadProcess } from './loadProcess.js';
-import { EtcdCluster } from './peers/etcd.js';
-import { ZooKeeperCluster } from './peers/zookeeper.js';
+import { startEtcdCluster, whyNoEtcd } from './peers/etcd.js';
+import { startZooKeeperCluster, whyNoZooKeeper } from './peers/zookeeper.js';
 import { BENCH_KEY, VALUE_BYTES, valueOf } from './protocols/conversation.js';
-import type { Result, Results } from './results.js';
 import { Rounds } from './rounds.js';
 import {
   costColumns,
@@ -89,10 +88,8 @@ function rank({ name }: Subject): number {
 
 async function startOwn({ servers }: ComparisonSettings): Promise<readonly Subject[]> {
   const start = async (durable: boolean): Promise<BenchCluster> => {
-    const cluster = await BenchCluster.start({ servers, durable });
-    const store = new KeyValueClient({ servers: cluster.addresses });
-    await store.put(BENCH_KEY, [valueOf(0)]);
-    store.close();
+    const cluster = await BenchCluster.open(servers, { durable });
+    await cluster.connect(KeyValueClient).put(BENCH_KEY, [valueOf(0)]);
     return cluster;
   };
   const durable = { systemName: 'ours', system: await start(true), hasRuntimeMetrics: true, label: LABEL };
@@ -114,8 +111,8 @@ async function startOwn({ servers }: ComparisonSettings): Promise<readonly Subje
 }
 
 async function startEtcd({ servers }: ComparisonSettings): Promise<readonly Peer[]> {
-  if (isMissing('etcd', EtcdCluster.missing())) return [];
-  const system = await EtcdCluster.start(servers);
+  if (isMissing('etcd', whyNoEtcd())) return [];
+  const system = await startEtcdCluster(servers);
   const gateway = { systemName: 'etcd, JSON gateway', system, hasRuntimeMetrics: false, label: LABEL };
   const grpc = { ...gateway, systemName: 'etcd, gRPC' };
   return [
@@ -134,12 +131,12 @@ async function startEtcd({ servers }: ComparisonSettings): Promise<readonly Peer
 }
 
 async function startZooKeeper({ servers, clients }: ComparisonSettings): Promise<readonly Peer[]> {
-  if (isMissing('ZooKeeper', ZooKeeperCluster.missing())) return [];
+  if (isMissing('ZooKeeper', whyNoZooKeeper())) return [];
   const nodes = Array.from(
     { length: Math.max(warmUp.clients, ...clients) },
     (_, client) => `${LABEL}-${client}`,
   );
-  const system = await ZooKeeperCluster.start(servers, nodes);
+  const system = await startZooKeeperCluster(servers, nodes);
   const subject = { systemName: 'ZooKeeper', system, hasRuntimeMetrics: false, label: LABEL };
   return [
     {

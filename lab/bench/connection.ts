@@ -2,13 +2,13 @@ import { connect, type Socket } from 'node:net';
 import { credentialsOf } from '../../src/client/cluster/credentials.js';
 import { connectSecurely } from '../../src/wire/net/tlsClient.js';
 import type { Conversation } from './protocols/conversation.js';
-import type { Secrets } from './secrets.js';
+import type { Cluster } from '../cluster/cluster.js';
 
 /** Where a server listens. */
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
-  readonly secrets?: Secrets | undefined;
+  readonly secrets?: Cluster['credentials'];
 }
 
 /** The read buffer that all connections share: its bytes are consumed before more are read. */

@@ -8,7 +8,7 @@ import { etcdFeed } from './protocols/etcdCalls.js';
 import { ownFeed } from './protocols/http.js';
 import { median, type System } from './results.js';
 import type { RoundSettings } from './rounds.js';
-import { figure, markdownTable } from './tables.js';
+import { figure, labelledTable } from './tables.js';
 
 export interface FeedSettings extends RoundSettings {
   /** The number of keys that are listed. */
@@ -51,13 +51,8 @@ export async function compareFeeds(own: System, etcd: System, settings: FeedSett
       medianOf((ours, theirs) => ours / theirs),
     ];
   });
-  const heads = [
-    { head: 'ours: POST /feed; etcd: Range and Watch', isText: true },
-    { head: 'ours, ms' },
-    { head: 'etcd, ms' },
-    { head: 'time, ours / etcd' },
-  ];
-  return markdownTable(heads, rows);
+  const heads = ['ours: POST /feed; etcd: Range and Watch', 'ours, ms', 'etcd, ms', 'time, ours / etcd'];
+  return labelledTable(heads, rows);
 }
 
 async function measure(

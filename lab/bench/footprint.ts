@@ -2,9 +2,10 @@ import { SurfStoreClient } from '../../src/client/index.js';
 import { hashOf } from '../../src/sync/folder/fileSystem.js';
 import { forEachOf } from '../../src/util/concurrency.js';
 import { BenchCluster } from './cluster.js';
-import { writtenBytes } from './processes.js';
+import { writtenBytes } from '../cluster/usage.js';
 import { median } from './results.js';
-import { figure, markdownTable } from './tables.js';
+import { figure, labelledTable } from './tables.js';
+import { timed } from '../cluster/waiting.js';
 
 const CLIENTS = 64;
 const HASHES = 4;
@@ -25,27 +26,26 @@ export async function measureFootprint(
   const rows: string[][] = [];
   for (let round = 0; round < rounds; round += 1)
     for (const main of against === undefined ? [undefined] : [undefined, against]) {
-      const figures = await measureOnce(await BenchCluster.start({ servers, durable: true, main }), files);
+      const figures = await measureOnce(await BenchCluster.open(servers, { durable: true, main }), files);
       rows.push([main === undefined ? 'this' : 'the other', ...figures.map((value) => figure(value, 0))]);
     }
-  const columns = HEADS.map((head, at) => ({ head, isText: at === 0 }));
   const legend = `${files} new files of ${HASHES} hashes on ${servers} servers; medians over the servers, and of ${RESTARTS} restarts`;
-  return `${legend}\n\n${markdownTable(columns, rows)}\n`;
+  return `${legend}\n\n${labelledTable(HEADS, rows)}\n`;
 }
 
 async function measureOnce(cluster: BenchCluster, files: number): Promise<number[]> {
   const { leader, followers } = await cluster.roles();
-  const client = new SurfStoreClient({ servers: cluster.addresses });
+  const client = cluster.connect(SurfStoreClient);
   await forEachOf(Array(files).keys(), CLIENTS, async (file) => {
     const hashes = Array.from({ length: HASHES }, (_none, at) => hashOf(Buffer.from(`${file} ${at}`)));
     await client.updateFile(`file-${file}`, 1, hashes);
-  }).finally(() => client.close());
-  const residentMib = median(cluster.ids.map((id) => cluster.residentMib(id)));
+  });
+  const residentMib = median(cluster.ids.map((id) => cluster.memoryMib(id)));
   const writtenMib = median([leader, ...followers].map(({ pid }) => writtenBytes(pid))) / 2 ** 20;
   await cluster.kill(...cluster.ids);
   const restartsMs: number[] = [];
   while (restartsMs.length < RESTARTS) {
-    restartsMs.push(await cluster.startServer(0));
+    restartsMs.push((await timed(() => cluster.startServer(0))).tookMs);
     await cluster.kill(0);
   }
   return [residentMib, writtenMib, median(restartsMs)];

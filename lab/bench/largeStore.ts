@@ -4,19 +4,21 @@
 // npm run check -- large-store --files 1000000
 
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
-import { connect, createServer, type AddressInfo } from 'node:net';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
-import type { ProcessGroup } from '../kit/processes/processGroup.js';
 import { MetadataClient, SurfStoreClient, type FileStep } from '../../src/client/index.js';
 import { STEPS_MAX } from '../../src/protocol/records.js';
 import { hashOf } from '../../src/sync/folder/fileSystem.js';
 import { wholeNumber } from '../kit/flagValues.js';
-import { BenchCluster, main } from './cluster.js';
-import { atEnd, cpuMicros, runAndCleanUp, startProcess, temporaryDirectory } from './processes.js';
+import { BenchCluster } from './cluster.js';
+import { atEnd, temporaryFolder } from '../cluster/cluster.js';
+import { cpuMicros } from '../cluster/usage.js';
+import { runAndCleanUp } from '../cluster/interrupts.js';
+import { surfstore, type Program } from '../cluster/program.js';
+import { TcpProxy } from '../kit/processes/tcpProxy.js';
 
 const BLOCKS = 1_000;
 const BLOCK_BYTES = 4_096;
@@ -60,14 +62,13 @@ interface BenchStore {
 }
 
 async function startStore(): Promise<BenchStore> {
-  const cluster = await BenchCluster.start({ servers: 1, durable: true, measuresDelays: true });
+  const cluster = await BenchCluster.open(1, { durable: true, measuresDelays: true });
   await cluster.roles();
   const blocks = Array.from({ length: BLOCKS }, () => randomBytes(BLOCK_BYTES));
-  const uploader = new SurfStoreClient({ servers: cluster.addresses });
-  await Promise.all(blocks.map((block) => uploader.putBlock(0, block))).finally(() => uploader.close());
+  const uploader = cluster.connect(SurfStoreClient);
+  await Promise.all(blocks.map((block) => uploader.putBlock(0, block)));
   const hashes = blocks.map(hashOf);
-  const client = new MetadataClient({ servers: cluster.addresses, deadlineMs: 600_000, attemptMs: 600_000 });
-  atEnd(() => client.close());
+  const client = cluster.connect(MetadataClient, { deadlineMs: 600_000, attemptMs: 600_000 });
   return { cluster, client, hashOf: (number) => hashes[number % BLOCKS] ?? '' };
 }
 
@@ -82,7 +83,7 @@ async function fill(
     await client.transact(
       Array.from({ length: Math.min(size, count - first) }, (_, at) => stepOf(first + at)),
     );
-  write(`${count} files written in ${secondsSince(startedAt)}`);
+  console.log(`${count} files written in ${secondsSince(startedAt)}`);
 }
 
 async function restart({ cluster, client }: BenchStore): Promise<void> {
@@ -90,8 +91,8 @@ async function restart({ cluster, client }: BenchStore): Promise<void> {
   const startedAt = performance.now();
   await cluster.startServer(0);
   await client.getRecords({ files: ['any'] });
-  write(
-    `  restart: first read after ${secondsSince(startedAt)}, ${cluster.residentMib(0).toFixed(0)} MiB resident`,
+  console.log(
+    `  restart: first read after ${secondsSince(startedAt)}, ${cluster.memoryMib(0).toFixed(0)} MiB resident`,
   );
 }
 
@@ -99,18 +100,18 @@ async function restart({ cluster, client }: BenchStore): Promise<void> {
 async function list({ cluster, client }: BenchStore, expected: number): Promise<void> {
   for (const which of ['first', 'second']) {
     await cluster.loopDelay(0);
-    const [startedAt, beforeMib] = [performance.now(), cluster.residentMib(0)];
+    const [startedAt, beforeMib] = [performance.now(), cluster.memoryMib(0)];
     let [listed, peakMib] = [0, beforeMib];
     for (let page = await client.getChanges({ of: 'files' }); ;) {
       listed += page.records.length;
-      peakMib = Math.max(peakMib, cluster.residentMib(0));
+      peakMib = Math.max(peakMib, cluster.memoryMib(0));
       if (!page.more) break;
       page = await client.getChanges({ of: 'files', cursor: page.cursor });
     }
     const time = secondsSince(startedAt);
     if (listed !== expected) throw new Error(`${listed} of ${expected} files were listed`);
     const { maxMs, gcMaxMs } = await cluster.loopDelay(0);
-    write(
+    console.log(
       `  ${which} listing: ${time}, ${(peakMib - beforeMib).toFixed(0)} MiB added to ${beforeMib.toFixed(0)} MiB, ` +
         `longest event-loop delay ${maxMs.toFixed(0)} ms (garbage collection ${gcMaxMs.toFixed(0)} ms)`,
     );
@@ -120,20 +121,12 @@ async function list({ cluster, client }: BenchStore, expected: number): Promise<
 /** The folder ignores the other files, but its client still knows them all. A proxy counts the bytes in both directions. */
 async function watchOneChange(store: BenchStore): Promise<void> {
   let bytes = 0;
-  const proxy = createServer((near) => {
-    const far = connect(store.cluster.port(0), '127.0.0.1');
-    for (const [from, to] of [
-      [near, far],
-      [far, near],
-    ] as const) {
-      from.on('data', (data) => (bytes += data.length)).on('error', () => to.destroy());
-      from.pipe(to);
-    }
-  });
-  await once(proxy.listen(0, '127.0.0.1').unref(), 'listening');
-  const folder = temporaryDirectory('folder');
+  const count = (length: number): Promise<void> => Promise.resolve(void (bytes += length));
+  const proxy = await TcpProxy.start(store.cluster.port(0), { throttle: count });
+  atEnd(() => proxy.close());
+  const folder = temporaryFolder();
   writeFileSync(join(folder, '.surfignore'), 'file-*\n');
-  const watcher = startSync((proxy.address() as AddressInfo).port, folder, '--watch');
+  const watcher = startSync(proxy.port, folder, '--watch');
   const idleWith = async (path: string): Promise<{ bytes: number; micros: number }> => {
     for (;;) {
       if (!watcher.isRunning) throw new Error('sync --watch has ended');
@@ -145,39 +138,26 @@ async function watchOneChange(store: BenchStore): Promise<void> {
   const before = await idleWith('.surfstore/base');
   await store.client.transact([{ file: 'changed', hashlist: [store.hashOf(0)] }]);
   const after = await idleWith('changed');
-  write(
+  console.log(
     `  sync --watch: ${before.bytes} bytes to begin; one change: ${after.bytes - before.bytes - BLOCK_BYTES} bytes and its block`,
   );
   await watcher.kill();
 }
 
 async function syncPrefix({ cluster }: BenchStore): Promise<void> {
-  const [startedAt, folder] = [performance.now(), temporaryDirectory('folder')];
-  await startSync(cluster.port(0), folder, '--prefix', 'album7/').ended;
+  const [startedAt, folder] = [performance.now(), temporaryFolder()];
+  await startSync(cluster.port(0), folder, '--prefix', 'album7/').output();
   const isWhole = (name: string): boolean => statSync(join(folder, name)).size === LARGE.hashes * BLOCK_BYTES;
   const synced = readdirSync(folder).filter(isWhole).length;
   if (synced !== LARGE.perFolder) throw new Error(`${synced} of ${LARGE.perFolder} files were synced`);
-  write(`  sync --prefix: ${synced} files of ${LARGE.hashes} blocks in ${secondsSince(startedAt)}`);
+  console.log(`  sync --prefix: ${synced} files of ${LARGE.hashes} blocks in ${secondsSince(startedAt)}`);
 }
 
-function startSync(port: number, folder: string, ...flags: readonly string[]): ProcessGroup {
-  const env = { ...process.env, XDG_STATE_HOME: temporaryDirectory('state') };
-  const command = [
-    process.execPath,
-    main,
-    'sync',
-    `127.0.0.1:${port}`,
-    folder,
-    String(BLOCK_BYTES),
-    ...flags,
-  ];
-  return startProcess(command, { stdout: 'ignore', stderr: 'inherit', env });
+function startSync(port: number, folder: string, ...flags: readonly string[]): Program {
+  const env = { XDG_STATE_HOME: temporaryFolder() };
+  return surfstore(['sync', `127.0.0.1:${port}`, folder, String(BLOCK_BYTES), ...flags], { env });
 }
 
 function secondsSince(startedAt: number): string {
   return `${((performance.now() - startedAt) / 1_000).toFixed(2)} s`;
-}
-
-function write(line: string): void {
-  process.stdout.write(`${line}\n`);
 }

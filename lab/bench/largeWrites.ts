@@ -3,11 +3,10 @@ import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Argument, Command } from 'commander';
 import { quantile } from '../../src/util/format.js';
-import { SurfStoreClient, type ServerStatus } from '../../src/client/index.js';
 import { BenchCluster } from './cluster.js';
 import { largeCalls, type LargeCall } from './largeCalls.js';
 import { LoadProcess } from './loadProcess.js';
-import { runAndCleanUp } from './processes.js';
+import { runAndCleanUp } from '../cluster/interrupts.js';
 
 interface Flags {
   readonly main?: string;
@@ -27,8 +26,7 @@ async function turns(names: readonly string[], { main, rounds }: Flags): Promise
     `The longest event-loop iteration of a round in ms of CPU: median (min to max) of ${rounds} rounds`,
   );
   for (const [name, call] of callsOf(names)) {
-    const cluster = await BenchCluster.start({
-      servers: 3,
+    const cluster = await BenchCluster.open(3, {
       durable: true,
       measuresDelays: true,
       flags: NO_ELECTIONS,
@@ -36,8 +34,7 @@ async function turns(names: readonly string[], { main, rounds }: Flags): Promise
     });
     const { leader, followers } = await cluster.roles();
     const server = call.to === 'leader' ? leader : (followers[0] ?? leader);
-    const idOf = ({ port }: { port: number }): number =>
-      cluster.addresses.findIndex((each) => each.port === port);
+    const idOf = ({ port }: { port: number }): number => cluster.ports.indexOf(port);
     const columns: [number[], number[], number[]] = [[], [], []];
     await turnsUntilRest(cluster);
     for (let round = 1; round <= rounds; round += 1) {
@@ -71,7 +68,8 @@ async function turnsUntilRest(cluster: BenchCluster): Promise<number[]> {
     await sleep(REST_MS);
     const delays = await Promise.all(cluster.ids.map((id) => cluster.loopDelay(id)));
     delays.forEach(({ turnCpuMaxMs }, id) => (longest[id] = Math.max(longest[id] ?? 0, turnCpuMaxMs)));
-    const applied = new Set((await statusesOf(cluster)).map(({ lastApplied }) => lastApplied));
+    const statuses = await Promise.all(cluster.ids.map((id) => cluster.status(id)));
+    const applied = new Set(statuses.map((status) => status['lastApplied']));
     isAtRest = applied.size === 1 && delays.every(({ cpuMs }) => cpuMs < REST_MS / 20);
   }
   return longest;
@@ -93,7 +91,7 @@ const AFTERMATH_MS = 4_000;
 async function leaders(names: readonly string[], { main, rounds }: Flags): Promise<void> {
   const load = LoadProcess.start();
   for (const [name, call] of callsOf(names)) {
-    const cluster = await BenchCluster.start({ servers: 5, durable: true, main });
+    const cluster = await BenchCluster.open(5, { durable: true, main });
     const lost = { with: 0, without: 0 };
     for (let round = 1; round <= rounds; round += 1) {
       const { leader, followers } = await cluster.roles();
@@ -128,7 +126,7 @@ async function underLoad(
   action: () => Promise<void>,
 ): Promise<{ terms: number; writes: number; ms: number }> {
   const termNow = async (): Promise<number> =>
-    Math.max(...(await statusesOf(cluster)).map(({ term }) => term));
+    Math.max(...(await Promise.all(cluster.ids.map((id) => cluster.term(id)))));
   const before = await termNow();
   const startedAt = performance.now();
   const run = { ms: 0, writes: 0 };
@@ -141,15 +139,6 @@ async function underLoad(
   }
   await acting;
   return { ...run, terms: (await termNow()) - before };
-}
-
-async function statusesOf({ addresses, ids }: BenchCluster): Promise<ServerStatus[]> {
-  const client = new SurfStoreClient({ servers: addresses });
-  try {
-    return await Promise.all(ids.map((id) => client.status(id)));
-  } finally {
-    client.close();
-  }
 }
 
 function* callsOf(names: readonly string[]): Generator<[string, LargeCall]> {

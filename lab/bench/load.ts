@@ -8,7 +8,7 @@ import { quantile } from '../../src/util/format.js';
 import { Connection, type Endpoint } from './connection.js';
 import { closedLoop, Observations, openLoop, type Window } from './loops.js';
 import { conversationOf, type Operation } from './operations.js';
-import { cpuMicros } from './processes.js';
+import { cpuMicros } from '../cluster/usage.js';
 
 /** One measurement: `clients` connections, each with one call at a time, for `durationMs` after `warmUpMs`. */
 export interface Job {

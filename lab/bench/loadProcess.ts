@@ -1,6 +1,6 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { atEnd } from './processes.js';
+import { atEnd } from '../cluster/cluster.js';
 import type { Job, Measurement } from './load.js';
 
 const program = fileURLToPath(new URL('load.ts', import.meta.url));
@@ -13,9 +13,7 @@ export class LoadProcess {
     // V8 would discard optimized code in an idle process, and all systems would be measured by a slow client.
     const execArgv = ['--no-memory-reducer', '--import', 'tsx'];
     const child = fork(program, { execArgv, detached: true });
-    atEnd(() => {
-      child.kill();
-    });
+    atEnd(() => child.kill());
     return new LoadProcess(child);
   }
 

@@ -1,10 +1,9 @@
-import type { Subject } from './results.js';
+import type { Subject, Result } from './results.js';
 import { KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { BenchCluster } from './cluster.js';
 import { DiskSyncs } from './diskSyncs.js';
 import type { LoadProcess } from './loadProcess.js';
 import { BENCH_KEY } from './protocols/conversation.js';
-import type { Result } from './results.js';
 import { Rounds, type RoundSettings } from './rounds.js';
 import {
   costColumns,
@@ -48,6 +47,7 @@ const CASES: readonly Case[] = [
   { name: 'GET of a key, from a follower', operation: 'getKey', durable: false, throughFollower: true },
 ];
 const FILES = 100;
+const LIMITED_PERMISSION = 'write:files=file-,write:files=bench,write:keys=bench';
 
 /** The same case on this build, and on the other one if there is one. */
 interface MeasuredCase {
@@ -77,6 +77,8 @@ export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProce
   const subjects = measured.flatMap((one) => [one.own, ...(one.other ? [one.other] : [])]);
   const syncs = new DiskSyncs();
   const results = await new Rounds(settings, load, subjects).run(() => syncs.measure());
+  // A server writes its profile only if it is stopped gracefully.
+  for (const { system } of subjects) if (system instanceof BenchCluster) await system.stop(...system.running);
   const owns = measured.map((one) => one.own);
   return [
     `${servers} servers${limited ? ' with a limited token and TLS' : secure === true ? ' with tokens and TLS' : ''}, ${FILES}+ files; ${legend(settings)}`,
@@ -95,15 +97,9 @@ async function startBuild(
   main?: string,
 ): Promise<(one: Case) => Subject> {
   const nodeFlags = cpuProfile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${cpuProfile}`];
+  const permission = limited ? LIMITED_PERMISSION : secure ? 'write' : undefined;
   const start = async (durable: boolean): Promise<BenchCluster> => {
-    const cluster = await BenchCluster.start({
-      servers,
-      durable,
-      secure: secure || limited,
-      limited,
-      nodeFlags,
-      main,
-    });
+    const cluster = await BenchCluster.open(servers, { durable, permission, nodeFlags, main });
     await fill(cluster);
     if (revisions) await listOnce(cluster);
     return cluster;
@@ -120,24 +116,16 @@ async function startBuild(
 
 /** Gives the cluster some files and a key. */
 async function fill(cluster: BenchCluster): Promise<void> {
-  const client = new SurfStoreClient({ servers: cluster.addresses, ...cluster.secrets });
-  const store = new KeyValueClient({ servers: cluster.addresses, ...cluster.secrets });
-  try {
-    for (let file = 0; file < FILES; file += 1) await client.updateFile(`file-${file}`, 1, ['d'.repeat(64)]);
-    await store.put(BENCH_KEY, ['d'.repeat(64)]);
-  } finally {
-    store.close();
-    client.close();
-  }
+  const client = cluster.connect(SurfStoreClient);
+  for (let file = 0; file < FILES; file += 1) await client.updateFile(`file-${file}`, 1, ['d'.repeat(64)]);
+  await cluster.connect(KeyValueClient).put(BENCH_KEY, ['d'.repeat(64)]);
 }
 
 /** Lists files and keys on every server, because a server builds its indexes for its first listing. */
-async function listOnce({ addresses, secrets }: BenchCluster): Promise<void> {
-  for (const address of addresses) {
-    const client = new MetadataClient({ servers: [address], ...secrets });
-    await Promise.all([client.getChanges({ of: 'files' }), client.getChanges({ of: 'keys' })]).finally(() =>
-      client.close(),
-    );
+async function listOnce(cluster: BenchCluster): Promise<void> {
+  for (const server of cluster.servers) {
+    const client = cluster.connect(MetadataClient, { servers: [server] });
+    await Promise.all([client.getChanges({ of: 'files' }), client.getChanges({ of: 'keys' })]);
   }
 }
 

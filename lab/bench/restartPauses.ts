@@ -1,8 +1,6 @@
-import { stopEverything } from '../cluster/cluster.js';
 import { Measurements } from '../robustness/measurements.js';
 import { runPlan } from '../robustness/run.js';
 import { scenarios } from '../robustness/scenarios.js';
-import { atEnd } from './processes.js';
 
 interface RestartSettings {
   readonly servers: number;
@@ -14,7 +12,6 @@ export async function measureRestartPauses(
   { servers, clients: counts }: RestartSettings,
   restarts: number,
 ): Promise<string> {
-  atEnd(stopEverything);
   const lines = [
     `${servers} durable servers, ${restarts} graceful restarts of each role; times in ms`,
     '',
@@ -24,9 +21,10 @@ export async function measureRestartPauses(
   for (const clients of counts) {
     const measurements = new Measurements();
     await runPlan({ ...scenarios.handover.run, rounds: restarts, servers, clients }, undefined, measurements);
-    for (const [at, { times }] of Object.values(measurements.series).entries()) {
+    for (const [label, { times }] of Object.entries(measurements.series)) {
       const { 'gap in writes': gap, 'slowest call': call } = times;
-      const cells = [clients, at === 0 ? 'leader' : 'follower', gap?.medianMs, gap?.maxMs, call?.maxMs];
+      const role = label.includes('the leader') ? 'leader' : 'follower';
+      const cells = [clients, role, gap?.medianMs, gap?.maxMs, call?.maxMs];
       lines.push(`| ${cells.join(' | ')} |`);
     }
   }

@@ -1,6 +1,6 @@
 import type { LoadProcess } from './loadProcess.js';
 import { Results, type Result, type Roles, type Subject, type SystemServer } from './results.js';
-import { RuntimeWatch } from './serverMetrics.js';
+import { watchRuntime } from './serverMetrics.js';
 
 /** Splits servers into the leader and its followers. @throws Error when none of them is the leader */
 export function rolesOf(servers: readonly SystemServer[], leads: (server: SystemServer) => boolean): Roles {
@@ -90,7 +90,7 @@ export class Rounds {
     // In a cluster of one, there is only the leader.
     const server = subject.throughFollower === true ? (followers[0] ?? leader) : leader;
     this.measurements += 1;
-    const watch = subject.hasRuntimeMetrics ? await RuntimeWatch.begin(leader) : undefined;
+    const endWatch = subject.hasRuntimeMetrics ? await watchRuntime(leader) : undefined;
     const { cpuMicros, ...measured } = await this.load.measure({
       server,
       operation: subject.operation,
@@ -101,7 +101,7 @@ export class Rounds {
       pids: [leader, ...followers].map(({ pid }) => pid),
       ...(openLoop !== undefined && { ratePerSecond: openLoop }),
     });
-    const delays = (await watch?.end()) ?? { gcMsPerSecond: Number.NaN, loopDelayMaxMs: Number.NaN };
+    const delays = (await endWatch?.()) ?? { gcMsPerSecond: Number.NaN, loopDelayMaxMs: Number.NaN };
     if (measured.failed > 0)
       throw new Error(`${measured.failed} calls of "${subject.name}" to ${subject.systemName} failed`);
     const [leaderCpuMicros = 0, ...others] = cpuMicros;

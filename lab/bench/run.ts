@@ -3,12 +3,13 @@
  * turn, round after round, and the medians over the rounds are printed as Markdown tables.
  */
 import { Command, Option } from 'commander';
-import { runAndCleanUp } from './processes.js';
+import { runAndCleanUp } from '../cluster/interrupts.js';
 import { comparePeers, type ComparisonSettings } from './comparison.js';
 import { measureFootprint } from './footprint.js';
 import { LoadProcess } from './loadProcess.js';
 import { measureOwnCases, type OwnCaseSettings } from './ownCases.js';
 import { measureRestartPauses } from './restartPauses.js';
+import { wholeNumbers } from '../kit/flagValues.js';
 
 interface Flags extends Omit<OwnCaseSettings & ComparisonSettings, 'clients'> {
   readonly clients?: readonly number[];
@@ -32,13 +33,12 @@ async function run(flags: Flags): Promise<string> {
   return flags.peers === true ? comparePeers(settings, load) : measureOwnCases(settings, load);
 }
 
-const numbers = (text: string): number[] => text.split(',').map(Number);
 const program = new Command('bench')
   .description('measures clusters of this build on this machine')
   .option('--servers <n>', 'size of the cluster', Number, 3)
   .option('--rounds <n>', 'rounds over all cases', Number, 5)
   .option('--seconds <n>', 'length of one measurement', Number, 3)
-  .option('--clients <list>', 'numbers of clients (default: 1,16,64)', numbers)
+  .option('--clients <list>', 'numbers of clients (default: 1,16,64)', wholeNumbers)
   .option('--cases <names>', 'only these, separated by semicolons; ping is always there', (text) =>
     text.split(';').map((name) => name.trim()),
   )

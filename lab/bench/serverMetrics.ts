@@ -24,25 +24,17 @@ export interface RuntimeDelays {
 /** The servers sample their event loop at this interval, and count the whole time between two samples as a delay. */
 const RESOLUTION_MS = 10;
 
-/** Watches one of our servers while something is measured. */
-export class RuntimeWatch {
-  private constructor(
-    private readonly server: Endpoint,
-    private readonly before: RuntimeMetrics,
-  ) {}
-
-  static async begin(server: Endpoint): Promise<RuntimeWatch> {
-    return new RuntimeWatch(server, await read(server));
-  }
-
-  async end(): Promise<RuntimeDelays> {
-    const after = await read(this.server);
-    const seconds = (after.takenAtMs - this.before.takenAtMs) / 1000;
+/** Begins to watch one of our servers. Returns the function that ends the measurement. */
+export async function watchRuntime(server: Endpoint): Promise<() => Promise<RuntimeDelays>> {
+  const before = await read(server);
+  return async () => {
+    const after = await read(server);
+    const seconds = (after.takenAtMs - before.takenAtMs) / 1000;
     return {
-      gcMsPerSecond: (after.gcMs - this.before.gcMs) / seconds,
+      gcMsPerSecond: (after.gcMs - before.gcMs) / seconds,
       loopDelayMaxMs: Math.max(0, after.loopDelayMaxMs - RESOLUTION_MS),
     };
-  }
+  };
 }
 
 async function read(server: Endpoint): Promise<RuntimeMetrics> {

@@ -5,9 +5,10 @@
  */
 import { Command } from 'commander';
 import { SurfStoreClient } from '../../src/client/index.js';
-import { runAndCleanUp } from './processes.js';
+import { runAndCleanUp } from '../cluster/interrupts.js';
 import { BenchCluster } from './cluster.js';
 import { soakValues } from './soakValues.js';
+import { pause, timed } from '../cluster/waiting.js';
 
 interface Settings {
   readonly servers: number;
@@ -20,8 +21,6 @@ interface Settings {
   readonly snapshotEntries?: string;
   readonly valuesMib?: number;
 }
-
-const write = (line: string): boolean => process.stdout.write(`${line}\n`);
 
 /** Clients that update their files over and over; each file belongs to one client, so that versions are known. */
 class Load {
@@ -80,31 +79,27 @@ function nameOf(file: number): string {
 }
 
 async function run(settings: Settings): Promise<void> {
-  const durable = settings.memory !== true;
-  const cluster = await BenchCluster.start({
-    servers: settings.servers,
-    durable,
+  const cluster = await BenchCluster.open(settings.servers, {
+    durable: settings.memory !== true,
     measuresDelays: settings.delays === true,
     flags: settings.snapshotEntries === undefined ? [] : ['--snapshot-entries', settings.snapshotEntries],
   });
-  if (settings.valuesMib === undefined) await soakUpdates(cluster, settings, durable);
+  if (settings.valuesMib === undefined) await soakUpdates(cluster, settings);
   else await soakValues(cluster, settings.valuesMib);
 }
 
-async function soakUpdates(cluster: BenchCluster, settings: Settings, durable: boolean): Promise<void> {
-  const client = new SurfStoreClient({ servers: cluster.addresses });
-  try {
-    const load = new Load(client, settings);
-    await grow(cluster, client, load, settings);
+async function soakUpdates(cluster: BenchCluster, settings: Settings): Promise<void> {
+  const client = cluster.connect(SurfStoreClient);
+  const load = new Load(client, settings);
+  await grow(cluster, client, load, settings);
+  await load.check();
+  if (cluster.durable) {
+    await restartAll(cluster, client);
     await load.check();
-    if (durable) await restartAll(cluster, client);
-    if (durable) await load.check();
-    await replaceDisk(cluster, client, load, settings);
-    await load.check();
-    write('every acknowledged update is there');
-  } finally {
-    client.close();
   }
+  await replaceDisk(cluster, client, load, settings);
+  await load.check();
+  console.log('every acknowledged update is there');
 }
 
 async function grow(
@@ -115,14 +110,16 @@ async function grow(
 ): Promise<void> {
   const { updates, points } = settings;
   const servers = cluster.ids.map((id) => ` MiB of ${id} |`).join('');
-  write(`| updates | per second |${servers} term |\n|---:|---:|${'---:|'.repeat(settings.servers)}---:|`);
+  console.log(
+    `| updates | per second |${servers} term |\n|---:|---:|${'---:|'.repeat(settings.servers)}---:|`,
+  );
   for (let point = 1; point <= points; point += 1) {
     const before = load.updates;
     const startedAt = performance.now();
     await load.run(Math.round((updates * point) / points));
     const perSecond = ((load.updates - before) * 1000) / (performance.now() - startedAt);
-    const memory = cluster.ids.map((id) => ` ${cluster.residentMib(id).toFixed(0)} |`).join('');
-    write(`| ${load.updates} | ${perSecond.toFixed(0)} |${memory} ${await termOf(client)} |`);
+    const memory = cluster.ids.map((id) => ` ${cluster.memoryMib(id).toFixed(0)} |`).join('');
+    console.log(`| ${load.updates} | ${perSecond.toFixed(0)} |${memory} ${await termOf(client)} |`);
   }
   await reportDelays(cluster, settings, 'while the files were written');
 }
@@ -130,13 +127,13 @@ async function grow(
 async function restartAll(cluster: BenchCluster, client: SurfStoreClient): Promise<void> {
   await cluster.kill(...cluster.ids);
   const startedAt = performance.now();
-  const readyMs = await Promise.all(cluster.ids.map((id) => cluster.startServer(id)));
+  const starts = await Promise.all(cluster.ids.map((id) => timed(() => cluster.startServer(id))));
   await client.findLeader();
   const leaderMs = performance.now() - startedAt;
   await client.getFileInfoMap();
   const servedMs = performance.now() - startedAt;
-  write(
-    `all killed and started again: ready after ${readyMs.map((ms) => ms.toFixed(0)).join(', ')} ms, ` +
+  console.log(
+    `all killed and started again: ready after ${starts.map(({ tookMs }) => tookMs.toFixed(0)).join(', ')} ms, ` +
       `a leader after ${leaderMs.toFixed(0)} ms, the first listing after ${servedMs.toFixed(0)} ms`,
   );
 }
@@ -150,7 +147,8 @@ async function replaceDisk(
   const leader = await client.findLeader();
   const follower = cluster.ids.find((id) => id !== leader.id) ?? 0;
   const term = await termOf(client);
-  await reportDelays(cluster, settings, 'before the disk of a follower is replaced', false);
+  // The next report then covers only the refill.
+  if (settings.delays === true) for (const id of cluster.ids) await cluster.loopDelay(id);
   const working = load.run(Number.POSITIVE_INFINITY);
   const before = load.updates;
   await cluster.kill(follower);
@@ -158,32 +156,22 @@ async function replaceDisk(
   const startedAt = performance.now();
   await cluster.startServer(follower);
   const { commitIndex } = await client.status(leader.id);
-  let lastApplied = 0;
-  while (lastApplied < commitIndex) {
-    await new Promise((resolve) => setTimeout(resolve, 20));
-    ({ lastApplied } = await client.status(follower));
-  }
+  while ((await client.status(follower)).lastApplied < commitIndex) await pause();
   const tookMs = performance.now() - startedAt;
   load.stop();
   await working;
-  write(
+  console.log(
     `the empty follower had all ${commitIndex} entries after ${tookMs.toFixed(0)} ms, start included; ` +
       `${load.updates - before} updates meanwhile; term ${term} before, ${await termOf(client)} after`,
   );
   await reportDelays(cluster, settings, 'while the follower was caught up');
 }
 
-async function reportDelays(
-  cluster: BenchCluster,
-  { delays }: Settings,
-  when: string,
-  isPrinted = true,
-): Promise<void> {
+async function reportDelays(cluster: BenchCluster, { delays }: Settings, when: string): Promise<void> {
   if (delays !== true) return;
   for (const id of cluster.ids) {
     const { maxMs, p99Ms, gcMaxMs } = await cluster.loopDelay(id);
-    if (!isPrinted) continue;
-    write(
+    console.log(
       `event loop of ${id} ${when}: held up for ${maxMs.toFixed(1)} ms at most, 99 % below ${p99Ms.toFixed(1)} ms; longest garbage collection ${gcMaxMs.toFixed(1)} ms`,
     );
   }

@@ -1,4 +1,4 @@
-import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
+import { KeyValueClient } from '../../src/client/index.js';
 import type { BenchCluster } from './cluster.js';
 
 /** The number of characters in each value, one byte each. */
@@ -15,13 +15,12 @@ const PROGRAM_MIB = 64;
  */
 export async function soakValues(cluster: BenchCluster, valuesMib: number): Promise<void> {
   const keys = Math.ceil((valuesMib * MIB) / VALUE_CHARS);
-  const store = new KeyValueClient({ servers: cluster.addresses });
-  const client = new SurfStoreClient({ servers: cluster.addresses });
+  const store = cluster.connect(KeyValueClient);
   const ratios: number[] = [];
   /** The peak memory of each server since the last report. */
   let most = cluster.ids.map(() => 0);
   const look = (): void => {
-    most = cluster.ids.map((id) => Math.max(most[id] ?? 0, cluster.ownMib(id)));
+    most = cluster.ids.map((id) => Math.max(most[id] ?? 0, cluster.memoryMib(id, 'RssAnon')));
   };
   const report = (when: string): void => {
     look();
@@ -37,28 +36,23 @@ export async function soakValues(cluster: BenchCluster, valuesMib: number): Prom
     `${keys} values of 256 KiB, ${valuesMib} MiB together: the most MiB of each server, and bytes for each byte of the values\n\n` +
       `| |${cluster.ids.map((id) => ` server ${id} |`).join('')}\n|:---|${cluster.ids.map(() => '---:|').join('')}\n`,
   );
-  try {
-    for (let round = 1; round <= ROUNDS; round += 1) {
-      for (let key = 0; key < keys; key += 1) {
-        await store.put(`key-${key}`, valueOf(round, key));
-        look();
-      }
-      report(round === 1 ? 'written' : `overwritten, ${round - 1}`);
-    }
-    await cluster.kill(...cluster.ids);
-    await Promise.all(cluster.ids.map((id) => cluster.startServer(id)));
-    await client.findLeader();
-    report('started again');
+  for (let round = 1; round <= ROUNDS; round += 1) {
     for (let key = 0; key < keys; key += 1) {
-      if ((await store.get(`key-${key}`)) !== valueOf(ROUNDS, key))
-        throw new Error(`key-${key} is not as it was`);
+      await store.put(`key-${key}`, valueOf(round, key));
       look();
     }
-    report('read');
-  } finally {
-    store.close();
-    client.close();
+    report(round === 1 ? 'written' : `overwritten, ${round - 1}`);
   }
+  await cluster.kill(...cluster.ids);
+  await cluster.restart(...cluster.ids);
+  await cluster.roles();
+  report('started again');
+  for (let key = 0; key < keys; key += 1) {
+    if ((await store.get(`key-${key}`)) !== valueOf(ROUNDS, key))
+      throw new Error(`key-${key} is not as it was`);
+    look();
+  }
+  report('read');
   process.stdout.write(`at most ${Math.max(...ratios).toFixed(1)} bytes for each byte\n`);
 }
 

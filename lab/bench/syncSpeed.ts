@@ -7,34 +7,24 @@
 //
 // The tools run one after the other, each in its own process. The output is wall time and peak memory.
 
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { randomFillSync } from 'node:crypto';
-import {
-  closeSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readSync,
-  rmSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, mkdirSync, openSync, readSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { Command, InvalidArgumentError } from 'commander';
-import { BenchCluster, main } from './cluster.js';
-import { atEnd, memoryMib, runAndCleanUp } from './processes.js';
+import { Command } from 'commander';
+import { BenchCluster } from './cluster.js';
+import { temporaryFolder } from '../cluster/cluster.js';
+import { memoryMib } from '../cluster/usage.js';
+import { runAndCleanUp } from '../cluster/interrupts.js';
+import { Program, surfstoreCommand } from '../cluster/program.js';
+import { positive } from '../kit/flagValues.js';
+import { labelledTable } from './tables.js';
 
 const MIB = 1024 * 1024;
 const SMALL_BYTES = 4096;
 /** The block size for the large file: a size that suits object stores. */
 const LARGE_BLOCK_BYTES = 4 * MIB;
 const MEMORY_EVERY_MS = 50;
-
-interface Sizes {
-  readonly files: number;
-  readonly largeMib: number;
-}
 
 interface Timing {
   readonly seconds: number;
@@ -47,33 +37,29 @@ interface Tool {
   readonly command: readonly string[];
 }
 
-const steps = [
-  'small files',
-  'small files, nothing changed',
-  'large file',
-  'large file, one byte changed',
-] as const;
-type Step = (typeof steps)[number];
+const { files, largeMib } = new Command('sync-speed')
+  .option('--files <n>', 'small files', positive, 10_000)
+  .option('--large-mib <n>', 'size of the large file', positive, 1024)
+  .parse()
+  .opts<Record<'files' | 'largeMib', number>>();
 
 await runAndCleanUp(async () => {
-  const { files, largeMib } = sizesOf(process.argv);
   const store = new URL(
     process.env['SURFSTORE_TEST_BLOCKS'] ?? usageError('no object store: run it under scripts/radosgw.sh'),
   );
   for (const program of ['rclone', 'rsync'])
     if (spawnSync(program, ['--version']).status !== 0) usageError(`${program} is not installed`);
 
-  const root = mkdtempSync(join(tmpdir(), 'surfstore-sync-speed-'));
-  atEnd(() => rmSync(root, { recursive: true, force: true }));
+  const root = temporaryFolder();
   const small = join(root, 'small');
   const large = join(root, 'large');
-  makeFolders(small, large, { files, largeMib });
+  makeFolders(small, large);
 
   const place = { root, store };
   const smallTools = await toolsFor('small', SMALL_BYTES, place);
   const largeTools = await toolsFor('large', LARGE_BLOCK_BYTES, place);
-  const results = new Map<Step, Timing[]>();
-  const measure = async (step: Step, tools: readonly Tool[]): Promise<void> => {
+  const results = new Map<string, Timing[]>();
+  const measure = async (step: string, tools: readonly Tool[]): Promise<void> => {
     const timings: Timing[] = [];
     for (const { command } of tools) timings.push(await timed(command, root));
     results.set(step, timings);
@@ -91,27 +77,15 @@ await runAndCleanUp(async () => {
   process.stdout.write(
     `${files} files of ${SMALL_BYTES} bytes; one of ${largeMib} MiB. Seconds, and peak of memory in MiB.\n\n`,
   );
-  process.stdout.write(table(smallTools, results));
+  console.log(table(smallTools, results));
 });
-
-function sizesOf(argv: readonly string[]): Sizes {
-  const positiveInteger = (text: string): number => {
-    if (!/^[1-9]\d{0,6}$/.test(text)) throw new InvalidArgumentError('write a whole number from 1.');
-    return Number(text);
-  };
-  return new Command('sync-speed')
-    .option('--files <n>', 'small files', positiveInteger, 10_000)
-    .option('--large-mib <n>', 'size of the large file', positiveInteger, 1024)
-    .parse(argv)
-    .opts<Sizes>();
-}
 
 function usageError(problem: string): never {
   process.stderr.write(`sync-speed: ${problem}\n`);
   process.exit(2);
 }
 
-function makeFolders(small: string, large: string, { files, largeMib }: Sizes): void {
+function makeFolders(small: string, large: string): void {
   mkdirSync(small);
   mkdirSync(large);
   const content = Buffer.alloc(SMALL_BYTES);
@@ -140,62 +114,40 @@ async function toolsFor(
 ): Promise<readonly Tool[]> {
   const blocks = new URL(store);
   blocks.pathname += `-${folder}`;
-  const cluster = await BenchCluster.start({ servers: 3, durable: true, flags: ['--blocks', blocks.href] });
+  const cluster = await BenchCluster.open(3, { durable: true, flags: ['--blocks', blocks.href] });
   await cluster.roles();
-  const [server = ''] = cluster.addresses.map(({ host, port }) => `${host}:${port}`);
+  const server = `127.0.0.1:${cluster.port(0)}`;
   const source = join(root, folder);
   const endpoint = store.searchParams.get('endpoint') ?? '';
   const { AWS_ACCESS_KEY_ID: key = '', AWS_SECRET_ACCESS_KEY: secret = '' } = process.env;
   const credentials = ['--s3-access-key-id', key, '--s3-secret-access-key', secret];
   const remote = ['--s3-provider', 'Ceph', '--s3-endpoint', endpoint, ...credentials, '--transfers', '8'];
   return [
-    { name: 'surfstore', command: [process.execPath, main, 'sync', server, source, String(blockBytes)] },
+    { name: 'surfstore', command: [...surfstoreCommand, 'sync', server, source, String(blockBytes)] },
     { name: 'rclone', command: ['rclone', 'sync', source, `:s3:${store.host}/rclone-${folder}`, ...remote] },
     { name: 'rsync', command: ['rsync', '-a', `${source}/`, join(root, `copy-${folder}`)] },
   ];
 }
 
 /** Runs a command to completion. */
-async function timed([program = '', ...args]: readonly string[], root: string): Promise<Timing> {
+async function timed(command: readonly string[], root: string): Promise<Timing> {
   const startedAt = performance.now();
-  const child = spawn(program, args, {
-    stdio: ['ignore', 'ignore', 'pipe'],
-    // rclone cannot start with AWS_CA_BUNDLE set; everything here is on loopback and needs no certificates.
-    env: { ...process.env, AWS_CA_BUNDLE: undefined, XDG_STATE_HOME: join(root, 'state') },
-  });
-  let stderr = '';
-  child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
+  // rclone cannot start with AWS_CA_BUNDLE set; everything here is on loopback and needs no certificates.
+  const program = new Program(command, { env: { AWS_CA_BUNDLE: '', XDG_STATE_HOME: join(root, 'state') } });
   let peakMib = 0;
-  const timer = setInterval(() => {
-    if (child.pid !== undefined && child.exitCode === null)
-      peakMib = Math.max(peakMib, memoryMib(child.pid, 'VmRSS') || 0);
-  }, MEMORY_EVERY_MS);
-  const code = await new Promise((resolve, reject) => {
-    child.once('error', reject);
-    child.once('close', resolve);
-  });
-  clearInterval(timer);
-  if (code !== 0) throw new Error(`${program} ${args.join(' ')} ended with ${String(code)}: ${stderr}`);
+  const sample = (): number => (peakMib = Math.max(peakMib, memoryMib(program.pid, 'VmRSS') || 0));
+  const timer = setInterval(sample, MEMORY_EVERY_MS);
+  await program.output().finally(() => clearInterval(timer));
   return { seconds: (performance.now() - startedAt) / 1000, peakMib };
 }
 
-function table(tools: readonly Tool[], results: ReadonlyMap<Step, readonly Timing[]>): string {
-  const heads = [
-    'step',
-    ...tools.map(({ name }) => name),
-    ...tools.slice(1).map(({ name }) => `${name} / surfstore`),
-  ];
-  const rows = steps.map((step) => {
-    const timings = results.get(step) ?? [];
+function table(tools: readonly Tool[], results: ReadonlyMap<string, readonly Timing[]>): string {
+  const names = tools.map(({ name }) => name);
+  const rows = [...results].map(([step, timings]) => {
     const [ours] = timings;
     const cells = timings.map(({ seconds, peakMib }) => `${seconds.toFixed(2)} (${peakMib.toFixed(0)})`);
     const ratios = timings.slice(1).map(({ seconds }) => (seconds / (ours?.seconds ?? 0)).toFixed(2));
     return [step, ...cells, ...ratios];
   });
-  const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |\n`;
-  return [
-    line(heads),
-    line(heads.map((_head, column) => (column === 0 ? ':---' : '---:'))),
-    ...rows.map(line),
-  ].join('');
+  return labelledTable(['step', ...names, ...names.slice(1).map((name) => `${name} / surfstore`)], rows);
 }

@@ -1,5 +1,4 @@
-import type { Subject } from './results.js';
-import type { Result, Results } from './results.js';
+import type { Subject, Result, Results } from './results.js';
 import type { RoundSettings } from './rounds.js';
 
 /** A column of a table with one row for each subject and number of clients. */
@@ -99,6 +98,12 @@ export function markdownTable(
     `|${columns.map(({ isText = false }) => (isText ? '---|' : '---:|')).join('')}`,
     ...rows.map((cells) => `| ${cells.join(' | ')} |`),
   ].join('\n');
+}
+
+/** A table of figures whose first column names the rows. */
+export function labelledTable(heads: readonly string[], rows: readonly (readonly string[])[]): string {
+  const columns = heads.map((head, at) => ({ head, isText: at === 0 }));
+  return markdownTable(columns, rows);
 }
 
 /** A dash for an unknown value. */

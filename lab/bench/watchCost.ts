@@ -5,14 +5,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
 import { problemOfName, foldedName } from '../../src/protocol/treeNames.js';
 import { timed, until } from '../cluster/waiting.js';
-import type { ProcessGroup } from '../kit/processes/processGroup.js';
-import { wholeNumber } from '../kit/flagValues.js';
+import { wholeNumber, wholeNumbers } from '../kit/flagValues.js';
 import { Prng } from '../kit/prng.js';
-import { BenchCluster, main } from './cluster.js';
+import { BenchCluster } from './cluster.js';
 import { startSyncthing } from './peers/syncthing.js';
-import { cpuMicros, memoryMib, runAndCleanUp, startProcess, temporaryDirectory } from './processes.js';
+import { cpuMicros, memoryMib, writtenBytes } from '../cluster/usage.js';
+import { runAndCleanUp } from '../cluster/interrupts.js';
+import { surfstore, type Program } from '../cluster/program.js';
+import { temporaryFolder } from '../cluster/cluster.js';
 import { median } from './results.js';
-import { markdownTable } from './tables.js';
+import { labelledTable } from './tables.js';
 
 /** Longer than the delay after which a client examines its own writes. */
 const QUIET_MS = 3_000;
@@ -20,12 +22,7 @@ const IDLE_MS = 60_000;
 const DEADLINE_MS = 3_600_000;
 
 const flags = new Command('watch-cost')
-  .option(
-    '--files <sizes>',
-    'the sizes of the trees',
-    (text) => text.split(',').map((size) => wholeNumber(size)),
-    [5_000, 50_000],
-  )
+  .option('--files <sizes>', 'the sizes of the trees', wholeNumbers, [5_000, 50_000])
   .option('--from <folder>', 'the tree that is copied, several times if it is too small', '/usr/share')
   .option('--bytes-max <n>', 'leave out larger files', wholeNumber, 16_384)
   .option('--rounds <n>', 'repetitions of each change', wholeNumber, 5)
@@ -57,10 +54,10 @@ const changes: Readonly<Record<string, (path: string) => void>> = {
 class Pair {
   /** For each row of the table, its samples, each with one figure or with one for each client. */
   readonly samples = new Map<string, number[][]>();
-  private readonly folders = [temporaryDirectory('sender'), temporaryDirectory('receiver')] as const;
+  private readonly folders = [temporaryFolder(), temporaryFolder()] as const;
   private readonly random = new Prng(flags.seed);
   private readonly names: string[] = [];
-  private clients: readonly ProcessGroup[] = [];
+  private clients: readonly Program[] = [];
 
   constructor(
     readonly tool: 'ours' | 'Syncthing',
@@ -160,15 +157,12 @@ await runAndCleanUp(async () => {
     for (const [kind, change] of Object.entries(changes))
       await Promise.all(pairs.map((pair, at) => sleep(300 * at).then(() => pair.measure(kind, change))));
   await Promise.all(pairs.map((pair) => pair.idle()));
-  const columns = [
-    { head: 'sender / receiver', isText: true },
-    ...pairs.map(({ tool, size }) => ({ head: `${tool}, ${size}` })),
-  ];
+  const heads = ['sender / receiver', ...pairs.map(({ tool, size }) => `${tool}, ${size}`)];
   const rows = [...(pairs[0]?.samples.keys() ?? [])].map((row) => [
     row,
     ...pairs.map((pair) => pair.cell(row)),
   ]);
-  console.log(`Medians of ${flags.rounds}; seed ${flags.seed}.\n\n${markdownTable(columns, rows)}`);
+  console.log(`Medians of ${flags.rounds}; seed ${flags.seed}.\n\n${labelledTable(heads, rows)}`);
 });
 
 /** The files that both tools can sync. */
@@ -182,16 +176,11 @@ function* filesIn(directory: string): Iterable<string> {
   }
 }
 
-async function startOurs(folders: readonly string[]): Promise<ProcessGroup[]> {
-  const cluster = await BenchCluster.start({ servers: 1, durable: true });
+async function startOurs(folders: readonly string[]): Promise<Program[]> {
+  const cluster = await BenchCluster.open(1, { durable: true });
   await cluster.roles();
-  const env = { ...process.env, XDG_STATE_HOME: temporaryDirectory('state') };
-  const command = [process.execPath, main, 'sync', '--tree', '--watch', `127.0.0.1:${cluster.port(0)}`];
+  const env = { XDG_STATE_HOME: temporaryFolder() };
   return folders.map((folder) =>
-    startProcess([...command, folder], { stdout: 'ignore', stderr: 'inherit', env }),
+    surfstore(['sync', '--tree', '--watch', `127.0.0.1:${cluster.port(0)}`, folder], { env }),
   );
-}
-
-function writtenBytes(pid: number): number {
-  return Number(/^write_bytes: (\d+)/m.exec(fs.readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
 }

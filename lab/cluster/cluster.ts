@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { clusterFileText, LocalCluster, type PeerRoute } from '../kit/processes/localCluster.js';
+import type { ServerInfo, SurfStoreClientOptions } from '../../src/client/index.js';
 import { LEVEL } from '../../src/protocol/levels.js';
 import {
   XmlRpcClient,
@@ -10,7 +11,7 @@ import {
   type ParsedValue,
   type XmlRpcValue,
 } from '../../src/wire/xmlrpc/index.js';
-import { killPrograms, surfstore, type ExitStatus, type Program } from './program.js';
+import { killPrograms, surfstore, type BuildOptions, type ExitStatus, type Program } from './program.js';
 import { freePorts } from './ports.js';
 import { until, within } from './waiting.js';
 
@@ -41,7 +42,7 @@ export const LONG_TIMEOUT_MS = 60_000;
 
 const cleanups: (() => void)[] = [];
 
-interface ClusterOptions {
+export interface ClusterOptions extends BuildOptions {
   /** Flags for every server. */
   readonly flags?: readonly string[];
   /** The servers to start; all of them unless said otherwise. */
@@ -50,8 +51,6 @@ interface ClusterOptions {
   readonly durable?: boolean;
   /** Variables that every server finds in its environment. */
   readonly env?: Readonly<Record<string, string>>;
-  /** The `main.js` of another build, instead of this tree's. */
-  readonly main?: string | undefined;
   /** How long a server may take to become ready. @default 15000 */
   readonly startMs?: number;
   /** Starts proxies between the servers, and returns the ports at which the servers reach each other. */
@@ -69,12 +68,14 @@ export class Cluster extends LocalCluster<Program> {
   readonly programs: Program[] = [];
   /** The program of the servers that are started from now on; undefined: this tree's. */
   main: string | undefined;
+  /** The token and the path of `ca.crt` that {@link connect} uses. */
+  credentials: { readonly token: string; readonly ca: string } | undefined;
 
-  private constructor(
+  protected constructor(
     ports: readonly number[],
-    private readonly flags: readonly string[],
+    protected readonly flags: readonly string[],
     private readonly options: Omit<ClusterOptions, 'flags' | 'up'>,
-    route: PeerRoute | undefined,
+    route?: PeerRoute,
   ) {
     const dataRoot = options.durable === true ? temporaryFolder() : undefined;
     super(ports, { host: 'localhost', folder: temporaryFolder(), dataRoot, route });
@@ -119,6 +120,20 @@ export class Cluster extends LocalCluster<Program> {
     return this.ports.map((port) => `localhost:${port}`);
   }
 
+  get servers(): ServerInfo[] {
+    return this.ports.map((port, id) => ({ id, host: '127.0.0.1', port }));
+  }
+
+  /** A client of the library for the current ports. {@link stopEverything} closes it. */
+  connect<Client extends { close(): void }>(
+    Class: new (options: SurfStoreClientOptions) => Client,
+    options: Partial<SurfStoreClientOptions> = {},
+  ): Client {
+    const client = new Class({ servers: this.servers, ...this.credentials, ...options });
+    atEnd(() => client.close());
+    return client;
+  }
+
   /** The servers whose process runs. */
   get running(): number[] {
     return this.ids.filter((id) => this.latest.get(id)?.isRunning === true);
@@ -145,7 +160,11 @@ export class Cluster extends LocalCluster<Program> {
       ...flags,
       ...name,
     ]);
-    const program = surfstore(args, { main: this.main, env: { ...this.options.env, ...env } });
+    const program = surfstore(args, {
+      ...this.options,
+      main: this.main,
+      env: { ...this.options.env, ...env },
+    });
     this.programs.push(program);
     this.latest.set(id, program);
     return program;
@@ -290,6 +309,10 @@ export class Cluster extends LocalCluster<Program> {
     const status = await this.call(id, 'status');
     if (!(status instanceof Map)) throw new Error(`the status of server ${id} is no struct`);
     return Object.fromEntries(status);
+  }
+
+  async term(id: number): Promise<number> {
+    return Number((await this.status(id))['term']);
   }
 
   async waitingCalls(id: number): Promise<number> {

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SurfStoreClient } from '../../src/client/index.js';
 import { Prng } from '../kit/prng.js';
-import { atEnd, type Cluster } from './cluster.js';
+import { atEnd, LONG_TIMEOUT_MS } from './cluster.js';
 import { until, within } from './waiting.js';
 
-type ClientOptions = Omit<ConstructorParameters<typeof SurfStoreClient>[0], 'servers' | 'deadlineMs'>;
+/** The limit for one operation of a client, which may consist of several calls that each wait through an outage. */
+export const OPERATION_MS = 3 * LONG_TIMEOUT_MS;
 
 interface LoadSettings {
   readonly clients: number;
@@ -12,8 +12,6 @@ interface LoadSettings {
   readonly pauseMsMax?: number;
   /** The source of the clients' random generators; a workload that makes no random choices needs none. */
   readonly prng?: Prng;
-  /** The deadline of one operation. */
-  readonly deadlineMs: number;
   /** The number of writes that have been acknowledged so far. */
   readonly acknowledged: () => number;
 }
@@ -30,7 +28,6 @@ export interface LongestTimes {
 
 /** Runs the clients of a workload concurrently, until the load is ended or a client fails. */
 export class LoadRunner {
-  private readonly clients: { close(): void }[] = [];
   private readonly work: Promise<void>[] = [];
   /** The latest operation of each client. */
   private readonly inFlight = new Map<Operation, Promise<void>>();
@@ -41,27 +38,11 @@ export class LoadRunner {
   private lastWrite = { count: 0, at: performance.now() };
 
   constructor(
-    private readonly cluster: Cluster,
     private readonly settings: LoadSettings,
+    private readonly operationMs = OPERATION_MS,
   ) {
     // A test that fails must stop its clients too, or the process would never exit.
-    atEnd(() => {
-      this.isEnding = true;
-      this.close();
-    });
-  }
-
-  /** A client for the cluster's current ports. {@link close} closes it. */
-  newClient(options: ClientOptions): SurfStoreClient {
-    const { cluster, settings } = this;
-    const servers = cluster.ids.map((id) => ({ id, host: '127.0.0.1', port: cluster.port(id) }));
-    return this.own(new SurfStoreClient({ servers, deadlineMs: settings.deadlineMs, ...options }));
-  }
-
-  /** Registers a client that the workload has created, so that {@link close} closes it. */
-  own<Client extends { close(): void }>(client: Client): Client {
-    this.clients.push(client);
-    return client;
+    atEnd(() => (this.isEnding = true));
   }
 
   /** Starts the clients, each with its own random generator. */
@@ -96,7 +77,7 @@ export class LoadRunner {
 
   /** Waits for the operations that are in flight now, while the clients go on. */
   async drain(): Promise<void> {
-    await within(Promise.all(this.inFlight.values()), this.settings.deadlineMs, 'the end of the operations');
+    await within(Promise.all(this.inFlight.values()), this.operationMs, 'the end of the operations');
   }
 
   /** The clients start no operation until the promise has settled. The pause does not count as a gap. */
@@ -116,12 +97,8 @@ export class LoadRunner {
   /** Stops each client after its operation in flight. @throws the error of a client that failed */
   async end(): Promise<void> {
     this.isEnding = true;
-    await within(Promise.all(this.work), this.settings.deadlineMs + 5_000, 'the end of the clients');
+    await within(Promise.all(this.work), this.operationMs + 5_000, 'the end of the clients');
     this.check();
-  }
-
-  close(): void {
-    for (const client of this.clients.splice(0)) client.close();
   }
 
   private async run(operation: Operation, prng: Prng): Promise<void> {

@@ -1,22 +1,28 @@
 import { spawn, type ChildProcess } from 'node:child_process';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { ProcessGroup } from '../kit/processes/processGroup.js';
 import { within } from './waiting.js';
 
 /** The root of the source tree. */
 export const root = join(import.meta.dirname, '..', '..');
 
+const MAIN = join(root, 'dist', 'src', 'cli', 'main.js');
+
 /** How the product is started; every test goes through here. */
-export const surfstoreCommand: readonly string[] = [
-  process.execPath,
-  join(root, 'dist', 'src', 'cli', 'main.js'),
-];
+export const surfstoreCommand: readonly string[] = [process.execPath, MAIN];
 
 export type { ExitStatus } from '../kit/processes/processGroup.js';
 
 export interface ProgramOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
+}
+
+export interface BuildOptions {
+  /** The `main.js` of another build, instead of this tree's. */
+  readonly main?: string | undefined;
+  /** Flags for Node.js itself. */
+  readonly nodeFlags?: readonly string[];
 }
 
 const running = new Set<Program>();
@@ -46,6 +52,14 @@ export class Program extends ProcessGroup {
     return !this.isRunning;
   }
 
+  /** The trimmed stdout, once the program has ended. @throws Error with the end of its output if it fails */
+  async output(): Promise<string> {
+    const status = await this.closed;
+    if (status === 0) return this.stdout.trim();
+    const output = `${this.stdout.slice(-2_000)}${this.stderr.slice(-2_000)}`;
+    throw new Error(`${basename(this.command[0] ?? '')} ended with ${status}: ${output}`);
+  }
+
   /** The first line on stdout, once it is complete. */
   async firstLine(deadlineMs = 15_000): Promise<string> {
     const line = async (): Promise<string> => {
@@ -67,13 +81,12 @@ export class Program extends ProcessGroup {
   }
 }
 
-/** A command of the product, or of another build of it by the path of its `main.js`. */
+/** A command of the product. */
 export function surfstore(
   args: readonly string[],
-  { main, ...options }: ProgramOptions & { readonly main?: string | undefined } = {},
+  { main = MAIN, nodeFlags = [], ...options }: ProgramOptions & BuildOptions = {},
 ): Program {
-  const command = main === undefined ? surfstoreCommand : [process.execPath, main];
-  return new Program([...command, ...args], options);
+  return new Program([process.execPath, ...nodeFlags, main, ...args], options);
 }
 
 /** Kills every program that is still running, except those that are spared. */

@@ -18,10 +18,8 @@ export class ClusterSecrets {
   constructor(private readonly cluster: Cluster) {}
 
   /** Runs `surfstore certs`, and returns what it says. */
-  async certs(...flags: readonly string[]): Promise<string> {
-    const program = surfstore(['certs', this.cluster.configFile, this.tls, ...flags]);
-    if ((await program.closed) !== 0) throw new Error(`certs ${flags.join(' ')}: ${program.stderr}`);
-    return program.stdout;
+  certs(...flags: readonly string[]): Promise<string> {
+    return surfstore(['certs', this.cluster.configFile, this.tls, ...flags]).output();
   }
 
   /** Gives a server the present certificates, and these lines as its tokens. */

@@ -11,10 +11,9 @@ export async function buildGo(
   sources = join(import.meta.dirname, 'go', name),
 ): Promise<string> {
   const executable = join(temporaryFolder(), name);
-  const compiler = new Program(['go', 'build', '-o', executable, '.'], {
+  await new Program(['go', 'build', '-o', executable, '.'], {
     cwd: sources,
     env: { GO111MODULE: 'off', GOPATH: '/usr/share/gocode', CGO_ENABLED: '0' },
-  });
-  if ((await compiler.closed) !== 0) throw new Error(`cannot compile ${name}: ${compiler.stderr}`);
+  }).output();
   return executable;
 }

@@ -56,6 +56,15 @@ export function install(packages: readonly Package[]): string[] {
     );
 }
 
+/** Whether the packages are there after {@link install}. If not, prints why the check is skipped, and sets the exit code. */
+export function provide(check: string, packages: readonly Package[]): boolean {
+  const advice = install(packages);
+  if (advice.length === 0) return true;
+  console.log(`${check}: skipped, because programs are missing: ${advice.join('; ')}`);
+  process.exitCode ??= SKIPPED;
+  return false;
+}
+
 function isMissing(name: Package): boolean {
   return spawnSync('sh', ['-c', PROBES[name]]).status !== 0;
 }

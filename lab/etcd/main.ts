@@ -1,6 +1,5 @@
 import { Argument, Command } from 'commander';
-import { atEnd, runAndCleanUp } from '../bench/processes.js';
-import { stopEverything } from '../cluster/cluster.js';
+import { runAndCleanUp } from '../cluster/interrupts.js';
 import { runPlan } from '../robustness/run.js';
 import { scenarios } from '../robustness/scenarios.js';
 import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
@@ -16,7 +15,7 @@ import { checkSpeed } from './speed.js';
 import { checkEtcd3gw, checkTooz } from './suites.js';
 import { checkTraefik } from './traefik.js';
 import { checkVault } from './vault.js';
-import { install, SKIPPED, type Package } from './installation.js';
+import { type Package, provide } from './installation.js';
 
 interface Options {
   readonly seed: number;
@@ -55,13 +54,7 @@ async function checkMonkey({ seed, seconds = 600 }: Options): Promise<void> {
 }
 
 async function runCheck(name: Name, options: Options): Promise<void> {
-  atEnd(stopEverything);
-  const advice = install(checks[name].needs);
-  if (advice.length > 0) {
-    console.log(`${name}: skipped, because programs are missing: ${advice.join('; ')}`);
-    process.exitCode ??= SKIPPED;
-    return;
-  }
+  if (!provide(name, checks[name].needs)) return;
   const startedAt = performance.now();
   try {
     await checks[name].run(options);

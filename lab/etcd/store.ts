@@ -98,12 +98,9 @@ export function run(...command: readonly string[]): Promise<string> {
   return outputOf(new Program(command));
 }
 
-/** The trimmed stdout of a program. @throws Error with all of its output if it fails */
-export async function outputOf(program: Program, deadlineMs = LONG_TIMEOUT_MS): Promise<string> {
-  const status = await within(program.closed, deadlineMs, 'the end of the program');
-  if (status !== 0)
-    throw new Error(`ended with ${status}: ${program.stdout.slice(-2_000)}${program.stderr.slice(-2_000)}`);
-  return program.stdout.trim();
+/** {@link Program.output}, with a deadline. */
+export function outputOf(program: Program, deadlineMs = LONG_TIMEOUT_MS): Promise<string> {
+  return within(program.output(), deadlineMs, 'the end of the program');
 }
 
 /** Waits until a program has printed a text on stdout. */

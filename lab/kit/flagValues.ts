@@ -11,3 +11,14 @@ export function wholeNumber(text: string): number {
   if (!Number.isSafeInteger(number) || number < 0) throw new InvalidArgumentError('Write a whole number.');
   return number;
 }
+
+/** Parses a list of whole numbers, separated by commas. @throws InvalidArgumentError */
+export function wholeNumbers(text: string): number[] {
+  return text.split(',').map(wholeNumber);
+}
+
+/** @throws InvalidArgumentError */
+export function positive(text: string): number {
+  if (wholeNumber(text) === 0) throw new InvalidArgumentError('Write a number above 0.');
+  return Number(text);
+}

@@ -2,8 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readlinkSync } from 'node:fs';
 import { Command } from 'commander';
-import { atEnd, runAndCleanUp } from '../bench/processes.js';
-import { stopEverything } from '../cluster/cluster.js';
+import { runAndCleanUp } from '../cluster/interrupts.js';
 import { install, SKIPPED } from '../etcd/installation.js';
 import { runProcedures } from './procedures.js';
 
@@ -13,7 +12,6 @@ const [UNSHARE, OUTER] = [['--net', '--mount'], 'SURFSTORE_OUTER_NAMESPACE'];
 const outer = process.env[OUTER];
 
 if (outer !== undefined && outer !== readlinkSync('/proc/self/ns/net')) {
-  atEnd(stopEverything);
   await runAndCleanUp(runProcedures);
 } else {
   const advice =

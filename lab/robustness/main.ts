@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import { redirectWarnings } from '../../src/client/cluster/ignoredArguments.js';
-import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
+import { exitOnBadUsage, wholeNumber, positive } from '../kit/flagValues.js';
 import { runBatch } from './batch.js';
 import { matrix, randomPlan, transientFaults } from './combinations.js';
 import { faults } from './faults/index.js';
@@ -60,6 +60,7 @@ const command = new Command('robustness')
     wholeNumber,
   )
   .option('--mbit <n>', 'the speed of each link between two servers, in each direction', positive)
+  .option('--handshakes <n>', `in each burst (default: ${defaultPlan.handshakes})`, wholeNumber)
   .option('--flags <list>', 'further flags of the servers, separated by commas', (text) => text.split(','))
   .option('--secure', 'with TLS and tokens')
   .option('--in-memory', 'without data directories')
@@ -137,11 +138,6 @@ function listOf(flag: string, description: string, names: readonly string[]): Op
     if (list.every((name) => names.includes(name))) return list;
     throw new InvalidArgumentError(`Choose from ${names.join(', ')}, separated by commas.`);
   });
-}
-
-function positive(text: string): number {
-  if (wholeNumber(text) === 0) throw new InvalidArgumentError('Write a number above 0.');
-  return Number(text);
 }
 
 function programFile(path: string): string {

@@ -1,7 +1,7 @@
 import { quantile } from '../../src/util/format.js';
 
 /** Times of one kind, in milliseconds. */
-export class Times {
+class Times {
   private readonly values: number[] = [];
 
   add(ms: number): void {

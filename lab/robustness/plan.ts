@@ -22,6 +22,7 @@ export interface Plan {
   readonly pauseMs: number;
   readonly syncMs: number;
   readonly mbit: number;
+  readonly handshakes: number;
   readonly flags: readonly string[];
   readonly secure: boolean;
   readonly inMemory: boolean;
@@ -49,6 +50,7 @@ export const defaultPlan: Plan = {
   pauseMs: 30,
   syncMs: 0,
   mbit: 0,
+  handshakes: 1_000,
   flags: [],
   secure: false,
   inMemory: false,

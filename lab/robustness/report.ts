@@ -1,6 +1,5 @@
 import { messageOf } from '../../src/util/errors.js';
-import { atEnd, runAndCleanUp } from '../bench/processes.js';
-import { stopEverything } from '../cluster/cluster.js';
+import { runAndCleanUp } from '../cluster/interrupts.js';
 import { SKIPPED } from '../etcd/installation.js';
 import { Measurements } from './measurements.js';
 import type { Plan } from './plan.js';
@@ -12,7 +11,6 @@ import { NotApplicable, runPlan } from './run.js';
  * since the clients of a failed run may still be waiting for their servers.
  */
 export async function runAndExit(...plans: readonly Partial<Plan>[]): Promise<never> {
-  atEnd(stopEverything);
   await runAndCleanUp(async () => {
     const measurements = new Measurements();
     for (const plan of plans)

@@ -183,6 +183,10 @@ export const scenarios = {
     run: { ...TIMED, faults: ['noise'], proxies: true, seconds: 60, clients: 3, pauseMs: 60 },
     isLong: true,
   },
+  crowd: {
+    about: 'bursts of TLS handshakes do not depose the leader',
+    run: { ...TIMED, faults: ['handshakes'], secure: true, rounds: 2, clients: 1, pauseMs: 0 },
+  },
   'wiped-majority': {
     about: 'after two of three disks are lost, no client sees both histories',
     run: 'field wiped-majority',
@@ -191,7 +195,6 @@ export const scenarios = {
     about: 'randomly damaged trees are found in the log, and reverted',
     run: 'field reverts --seeds 30',
   },
-  crowd: { about: 'bursts of TLS handshakes do not depose the leader', run: 'field crowd --rounds 2' },
   languages: {
     about: 'XML-RPC clients in six languages, with a token and a private CA',
     run: 'field languages',

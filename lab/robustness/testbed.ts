@@ -25,7 +25,8 @@ export class Testbed {
   readonly host = new HostFaults();
   /** Needs the flags of the role log. */
   readonly roles: RoleLog;
-  readonly starvation: Starvation;
+  /** Measured only if all faults are timed. */
+  readonly starvation: Starvation | undefined;
   /** The ids that a server can ever have. */
   readonly ids: readonly number[];
   /** The oldest member comes first. */
@@ -55,7 +56,7 @@ export class Testbed {
     this.access = new Access(cluster, plan.main);
     this.flags = ['--snapshot-entries', String(plan.snapshotEntries), ...plan.flags];
     this.roles = new RoleLog(cluster);
-    this.starvation = new Starvation(cluster);
+    if (isTimed) this.starvation = new Starvation(cluster);
     for (const id of this.ids) this.mains.set(id, plan.main);
     atEnd(() => (this.isRemoved = true));
   }

@@ -5,15 +5,16 @@ import { isCursorRefused, KeyValueClient, MetadataClient, SurfStoreClient } from
 import { TTL_MS_MAX } from '../../src/protocol/records.js';
 import type { Prng } from '../kit/prng.js';
 import { corruptions } from './backupCorruptions.js';
-import { atEnd, Cluster, LONG_TIMEOUT_MS, slowElections, temporaryFolder } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, slowElections, temporaryFolder } from '../cluster/cluster.js';
 import { LoadRunner } from '../cluster/loadRunner.js';
-import { type ExitStatus, surfstore } from '../cluster/program.js';
+import { type ExitStatus, surfstore, type Program } from '../cluster/program.js';
 import { timed, until, within } from '../cluster/waiting.js';
 
 const COMMAND_MS = 10 * 60_000;
 const MEGABYTE = 1_000_000;
 const LOAD = 'load ';
 const MARK = 'mark';
+const PATIENT = { deadlineMs: LONG_TIMEOUT_MS };
 
 export interface BackupOptions {
   readonly clients: number;
@@ -67,8 +68,8 @@ export class BackupRun {
     const load = new Load(old, options.clients);
     const { file, before, sent } = await this.saveUnder(load);
     await load.progress();
-    await load.end();
-    const history = namesOfLoad(await clientsOf(old).files.getFileInfoMap());
+    await load.runner.end();
+    const history = namesOfLoad(await old.connect(SurfStoreClient, PATIENT).getFileInfoMap());
     const lostMark = await markOf(old, 'lost');
     await old.kill(...old.ids);
 
@@ -80,8 +81,8 @@ export class BackupRun {
     );
     await this.tryCorrupted(file);
     await this.restore(file);
-    const clients = clientsOf(restored);
-    const names = namesOfLoad(await clients.files.getFileInfoMap());
+    const restoredKeys = restored.connect(KeyValueClient, PATIENT);
+    const names = namesOfLoad(await restored.connect(SurfStoreClient, PATIENT).getFileInfoMap());
     this.figures.writes = [before.length, names.length, sent];
     this.expect(
       isDeepStrictEqual(names, history.slice(0, names.length)),
@@ -94,7 +95,7 @@ export class BackupRun {
     );
     this.expect(names.length <= sent && names.length < history.length, 'it has nothing from after the save');
     for (const [key, value] of keys)
-      this.expect((await clients.keys.get(key)) === value, `${key} is restored`);
+      this.expect((await restoredKeys.get(key)) === value, `${key} is restored`);
 
     await this.checkRevisions(savedMark, lostMark);
     await this.withoutTwoServers(folder);
@@ -102,7 +103,7 @@ export class BackupRun {
   }
 
   private async storeKeys(): Promise<Map<string, string>> {
-    const { keys } = clientsOf(this.old);
+    const keys = this.old.connect(KeyValueClient, PATIENT);
     const stored = new Map<string, string>();
     for (let number = 0; number < 4 * this.options.megabytes; number += 1) {
       const [key, value] = [`key ${number}`, String(number).padEnd(MEGABYTE / 4, 'v')];
@@ -120,12 +121,11 @@ export class BackupRun {
     const config = join(temporaryFolder(), 'leader-first.txt');
     const lines = [leader, ...old.others(leader)].map((id, at) => `metadata${at}: ${old.addresses[id]}\n`);
     writeFileSync(config, `M: 3\n${lines.join('')}`);
-    const termOf = async (): Promise<number> => Number((await old.status(leader))['term']);
-    const [term, before] = [await termOf(), [...load.acknowledged]];
+    const [term, before] = [await old.term(leader), [...load.acknowledged]];
     const { value, tookMs } = await timed(() => this.must('backup', 'save', config, temporaryFolder()));
     const { sent } = load;
     const file = value.slice(0, value.indexOf('.jsonl') + '.jsonl'.length);
-    const termsPassed = (await termOf()) - term;
+    const termsPassed = (await old.term(leader)) - term;
     Object.assign(this.figures, { saveMs: Math.round(tookMs), termsPassed, fileBytes: statSync(file).size });
     await this.must('backup', 'check', file);
     return { file, before, sent };
@@ -172,7 +172,7 @@ export class BackupRun {
 
   /** The restored cluster keeps the revisions of the backup, and cannot be confused with the history that was lost. */
   private async checkRevisions(saved: Mark, lost: Mark): Promise<void> {
-    const { metadata } = clientsOf(this.restored);
+    const metadata = this.restored.connect(MetadataClient, PATIENT);
     const { keys } = await metadata.getRecords({ keys: [MARK] });
     const { revision } = saved;
     const record = {
@@ -200,10 +200,8 @@ export class BackupRun {
   private async withoutTwoServers(folder: string): Promise<void> {
     const { restored } = this;
     await restored.kill(0, 1);
-    this.expect(
-      await clientsOf(restored).files.updateFile('.gone', 1, ['0']),
-      'three of five accept a write',
-    );
+    const files = restored.connect(SurfStoreClient, PATIENT);
+    this.expect(await files.updateFile('.gone', 1, ['0']), 'three of five accept a write');
     const copy = temporaryFolder();
     await this.must('sync', restored.addresses[2] ?? '', copy, '--tree');
     const [original, synced] = [contentOf(folder), contentOf(copy)];
@@ -234,7 +232,7 @@ export class BackupRun {
       () => old.process(2).stderr.includes('another cluster'),
       LONG_TIMEOUT_MS,
     );
-    const { files } = clientsOf(old);
+    const files = old.connect(SurfStoreClient, PATIENT);
     await files.updateFile('.new', 1, ['0']);
     const [, count] = this.figures.writes ?? [];
     this.expect(namesOfLoad(await files.getFileInfoMap()).length === count, 'the old server adds nothing');
@@ -245,18 +243,19 @@ export class BackupRun {
     if (!holds) this.problems.push(`not true: ${what}`);
   }
 
-  private async command(...args: string[]): Promise<{ status: ExitStatus; stdout: string; stderr: string }> {
-    const env = { XDG_STATE_HOME: temporaryFolder() };
-    const program = surfstore(args, { main: this.options.main, env });
+  private start(args: readonly string[]): Program {
+    return surfstore(args, { main: this.options.main, env: { XDG_STATE_HOME: temporaryFolder() } });
+  }
+
+  private async command(...args: string[]): Promise<{ status: ExitStatus; stderr: string }> {
+    const program = this.start(args);
     const status = await within(program.closed, COMMAND_MS, `the end of ${args.join(' ')}`);
-    return { status, stdout: program.stdout, stderr: program.stderr };
+    return { status, stderr: program.stderr };
   }
 
   /** The output of a command that must succeed. */
-  private async must(...args: string[]): Promise<string> {
-    const { status, stdout, stderr } = await this.command(...args);
-    if (status !== 0) throw new Error(`${args.join(' ')} ended with ${status}: ${stderr}`);
-    return stdout;
+  private must(...args: string[]): Promise<string> {
+    return within(this.start(args).output(), COMMAND_MS, `the end of ${args.join(' ')}`);
   }
 }
 
@@ -264,15 +263,15 @@ export class BackupRun {
 class Load {
   readonly acknowledged: string[] = [];
   sent = 0;
-  private readonly runner: LoadRunner;
+  readonly runner: LoadRunner;
 
   constructor(
     cluster: Cluster,
     private readonly clients: number,
   ) {
     const acknowledged = (): number => this.acknowledged.length;
-    this.runner = new LoadRunner(cluster, { clients, deadlineMs: LONG_TIMEOUT_MS, acknowledged });
-    const client = this.runner.newClient({});
+    this.runner = new LoadRunner({ clients, acknowledged });
+    const client = cluster.connect(SurfStoreClient, PATIENT);
     this.runner.start(() => async () => {
       const name = `${LOAD}${(this.sent += 1)}`;
       if (!(await client.updateFile(name, 1, ['0']))) throw new Error(`"${name}" was refused`);
@@ -282,10 +281,6 @@ class Load {
 
   progress(): Promise<void> {
     return this.runner.progress(10 * this.clients, LONG_TIMEOUT_MS);
-  }
-
-  end(): Promise<void> {
-    return this.runner.end();
   }
 }
 
@@ -301,27 +296,11 @@ interface Mark {
 }
 
 async function markOf(cluster: Cluster, value: string): Promise<Mark> {
-  const { metadata } = clientsOf(cluster);
+  const metadata = cluster.connect(MetadataClient, PATIENT);
   const outcome = await metadata.transact([{ key: MARK, value, ttl_ms: TTL_MS_MAX }]);
   if (!outcome.applied) throw new Error('a write without a condition was refused');
   const { cursor } = await metadata.getChanges({ of: 'keys', prefix: MARK });
   return { revision: outcome.revision, cursor };
-}
-
-function clientsOf({ ports }: Cluster): {
-  files: SurfStoreClient;
-  keys: KeyValueClient;
-  metadata: MetadataClient;
-} {
-  const servers = ports.map((port, id) => ({ id, host: '127.0.0.1', port }));
-  const options = { servers, deadlineMs: LONG_TIMEOUT_MS };
-  const clients = {
-    files: new SurfStoreClient(options),
-    keys: new KeyValueClient(options),
-    metadata: new MetadataClient(options),
-  };
-  atEnd(() => Object.values(clients).forEach((client) => client.close()));
-  return clients;
 }
 
 function folderOf(prng: Prng): string {

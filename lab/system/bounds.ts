@@ -1,13 +1,11 @@
 // The largest uses of history, leases and file streams must neither exhaust a server nor cost the cluster its leader.
-import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KeyValueClient, type Lease, MetadataClient } from '../../src/client/index.js';
 import { REMOVED_KEYS_MAX } from '../../src/protocol/history.js';
 import { STEPS_MAX } from '../../src/protocol/records.js';
 import { forEachOf } from '../../src/util/concurrency.js';
-import { memoryMib } from '../bench/processes.js';
-import { atEnd, Cluster, LONG_TIMEOUT_MS, temporaryFolder } from '../cluster/cluster.js';
+import { memoryMib, diskBytes } from '../cluster/usage.js';
+import { Cluster, LONG_TIMEOUT_MS, temporaryFolder } from '../cluster/cluster.js';
 import { Program } from '../cluster/program.js';
 import { timed } from '../cluster/waiting.js';
 
@@ -43,10 +41,8 @@ export const bounds = {
 export async function runBound(name: keyof typeof bounds, main: string | undefined): Promise<Outcome> {
   const cluster = await Cluster.start(3, { durable: true, main, startMs: LONG_TIMEOUT_MS });
   const leader = await cluster.leader(LONG_TIMEOUT_MS);
-  await cluster.waitForVoters();
-  const [client, keys] = [new MetadataClient(cluster.addresses), new KeyValueClient(cluster.addresses)];
-  for (const each of [client, keys]) atEnd(() => each.close());
-  return bounds[name]({ cluster, leader, client, keys });
+  const client = cluster.connect(MetadataClient);
+  return bounds[name]({ cluster, leader, client, keys: cluster.connect(KeyValueClient) });
 }
 
 /** Linear growth would double the peak of the first half. */
@@ -59,7 +55,7 @@ async function levelsOff(
   for (let done = 0; done < writes; done += writes / SAMPLES) {
     await forEachOf(upTo(writes / SAMPLES), CLIENTS, (at) => write(done + at));
     figures.memoryMib.push(memoryOf(cluster, leader));
-    figures.diskMib.push(diskMib(cluster.dataDir(leader)));
+    figures.diskMib.push(Math.round(diskBytes(cluster.dataDir(leader)) / 2 ** 20));
   }
   const isLevel = (samples: number[]): boolean =>
     Math.max(...samples) < 1.5 * Math.max(...samples.slice(0, SAMPLES / 2));
@@ -69,13 +65,12 @@ async function levelsOff(
 async function deleteLargestPrefix({ cluster, leader, client }: Setup): Promise<Outcome> {
   for (const batch of upTo(REMOVED_KEYS_MAX / STEPS_MAX))
     await client.transact(upTo(STEPS_MAX).map((at) => ({ key: `jobs/${batch}/${at}`, value: at })));
-  const term = async (): Promise<number> => Number((await cluster.status(leader))['term']);
-  const before = await term();
+  const before = await cluster.term(leader);
   let deleted = 0;
   const { tookMs } = await timed(async () => (deleted = await client.deletePrefix('jobs/')));
   // The servers free the memory afterwards, which must not cause an election either.
   await sleep(3_000);
-  const elections = (await term()) - before;
+  const elections = (await cluster.term(leader)) - before;
   return {
     holds: deleted === REMOVED_KEYS_MAX && elections === 0,
     figures: { deleted, tookMs: Math.round(tookMs), elections },
@@ -122,11 +117,4 @@ function upTo(count: number): number[] {
 
 function memoryOf(cluster: Cluster, id: number): number {
   return Math.round(memoryMib(cluster.process(id).pid, 'VmRSS'));
-}
-
-function diskMib(folder: string): number {
-  const sizes = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map(
-    (path) => statSync(join(folder, path), { throwIfNoEntry: false })?.size ?? 0,
-  );
-  return Math.round(sizes.reduce((sum, size) => sum + size, 0) / 2 ** 20);
 }

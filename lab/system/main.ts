@@ -8,7 +8,6 @@ import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { messageOf } from '../../src/util/errors.js';
 import { type BackupOptions, BackupRun } from './backup.js';
 import { bounds, runBound } from './bounds.js';
-import { runHandshakeBursts } from './handshakeBurst.js';
 import { runLanguages } from './languages.js';
 import { Rescue, type RescueOptions } from './rescue.js';
 import { revertTrees } from './treeReverts.js';
@@ -49,17 +48,6 @@ command('reverts', 'randomly damaged trees are found in the log, reverted, and c
   .action(async ({ seed, seeds }: Flags & { seeds: number }) => {
     const { counts, problems } = await revertTrees(seed, seeds);
     finish(problems, counts);
-  });
-
-command(
-  'crowd',
-  'bursts of TLS handshakes at the leader: all must be answered, and the leader must not change',
-)
-  .option('--handshakes <n>', 'handshakes in each burst', wholeNumber, 1_000)
-  .option('--rounds <n>', 'number of bursts', wholeNumber, 5)
-  .action(async (flags: Flags & { handshakes: number; rounds: number }) => {
-    const { figures, problems } = await runHandshakeBursts(flags);
-    finish(problems, figures);
   });
 
 command('rescue', 'one revert restores a damaged tree on two machines, while the leader is killed')

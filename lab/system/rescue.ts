@@ -13,8 +13,8 @@ import { dirname, join, relative, sep } from 'node:path';
 import { MetadataClient } from '../../src/client/index.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { isOutside } from '../../src/protocol/treeNames.js';
-import { atEnd, Cluster, LONG_TIMEOUT_MS, temporaryFile, temporaryFolder } from '../cluster/cluster.js';
-import { Program, surfstoreCommand } from '../cluster/program.js';
+import { Cluster, LONG_TIMEOUT_MS, temporaryFile, temporaryFolder } from '../cluster/cluster.js';
+import { surfstore, type Program } from '../cluster/program.js';
 import { timed, until } from '../cluster/waiting.js';
 import type { Prng } from '../kit/prng.js';
 
@@ -58,8 +58,7 @@ export class Rescue {
     private readonly options: RescueOptions,
     private readonly prng: Prng,
   ) {
-    this.client = new MetadataClient(cluster.addresses);
-    atEnd(() => this.client.close());
+    this.client = cluster.connect(MetadataClient);
   }
 
   /** @returns the duration of each phase @throws if a command fails, or a tree is not restored */
@@ -71,8 +70,6 @@ export class Rescue {
       main: options.main,
       startMs: LONG_TIMEOUT_MS,
     });
-    await cluster.leader(LONG_TIMEOUT_MS);
-    await cluster.waitForVoters();
     const rescue = new Rescue(cluster, options, prng);
     await rescue.play();
     return rescue.tookMs;
@@ -207,15 +204,11 @@ export class Rescue {
   }
 
   private start(...args: readonly string[]): Program {
-    const { main } = this.options;
-    const command = main === undefined ? surfstoreCommand : [process.execPath, main];
-    return new Program([...command, ...args], { env: { SURFSTORE_CLUSTER: this.cluster.configFile } });
+    return surfstore(args, { main: this.options.main, env: { SURFSTORE_CLUSTER: this.cluster.configFile } });
   }
 }
 
 /** Waits for a command, and prints its last line. */
 async function succeeds(program: Program): Promise<void> {
-  const status = await program.closed;
-  if (status !== 0) throw new Error(`a command ended with ${status}: ${program.stderr}`);
-  process.stdout.write(`  ${program.stdout.trimEnd().split('\n').at(-1) ?? ''}\n`);
+  console.log(`  ${(await program.output()).split('\n').at(-1) ?? ''}`);
 }

@@ -6,7 +6,7 @@ import { rollingReleases } from '../robustness/faults/upgrade.js';
 import type { Plan } from '../robustness/plan.js';
 import { runAndExit } from '../robustness/report.js';
 import { scenarios } from '../robustness/scenarios.js';
-import { wholeNumber } from '../kit/flagValues.js';
+import { wholeNumber, wholeNumbers } from '../kit/flagValues.js';
 import { Prng } from '../kit/prng.js';
 
 type Flags<Own = object> = Partial<Omit<Plan, keyof Own>> & Own;
@@ -15,8 +15,7 @@ const SERVERS = ['--servers <n>', 'number of servers', wholeNumber] as const;
 const CLIENTS = ['--clients <n>', 'clients that write and read meanwhile', wholeNumber, 64] as const;
 const SECONDS = ['--seconds <n>', 'duration of the faults', wholeNumber] as const;
 
-const numbers = (text: string): number[] => text.split(',').map(wholeNumber);
-const SIZES = ['--servers <list>', 'cluster sizes', numbers] as const;
+const SIZES = ['--servers <list>', 'cluster sizes', wholeNumbers] as const;
 
 /** Builds are measured in turn, this many losses at a time, so that other load on the machine affects all alike. */
 const LOSSES_IN_A_ROW = 10;
@@ -112,7 +111,7 @@ export function addScenarioCommands(command: (name: string, description: string)
 
   scenario('slow-disk')
     .option('--losses <n>', 'leader failures for each delay', wholeNumber, 60)
-    .option('--sync-ms <list>', 'how long a sync takes', numbers, [0, 300, 520, 700, 1000])
+    .option('--sync-ms <list>', 'how long a sync takes', wholeNumbers, [0, 300, 520, 700, 1000])
     .option(...SERVERS, 3)
     .action(async ({ losses, syncMs: delays, ...flags }: Flags<{ losses: number; syncMs: number[] }>) => {
       const plan = { ...scenarios['slow-disk'].run, ...flags, rounds: Math.ceil(losses / 2) };
@@ -129,7 +128,7 @@ export function addScenarioCommands(command: (name: string, description: string)
   command('failover', 'how long until a lost leader is replaced, and what idle servers send')
     .option('--losses <n>', 'number of crashes, of kills and of pauses, for each size', wholeNumber, 30)
     .option(...SIZES, [3, 5, 10])
-    .option('--idle <list>', 'sizes of the idle clusters', numbers, [3, 5, 10])
+    .option('--idle <list>', 'sizes of the idle clusters', wholeNumbers, [3, 5, 10])
     .option('--against <main>', 'the main.js of another build, measured in turn with this one')
     .action((flags: Flags<FailoverFlags>) => runAndExit(...planFailovers(flags)));
 
@@ -140,6 +139,11 @@ export function addScenarioCommands(command: (name: string, description: string)
     .action(({ restarts, ...flags }: Flags<{ restarts: number }>) =>
       runAndExit({ ...scenarios.handover.run, ...flags, rounds: restarts }),
     );
+
+  scenario('crowd')
+    .option('--handshakes <n>', 'handshakes in each burst', wholeNumber, 1_000)
+    .option('--rounds <n>', 'number of bursts', wholeNumber, 5)
+    .action((flags: Flags) => runAndExit({ ...scenarios.crowd.run, ...flags }));
 
   scenario('noise')
     .option('--minutes <n>', 'how long faults are injected, for each size', wholeNumber, 10)

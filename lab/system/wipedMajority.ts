@@ -58,13 +58,10 @@ async function reasonOf(cluster: Cluster): Promise<string | undefined> {
 }
 
 async function write(cluster: Cluster, value: string, writes: number): Promise<void> {
-  const servers = cluster.running.map((id) => ({ id, host: '127.0.0.1', port: cluster.port(id) }));
-  const client = new KeyValueClient({ servers });
-  try {
-    for (let number = 0; number < writes; number += 1) await client.put(KEY, [value]);
-  } finally {
-    client.close();
-  }
+  const client = cluster.connect(KeyValueClient, {
+    servers: cluster.servers.filter(({ id }) => cluster.running.includes(id)),
+  });
+  for (let number = 0; number < writes; number += 1) await client.put(KEY, [value]);
 }
 
 /** The values that each server returns for the key over a few seconds. */

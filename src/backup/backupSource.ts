@@ -48,7 +48,7 @@ export class BackupSource {
     servers: readonly ServerInfo[],
     private readonly options: SourceOptions,
   ) {
-    this.connection = new Connection({ servers }, false);
+    this.connection = new Connection({ servers }, { followsMembers: false });
     this.rotation = this.connection.rotation();
   }
 

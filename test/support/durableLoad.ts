@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { ConnectionPool } from '../../src/client/cluster/pool.js';
-import { ClientError, type SurfStoreClient } from '../../src/client/index.js';
+import { ClientError, SurfStoreClient } from '../../src/client/index.js';
 import { asBoolean, asFileMap } from '../../src/client/cluster/values.js';
 import type { Prng } from '../../lab/kit/prng.js';
 import type { ParsedValue, XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
@@ -33,6 +33,8 @@ export class DurableLoad {
   private readonly history = new ClientHistory();
   private readonly files: readonly string[];
   private readonly padding: string;
+  private readonly deadlineMs: number;
+  private readonly clients: SurfStoreClient[] = [];
   readonly runner: LoadRunner;
   private readonly connections = new ConnectionPool();
 
@@ -44,13 +46,8 @@ export class DurableLoad {
     this.files = Array.from({ length: files }, (_, file) => `file ${file}`);
     this.padding = 'x'.repeat(contentBytes);
     const acknowledged = (): number => this.figures.acknowledged;
-    this.runner = new LoadRunner(cluster, {
-      clients,
-      pauseMsMax,
-      deadlineMs,
-      acknowledged,
-      prng,
-    });
+    this.deadlineMs = deadlineMs;
+    this.runner = new LoadRunner({ clients, pauseMsMax, acknowledged, prng }, deadlineMs);
     this.runner.start((number, own) => this.operationOf(`client ${number}`, own));
     atEnd(() => this.connections.close());
   }
@@ -101,7 +98,7 @@ export class DurableLoad {
    */
   async end(): Promise<void> {
     await this.runner.end();
-    this.runner.close();
+    for (const client of this.clients) client.close();
     this.connections.close();
   }
 
@@ -144,7 +141,14 @@ export class DurableLoad {
   }
 
   private newClient(random: () => number): SurfStoreClient {
-    return this.runner.newClient({ attemptMs: 1_000, backoff: { minMs: 20, maxMs: 200, random } });
+    const backoff = { minMs: 20, maxMs: 200, random };
+    const client = this.cluster.connect(SurfStoreClient, {
+      deadlineMs: this.deadlineMs,
+      attemptMs: 1_000,
+      backoff,
+    });
+    this.clients.push(client);
+    return client;
   }
 
   private update(name: string, client: SurfStoreClient, file: string): Promise<void> {

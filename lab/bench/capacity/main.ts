@@ -5,12 +5,11 @@
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { messageOf } from '../../../src/util/errors.js';
-import { stopEverything } from '../../cluster/cluster.js';
 import { readPod } from '../../cluster/pod.js';
-import { install, SKIPPED } from '../../etcd/installation.js';
+import { provide } from '../../etcd/installation.js';
 import { exitOnBadUsage, wholeNumber } from '../../kit/flagValues.js';
-import { atEnd, runAndCleanUp } from '../processes.js';
-import { figure, markdownTable } from '../tables.js';
+import { runAndCleanUp } from '../../cluster/interrupts.js';
+import { figure, labelledTable } from '../tables.js';
 import { prepareEtcd, prepareSurfStore } from './contenders.js';
 import { Trial, type Sizes, type StepFigures } from './trial.js';
 
@@ -44,13 +43,8 @@ const flags = new Command('capacity')
   .opts<Flags>();
 const { size, history, heap, memory, main, etcd = false } = flags;
 
-const [missing] = etcd ? install(['etcd-server', 'etcd-client']) : [];
-if (missing !== undefined) {
-  console.log(`skipped: ${missing}`);
-  process.exit(SKIPPED);
-}
+if (etcd && !provide('capacity', ['etcd-server', 'etcd-client'])) process.exit();
 
-atEnd(stopEverything);
 await runAndCleanUp(measure).catch((error: unknown) => {
   console.log(`FAILED ${messageOf(error)}`);
   process.exitCode = 1;
@@ -64,12 +58,7 @@ async function measure(): Promise<void> {
   console.log(
     `${system}: ${size} MiB of values, ${history} MiB of history; peaks of one server, and elections, so far\n`,
   );
-  console.log(
-    markdownTable(
-      HEADS.map((head, at) => ({ head, isText: at === 0 })),
-      [],
-    ),
-  );
+  console.log(labelledTable(HEADS, []));
   let last = { memoryMib: 0, elections: 0 };
   await new Trial(contender, flags, (figures) => {
     last = figures;

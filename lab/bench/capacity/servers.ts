@@ -1,16 +1,13 @@
 import assert from 'node:assert/strict';
-import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Program } from '../../cluster/program.js';
 import { until } from '../../cluster/waiting.js';
 import { checkServers } from '../../robustness/checks/servers.js';
 import type { Contender } from './contenders.js';
 import { KvConnection } from './kvConnection.js';
+import { diskBytes } from '../../cluster/usage.js';
 
 /** The limit for any one wait. A start with gigabytes of data takes minutes on a busy machine. */
 const PATIENCE_MS = 600_000;
-/** The unit of `Stats.blocks`. */
-const BLOCK_BYTES = 512;
 
 /** The processes of a contender, with the highest memory and disk use that any one of them has had. */
 export class Servers {
@@ -69,16 +66,5 @@ export class Servers {
     peaks.memoryMib = Math.max(peaks.memoryMib, memoryMib);
     for (const id of this.ids)
       peaks.diskMib = Math.max(peaks.diskMib, diskBytes(contender.dataDir(id)) / 2 ** 20);
-  }
-}
-
-/** The space that a file or a directory takes. Files may vanish meanwhile. */
-function diskBytes(path: string): number {
-  const stats = statSync(path, { throwIfNoEntry: false });
-  if (stats?.isDirectory() !== true) return (stats?.blocks ?? 0) * BLOCK_BYTES;
-  try {
-    return readdirSync(path).reduce((sum, name) => sum + diskBytes(join(path, name)), 0);
-  } catch {
-    return 0;
   }
 }

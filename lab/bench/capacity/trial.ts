@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { forEachOf } from '../../../src/util/concurrency.js';
 import { messageOf } from '../../../src/util/errors.js';
-import type { Program } from '../../cluster/program.js';
 import { readMetric, type Contender } from './contenders.js';
 import { BATCH_BYTES, DataSet } from './dataSet.js';
 import { Servers } from './servers.js';
@@ -67,8 +66,8 @@ export class Trial {
   private async play(): Promise<void> {
     const { servers, writers, contender } = this;
     await Promise.all(servers.ids.map((id) => servers.start(id)));
-    await succeed(contender.health());
-    if (contender.keepHistory) await succeed(contender.keepHistory(this.sizes.history));
+    await contender.health().output();
+    if (contender.keepHistory) await contender.keepHistory(this.sizes.history).output();
     this.firstTerm = (await servers.leader()).term;
 
     await this.step('fill', () => this.writeMore(this.data.batches + this.historyWrites));
@@ -79,9 +78,9 @@ export class Trial {
     await this.step('refill', () => writers.writeDuring(servers.start(refilled)));
     const installs = await readMetric(contender.ports[refilled] ?? 0, contender.installsMetric);
     assert.ok(installs > 0, `server ${refilled} has caught up without a snapshot`);
-    await this.step('health', () => writers.writeDuring(succeed(contender.health())));
+    await this.step('health', () => writers.writeDuring(contender.health().output()));
     const { id: leader } = await servers.leader();
-    await this.step('backup', () => writers.writeDuring(succeed(contender.backup(leader))));
+    await this.step('backup', () => writers.writeDuring(contender.backup(leader).output()));
     await this.step('verify', () => Promise.all(servers.ids.map((id) => this.verify(id, id === refilled))));
   }
 
@@ -130,10 +129,4 @@ export class Trial {
       throw new Error(`server ${id}: ${messageOf(cause)}`, { cause });
     });
   }
-}
-
-async function succeed(program: Program): Promise<void> {
-  const status = await program.closed;
-  const output = `${program.stdout}${program.stderr}`;
-  assert.ok(status === 0, `${program.command.join(' ')} ended with ${status}: ${output}`);
 }

@@ -1,32 +1,32 @@
-import { readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { startProcess } from '../processes.js';
+import { messageOf } from '../../../src/util/errors.js';
+import type { Program } from '../../cluster/program.js';
+import { until } from '../../cluster/waiting.js';
+import type { Roles, System, SystemServer } from '../results.js';
+import { rolesOf } from '../rounds.js';
 
 /** A cluster of another system has this long to elect a leader. */
 const ELECTION_MS = 30_000;
-const STEP_MS = 100;
 
-/** Starts a server whose output goes to a file, and returns its pid. */
-export function startLogged(logFile: string, command: readonly string[]): number {
-  return startProcess(command, { stdout: { logFile }, stderr: { logFile } }).pid;
-}
+export const HOST = '127.0.0.1';
 
 /**
- * Polls until there is an answer.
- * @throws Error with the last failure and the end of the log when there is no answer in time
+ * A cluster of another system, whose `roles` waits for a leader.
+ *
+ * @param members the process of each server, and its port for clients
+ * @param leads whether the server on this port says that it is the leader
  */
-export async function whenReady<T>(name: string, logFile: string, ask: () => Promise<T>): Promise<T> {
-  const endsAt = performance.now() + ELECTION_MS;
-  for (;;) {
-    try {
-      return await ask();
-    } catch (error) {
-      if (performance.now() < endsAt) {
-        await sleep(STEP_MS);
-        continue;
-      }
-      const log = readFileSync(logFile, 'utf8').slice(-2000);
-      throw new Error(`${name} is not ready: ${String(error)}\n${log}`, { cause: error });
-    }
-  }
+export function peerSystem(
+  members: readonly { readonly program: Program; readonly port: number }[],
+  leads: (port: number) => Promise<boolean>,
+): System {
+  const servers = members.map(({ program, port }): SystemServer => ({ host: HOST, port, pid: program.pid }));
+  const ask = async (): Promise<Roles | undefined> => {
+    const claims = await Promise.all(servers.map(({ port }) => leads(port).catch(() => undefined)));
+    if (claims.includes(undefined) || claims.filter(Boolean).length !== 1) return undefined;
+    return rolesOf(servers, (server) => claims[servers.indexOf(server)] === true);
+  };
+  const fail = (cause: unknown): never => {
+    throw new Error(`${messageOf(cause)}\n${members[0]?.program.stderr.slice(-2_000) ?? ''}`, { cause });
+  };
+  return { roles: () => until('all servers answer, and one of them leads', ask, ELECTION_MS).catch(fail) };
 }

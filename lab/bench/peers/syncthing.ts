@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../../cluster/ports.js';
-import type { ProcessGroup } from '../../kit/processes/processGroup.js';
-import { startProcess, temporaryDirectory } from '../processes.js';
+import { Program } from '../../cluster/program.js';
+import { temporaryFolder } from '../../cluster/cluster.js';
 
 /** Turns off everything that would contact another host. */
 const OFFLINE = {
@@ -20,10 +20,10 @@ const OFFLINE = {
 };
 
 /** Starts one Syncthing for each folder, on loopback, with the same delay after a change as our client. */
-export async function startSyncthing(folders: readonly string[]): Promise<ProcessGroup[]> {
+export async function startSyncthing(folders: readonly string[]): Promise<Program[]> {
   const ports = await freePorts(folders.length);
   const devices = folders.map((folder, at) => {
-    const home = temporaryDirectory('syncthing');
+    const home = temporaryFolder();
     execFileSync('syncthing', ['generate', '--home', home, '--no-default-folder', '--skip-port-probing'], {
       stdio: 'pipe',
     });
@@ -46,11 +46,7 @@ export async function startSyncthing(folders: readonly string[]): Promise<Proces
 </configuration>`,
     );
     // With STMONITORED, this process does the work instead of supervising a child.
-    const env = { ...process.env, STMONITORED: 'yes', STNOUPGRADE: '1' };
-    return startProcess(['syncthing', 'serve', '--home', home, '--no-browser'], {
-      stdout: 'ignore',
-      stderr: 'inherit',
-      env,
-    });
+    const env = { STMONITORED: 'yes', STNOUPGRADE: '1' };
+    return new Program(['syncthing', 'serve', '--home', home, '--no-browser'], { env });
   });
 }

@@ -1,73 +1,50 @@
 import { freePorts } from '../../../src/wire/net/freePorts.js';
-import type { Roles } from '../results.js';
-import type { System, SystemServer } from '../results.js';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import type { System } from '../results.js';
+import { existsSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { Connection, type Endpoint } from '../connection.js';
+import { Connection } from '../connection.js';
 import { BENCH_KEY } from '../protocols/conversation.js';
 import { createNodes } from '../protocols/zookeeper.js';
-import { temporaryDirectory } from '../processes.js';
-import { rolesOf } from '../rounds.js';
-import { startLogged, whenReady } from './peerServers.js';
+import { temporaryFolder } from '../../cluster/cluster.js';
+import { HOST, peerSystem } from './peerServers.js';
+import { Program } from '../../cluster/program.js';
 
-const HOST = '127.0.0.1';
 const JAVA = '/usr/bin/java';
 /** The first one's manifest lists all its dependencies except a logging backend. */
 const JARS = ['/usr/share/java/zookeeper.jar', '/usr/share/java/slf4j-simple.jar'];
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
 
-/** A ZooKeeper cluster on free ports of this machine, with the settings that Debian's package starts it with. */
-export class ZooKeeperCluster implements System {
-  private constructor(
-    private readonly servers: readonly SystemServer[],
-    private readonly logFile: string,
-  ) {}
+/** Why ZooKeeper cannot be measured here; undefined when it can. */
+export function whyNoZooKeeper(): string | undefined {
+  const file = [JAVA, ...JARS].find((path) => !existsSync(path));
+  return file === undefined ? undefined : `there is no ${file} (Debian: zookeeper)`;
+}
 
-  /** Why it cannot be measured here; undefined when it can. */
-  static missing(): string | undefined {
-    const file = [JAVA, ...JARS].find((path) => !existsSync(path));
-    return file === undefined ? undefined : `there is no ${file} (Debian: zookeeper)`;
-  }
-
-  /** Resolves when it has a leader and these nodes, besides the one for {@link BENCH_KEY}. */
-  static async start(size: number, nodes: readonly string[]): Promise<ZooKeeperCluster> {
-    const directory = temporaryDirectory('zookeeper');
-    const ports = await freePorts(3 * size);
-    const members = Array.from({ length: size }, (_, id) => ({
-      id: id + 1,
-      client: ports[3 * id] ?? 0,
-      addresses: `${HOST}:${ports[3 * id + 1]}:${ports[3 * id + 2]}`,
-    }));
-    const cluster = members.map(({ id, addresses }) => `server.${id}=${addresses}`);
-    const logFileOf = (id: number): string => join(directory, `log-${id}`);
-    const servers = members.map(({ id, client }) => {
-      const data = join(directory, `server${id}`);
-      mkdirSync(data);
-      writeFileSync(join(data, 'myid'), String(id));
-      const config = join(data, 'zoo.cfg');
-      writeFileSync(config, configOf(data, client, cluster));
-      const logLevel = '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn';
-      const pid = startLogged(logFileOf(id), [JAVA, logLevel, '-cp', JARS.join(':'), MAIN, config]);
-      return { host: HOST, port: client, pid };
-    });
-    const started = new ZooKeeperCluster(servers, logFileOf(1));
-    const names = [BENCH_KEY, ...nodes];
-    const { leader } = await started.roles();
-    await Connection.exchange(leader, createNodes(names), names.length);
-    return started;
-  }
-
-  /** Waits for a leader. */
-  roles(): Promise<Roles> {
-    return whenReady('ZooKeeper', this.logFile, async () => {
-      const states = await Promise.all(this.servers.map(stateOf));
-      return rolesOf(this.servers, (server) =>
-        (states[this.servers.indexOf(server)] ?? '').includes('Mode: leader'),
-      );
-    });
-  }
+/**
+ * Starts ZooKeeper with the settings of Debian's package. Resolves when it has a leader and these nodes, besides the one
+ * for {@link BENCH_KEY}.
+ */
+export async function startZooKeeperCluster(size: number, nodes: readonly string[]): Promise<System> {
+  const ports = await freePorts(3 * size);
+  const cluster = Array.from(
+    { length: size },
+    (_, at) => `server.${at + 1}=${HOST}:${ports[3 * at + 1]}:${ports[3 * at + 2]}`,
+  );
+  const members = cluster.map((_line, at) => {
+    const data = temporaryFolder();
+    const port = ports[3 * at] ?? 0;
+    const config = join(data, 'zoo.cfg');
+    writeFileSync(join(data, 'myid'), String(at + 1));
+    writeFileSync(config, configOf(data, port, cluster));
+    const logLevel = '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn';
+    return { program: new Program([JAVA, logLevel, '-cp', JARS.join(':'), MAIN, config]), port };
+  });
+  const system = peerSystem(members, leads);
+  const names = [BENCH_KEY, ...nodes];
+  await Connection.exchange((await system.roles()).leader, createNodes(names), names.length);
+  return system;
 }
 
 function configOf(data: string, clientPort: number, cluster: readonly string[]): string {
@@ -81,9 +58,8 @@ function configOf(data: string, clientPort: number, cluster: readonly string[]):
   ].join('\n');
 }
 
-/** A server's own report: the answer to `srvr`. */
-async function stateOf({ host, port }: Endpoint): Promise<string> {
-  const socket = connect({ host, port });
+async function leads(port: number): Promise<boolean> {
+  const socket = connect({ host: HOST, port });
   socket.write('srvr');
-  return text(socket);
+  return (await text(socket)).includes('Mode: leader');
 }

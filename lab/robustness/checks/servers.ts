@@ -1,5 +1,4 @@
-import { existsSync } from 'node:fs';
-import { memoryMib } from '../../bench/processes.js';
+import { memoryMib } from '../../cluster/usage.js';
 import type { Program } from '../../cluster/program.js';
 
 /** The memory limit of packaging/kubernetes/servers.yaml. */
@@ -23,7 +22,7 @@ export function checkServers(
         `${nameOf(server)} exited by itself with ${deathCause}: ${/FATAL ERROR.*/.exec(stderr)?.[0] ?? stderr.slice(-1_000)}`,
       );
     // A process that is exiting reports no memory.
-    const peakMib = isRunning && existsSync('/proc/self') ? Math.round(memoryMib(pid, 'VmHWM')) || 0 : 0;
+    const peakMib = isRunning ? Math.round(memoryMib(pid, 'VmHWM')) || 0 : 0;
     if (peakMib > boundMib)
       throw new Error(`${nameOf(server)} took ${peakMib} MiB of memory, and ${boundMib} are allowed`);
     highest = Math.max(highest, peakMib);

@@ -7,6 +7,7 @@ import type { Fault } from './fault.js';
 import { featureLevel } from './featureLevel.js';
 import { fullDisk } from './fullDisk.js';
 import { followerRestart, leaderRestart } from './gracefulRestart.js';
+import { handshakes } from './handshakes.js';
 import { idle } from './idle.js';
 import { kill } from './kill.js';
 import { largeValues } from './largeValues.js';
@@ -58,4 +59,5 @@ export const faults: Readonly<Record<string, Fault>> = {
   noise,
   'noise-with-refusals': noiseWithRefusals,
   idle,
+  handshakes,
 };

@@ -44,7 +44,7 @@ function noiseFault(heavy: readonly NoiseKind[]): Fault {
         const before = maker.records.filter((record) => record.at <= at && record.at > at - BEFORE_MS);
         if (role !== 'candidate' || before.some(({ kind }) => kind === 'refusal at all')) continue;
         const causes = before.map((record) => `${at - record.at} ms before: ${record.kind}, ${record.text}`);
-        const starvation = bed.starvation.before(at, BEFORE_MS);
+        const starvation = bed.starvation?.before(at, BEFORE_MS);
         assert.fail(
           [`server ${server} began term ${term} beside a live leader`, ...causes, starvation].join('\n'),
         );

@@ -22,7 +22,7 @@ export const partialPartition = timedFault({
     const { cluster, members } = bed;
     const shape = pickShape(context) ?? assert.fail();
     await measure(context, shape.name, async (leader) => {
-      const term = Number((await cluster.status(leader))['term']);
+      const term = await cluster.term(leader);
       const servers = [leader, ...prng.shuffle(bed.others(leader))];
       const unheardBy = (to: number): number[] =>
         servers.filter((_id, from) => from !== to && !shape.arrives(from, to));
@@ -32,7 +32,7 @@ export const partialPartition = timedFault({
       const probe = operator.withClient((client) => client.updateFile('probe', 1, []), EAGER);
       const served = await timed(() => probe).catch((error: unknown) => {
         if (connectedMajority(shape).length === 0) return undefined;
-        const starvation = bed.starvation.before(Date.now(), ELECTION_MS);
+        const starvation = bed.starvation?.before(Date.now(), ELECTION_MS) ?? '';
         return assert.fail(`${shape.name}: no write was committed (${String(error)}); ${starvation}`);
       });
       await Promise.all(members.map((id) => cluster.call(id, 'makeUnreachableFrom', [[]])));
@@ -50,7 +50,7 @@ async function writeAtOldLeader(cluster: Cluster, leader: number, term: number, 
     if (!(error instanceof XmlRpcFault) || !REPLACED_FAULTS.includes(error.faultCode)) throw error;
     // A leader that hears of an election steps down just before that election is won.
     const hasSuccessor = (await cluster.leaders()).some((id) => id !== leader);
-    const hasNewTerm = Number((await cluster.status(leader))['term']) > term;
+    const hasNewTerm = (await cluster.term(leader)) > term;
     assert.ok(hasSuccessor || hasNewTerm, `a write ended in ${error.message} without an election`);
   }
 }

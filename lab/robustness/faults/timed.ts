@@ -57,5 +57,5 @@ async function settle({
   for (const id of members)
     await until(`server ${id} is ready`, () => isReady(cluster.port(id)), LONG_TIMEOUT_MS);
   const leader = await cluster.heal(LONG_TIMEOUT_MS);
-  return { leader, term: Number((await cluster.status(leader))['term']) };
+  return { leader, term: await cluster.term(leader) };
 }

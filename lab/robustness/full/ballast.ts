@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadataClient } from '../../../src/client/index.js';
 import type { TransactionOutcome } from '../../../src/protocol/records.js';
-import { LoadRunner } from '../../cluster/loadRunner.js';
+import { LoadRunner, OPERATION_MS } from '../../cluster/loadRunner.js';
 import type { Prng } from '../../kit/prng.js';
 import { Operator } from '../operator.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from '../workloads/libraryClients.js';
-import { OPERATION_MS, type Counts, type Load } from '../workloads/workload.js';
+import type { Counts, Load } from '../workloads/workload.js';
 import { ABSENT, Batch } from './batch.js';
 import type { DataKind } from './dataKinds.js';
 
@@ -49,7 +49,7 @@ export class Ballast implements Load {
   ) {
     this.client = clientOf(bed, MetadataClient, 1);
     const acknowledged = (): number => this.counts.overwrites;
-    this.runner = new LoadRunner(bed.cluster, { clients: 1, deadlineMs: OPERATION_MS, acknowledged });
+    this.runner = new LoadRunner({ clients: 1, acknowledged });
     this.runner.start(() => () => this.advance());
   }
 

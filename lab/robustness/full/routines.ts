@@ -6,7 +6,7 @@ import { temporaryFolder } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
-import { OPERATION_MS, type Load } from '../workloads/workload.js';
+import type { Load } from '../workloads/workload.js';
 
 const PAUSE_MS_MAX = 3_000;
 /** Healthy, degraded and down. A fault makes each of them a true answer. */
@@ -22,13 +22,13 @@ export function startHealthChecks(bed: Testbed, prng: Prng): Load {
   const changesMembers = bed.plan.faults.some((name) => MEMBER_FAULTS.includes(name));
   const isTrue: Verdict = (status, output) =>
     HEALTH_STATUSES.includes(status) || (changesMembers && OTHER_MEMBERS.test(output));
-  return repeat(bed, prng, () => runCommand(bed, ['health', bed.cluster.configFile], isTrue));
+  return repeat(prng, () => runCommand(bed, ['health', bed.cluster.configFile], isTrue));
 }
 
 /** Every backup must succeed, since no fault lasts as long as its timeout, and must pass `backup check`. */
 export function startBackups(bed: Testbed, prng: Prng): Load {
   const folder = temporaryFolder();
-  return repeat(bed, prng, async () => {
+  return repeat(prng, async () => {
     await runCommand(bed, ['backup', 'save', bed.cluster.configFile, folder, '--timeout', '2m']);
     await runCommand(bed, ['backup', 'prune', folder, '--keep-last', '1']);
     for (const name of readdirSync(folder).filter((entry) => entry.endsWith('.jsonl')))
@@ -36,11 +36,10 @@ export function startBackups(bed: Testbed, prng: Prng): Load {
   });
 }
 
-function repeat(bed: Testbed, prng: Prng, routine: () => Promise<void>): Load {
+function repeat(prng: Prng, routine: () => Promise<void>): Load {
   let runs = 0;
   const acknowledged = (): number => runs;
-  const settings = { clients: 1, prng, pauseMsMax: PAUSE_MS_MAX, deadlineMs: OPERATION_MS, acknowledged };
-  const runner = new LoadRunner(bed.cluster, settings);
+  const runner = new LoadRunner({ clients: 1, prng, pauseMsMax: PAUSE_MS_MAX, acknowledged });
   runner.start(() => async () => {
     await routine();
     runs += 1;

@@ -7,7 +7,7 @@ import type { Prng } from '../../kit/prng.js';
 import { checkList, type Append, type ListRead } from '../checks/lists.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf, mayCancel } from './libraryClients.js';
-import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
+import { slowdown, type Counts, type Load, type Workload } from './workload.js';
 
 /** The clients go on to a new key after this many appends, which bounds the size of a read. */
 const ITEMS_PER_KEY = 200;
@@ -39,14 +39,12 @@ class Appends implements Load {
     prng: Prng,
   ) {
     const acknowledged = (): number => this.plainWrites;
-    const settings = {
+    this.runner = new LoadRunner({
       clients: bed.plan.clients,
       prng,
       pauseMsMax: 30 * slowdown(bed),
-      deadlineMs: OPERATION_MS,
       acknowledged,
-    };
-    this.runner = new LoadRunner(bed.cluster, settings);
+    });
     this.runner.start((number, own) => {
       const client = number % 2 === 0 ? undefined : clientOf(bed, KeyValueClient, number >> 1);
       return (count) =>

@@ -7,7 +7,7 @@ import { LoadRunner } from '../../cluster/loadRunner.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from './libraryClients.js';
-import { OPERATION_MS, type Counts, type Load, type Workload } from './workload.js';
+import type { Counts, Load, Workload } from './workload.js';
 
 /** Enough that some clients keep uploading while others wait for a server that is cut off. */
 const CLIENTS = 8;
@@ -32,8 +32,7 @@ class Uploads implements Load {
     private readonly prng: Prng,
   ) {
     const acknowledged = (): number => this.counts.acknowledged;
-    const settings = { clients: CLIENTS, prng, pauseMsMax: 1_500, deadlineMs: OPERATION_MS, acknowledged };
-    this.runner = new LoadRunner(bed.cluster, settings);
+    this.runner = new LoadRunner({ clients: CLIENTS, prng, pauseMsMax: 1_500, acknowledged });
     this.runner.start((number, own) => {
       const client = clientOf(bed, SurfStoreClient, number);
       return () =>

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadataClient } from '../../../src/client/index.js';
 import { temporaryFile } from '../../cluster/cluster.js';
-import { LoadRunner } from '../../cluster/loadRunner.js';
+import { LoadRunner, OPERATION_MS } from '../../cluster/loadRunner.js';
 import { Program } from '../../cluster/program.js';
 import { buildGo } from '../../etcd/goPrograms.js';
 import { install } from '../../etcd/installation.js';
@@ -13,7 +13,7 @@ import type { Prng } from '../../kit/prng.js';
 import { COUNTER_KEY, judge, MARKER_KEY } from '../checks/etcdHistory.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from './libraryClients.js';
-import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
+import { slowdown, type Counts, type Load, type Workload } from './workload.js';
 
 /** Each of these watchers stays at one server. One more watcher reads slowly, and reconnects. */
 const FIXED_WATCHERS = [0, 1, 2];
@@ -64,8 +64,7 @@ class GoClients implements Load {
     writeAccess(bed, this.accessFile);
     this.steady = this.spawn('steady', plan.seed);
     const acknowledged = (): number => this.timesLogged('incremented');
-    const settings = { clients: 2, prng, pauseMsMax: 100, deadlineMs: OPERATION_MS, acknowledged };
-    this.runner = new LoadRunner(bed.cluster, settings);
+    this.runner = new LoadRunner({ clients: 2, prng, pauseMsMax: 100, acknowledged });
     this.runner.start((number, own) => () => (number === 0 ? this.supervise() : this.burstIfDue(own)));
   }
 

@@ -5,7 +5,7 @@ import { LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import { until } from '../../cluster/waiting.js';
 import { clientOf, mayCancel } from './libraryClients.js';
-import { OPERATION_MS, slowdown, type Workload } from './workload.js';
+import { slowdown, type Workload } from './workload.js';
 
 const PREFIX = 'files/';
 const LARGE_SHARE = 0.005;
@@ -17,14 +17,7 @@ export const files: Workload = {
     const { clients } = bed.plan;
     const history = new ClientHistory();
     const acknowledged = (): number => history.figures.acknowledged;
-    const settings = {
-      clients,
-      prng,
-      pauseMsMax: 30 * slowdown(bed),
-      deadlineMs: OPERATION_MS,
-      acknowledged,
-    };
-    const runner = new LoadRunner(bed.cluster, settings);
+    const runner = new LoadRunner({ clients, prng, pauseMsMax: 30 * slowdown(bed), acknowledged });
     runner.start((number, own) => {
       const [name, client] = [`client ${number}`, clientOf(bed, SurfStoreClient, number)];
       return async () => {

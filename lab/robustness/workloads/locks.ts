@@ -8,7 +8,7 @@ import { LoadRunner } from '../../cluster/loadRunner.js';
 import type { Program } from '../../cluster/program.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
-import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
+import { slowdown, type Counts, type Load, type Workload } from './workload.js';
 
 /**
  * The kernel detects an overlap: the command and its child hold a file lock for as long as either lives. Both ignore
@@ -36,14 +36,12 @@ class Shells implements Load {
     prng: Prng,
   ) {
     const acknowledged = (): number => this.counts['commands'] ?? 0;
-    const settings = {
+    this.runner = new LoadRunner({
       clients: bed.plan.clients,
       prng,
       pauseMsMax: 1_000 * slowdown(bed),
-      deadlineMs: OPERATION_MS,
       acknowledged,
-    };
-    this.runner = new LoadRunner(bed.cluster, settings);
+    });
     this.runner.start((_number, own) => {
       const host = new HostFaults();
       return () => this.runCommand(host, own);

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { ClientError, connect } from '../../../src/client/index.js';
 import { temporaryFile } from '../../cluster/cluster.js';
-import { LoadRunner } from '../../cluster/loadRunner.js';
+import { LoadRunner, OPERATION_MS } from '../../cluster/loadRunner.js';
 import { Program } from '../../cluster/program.js';
 import { install } from '../../etcd/installation.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { buildGoClients, etcd, writeAccess } from './etcd.js';
-import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
+import { slowdown, type Counts, type Load, type Workload } from './workload.js';
 
 /** A plain lock does not exclude etcd's clients, so the two meet fair locks under different names. */
 const CONTENDERS = [
@@ -50,14 +50,12 @@ class Contenders implements Load {
     private readonly executable: string,
   ) {
     const acknowledged = (): number => this.counts.library;
-    const settings = {
+    this.runner = new LoadRunner({
       clients: CONTENDERS.length,
       prng,
       pauseMsMax: 300 * slowdown(bed) ** 2,
-      deadlineMs: OPERATION_MS,
       acknowledged,
-    };
-    this.runner = new LoadRunner(bed.cluster, settings);
+    });
     this.runner.start((number, own) => () => this.takeTurn(CONTENDERS[number] ?? assert.fail(), own));
   }
 

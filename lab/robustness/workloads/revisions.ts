@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, isConflict, MetadataClient } from '../../../src/client/index.js';
 import type { NamedRecord, Step } from '../../../src/protocol/records.js';
-import { LoadRunner, type Operation } from '../../cluster/loadRunner.js';
+import { LoadRunner, type Operation, OPERATION_MS } from '../../cluster/loadRunner.js';
 import {
   checkRevisions,
   type RevisionCall,
@@ -12,7 +12,7 @@ import {
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf, mayCancel } from './libraryClients.js';
-import { OPERATION_MS, slowdown, type Counts, type Load, type Workload } from './workload.js';
+import { slowdown, type Counts, type Load, type Workload } from './workload.js';
 
 const PREFIX = 'revisions/accounts/';
 const ACCOUNTS = Array.from({ length: 6 }, (_none, at) => `${PREFIX}${at}`);
@@ -49,14 +49,7 @@ class Revisions implements Load {
     const { counts } = this;
     // Progress needs every kind of client.
     const acknowledged = (): number => Math.min(counts.transfers, counts.increments);
-    const settings = {
-      clients: 6,
-      prng,
-      pauseMsMax: 80 * slowdown(bed),
-      deadlineMs: OPERATION_MS,
-      acknowledged,
-    };
-    this.runner = new LoadRunner(bed.cluster, settings);
+    this.runner = new LoadRunner({ clients: 6, prng, pauseMsMax: 80 * slowdown(bed), acknowledged });
     this.runner.start((number, own) => {
       const client = clientOf(bed, MetadataClient, number);
       if (number < 2) return () => this.transfer(client(), own);

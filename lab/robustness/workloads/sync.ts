@@ -3,11 +3,11 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryFile, temporaryFolder } from '../../cluster/cluster.js';
-import { LoadRunner } from '../../cluster/loadRunner.js';
+import { LoadRunner, OPERATION_MS } from '../../cluster/loadRunner.js';
 import type { Program } from '../../cluster/program.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
-import { OPERATION_MS, type Counts, type Load, type Workload } from './workload.js';
+import type { Counts, Load, Workload } from './workload.js';
 
 const BLOCK_BYTES = 4_096;
 
@@ -40,7 +40,7 @@ class Folders implements Load {
     prng: Prng,
   ) {
     const acknowledged = (): number => this.counts.rounds;
-    this.runner = new LoadRunner(bed.cluster, { clients: 1, prng, deadlineMs: OPERATION_MS, acknowledged });
+    this.runner = new LoadRunner({ clients: 1, prng, acknowledged });
     this.runner.start((_number, own) => () => this.round(own));
   }
 

@@ -16,7 +16,7 @@ import { LoadRunner } from '../../cluster/loadRunner.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from './libraryClients.js';
-import { OPERATION_MS, slowdown, type Workload } from './workload.js';
+import { slowdown, type Workload } from './workload.js';
 
 const RETENTION_MS = 3_600_000;
 const STATES_KEPT = 30;
@@ -48,8 +48,8 @@ export const undo: Workload = {
       operator.close();
     }
     const counts = { writes: 0, reads: 0, readsAtTimes: 0, reverts: 0, compacted: 0 };
-    const settings = { clients: 2, prng, pauseMsMax: 400 * slowdown(bed), deadlineMs: OPERATION_MS };
-    const runner = new LoadRunner(bed.cluster, { ...settings, acknowledged: () => counts.writes });
+    const acknowledged = (): number => counts.writes;
+    const runner = new LoadRunner({ clients: 2, prng, pauseMsMax: 400 * slowdown(bed), acknowledged });
     runner.start((number, own) => {
       const owner = new PrefixOwner(bed, number === 0 ? 'files' : 'keys', own, counts);
       const client = clientOf(bed, MetadataClient, number);

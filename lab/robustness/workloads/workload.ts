@@ -1,10 +1,6 @@
-import { LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
-import type { LoadRunner, LongestTimes } from '../../cluster/loadRunner.js';
+import { type LoadRunner, type LongestTimes, OPERATION_MS } from '../../cluster/loadRunner.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
-
-/** The limit for one operation of a client, which may consist of several calls that each wait through an outage. */
-export const OPERATION_MS = 3 * LONG_TIMEOUT_MS;
 
 /** By this factor each of more than two workloads reduces its load, so that the total leaves processor time to spare. */
 export function slowdown({ plan }: Testbed): number {

@@ -4,7 +4,7 @@ import { LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
 import { LoadRunner, type Operation } from '../../cluster/loadRunner.js';
 import { until } from '../../cluster/waiting.js';
 import { clientOf } from './libraryClients.js';
-import { OPERATION_MS, slowdown, type Workload } from './workload.js';
+import { slowdown, type Workload } from './workload.js';
 
 /**
  * Each client writes its own file, or writes and reads its own key. No call is canceled or refused, so a gap in the
@@ -34,11 +34,10 @@ export const writes: Workload = {
         acknowledged += count % 2;
       };
     };
-    const runner = new LoadRunner(bed.cluster, {
+    const runner = new LoadRunner({
       clients,
       prng,
       ...(pauseMs > 0 && { pauseMsMax: pauseMs * slowdown(bed) }),
-      deadlineMs: OPERATION_MS,
       acknowledged: () => acknowledged,
     });
     runner.start((number) => (number % 2 === 0 ? useFile : useKey)(`writes/${number}`));

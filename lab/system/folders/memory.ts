@@ -1,9 +1,10 @@
-import { readFileSync } from 'node:fs';
+import { figure, labelledTable } from '../../bench/tables.js';
+import { memoryMib } from '../../cluster/usage.js';
 
-/** Resident memory of some processes at one moment, in MiB; undefined for one that does not run. */
+/** Resident memory of some processes at one moment, in MiB; NaN for a process that does not run. */
 interface Sample {
   readonly seconds: number;
-  readonly mib: readonly (number | undefined)[];
+  readonly mib: readonly number[];
 }
 
 const EVERY_MS = 250;
@@ -21,10 +22,8 @@ export class MemoryCurve {
   ) {
     this.timer = setInterval(() => {
       const seconds = (performance.now() - this.startedAt) / 1_000;
-      this.samples.push({
-        seconds,
-        mib: pids().map((pid) => (pid === undefined ? undefined : residentMib(pid))),
-      });
+      const mib = pids().map((pid) => (pid === undefined ? Number.NaN : memoryMib(pid, 'VmRSS')));
+      this.samples.push({ seconds, mib });
     }, EVERY_MS);
   }
 
@@ -41,22 +40,11 @@ export class MemoryCurve {
       const to = (lastSeconds * (row + 1)) / ROWS;
       const within = this.samples.filter(({ seconds }) => seconds > from && seconds <= to);
       const highest = this.names.map((_name, column) => {
-        const values = within.flatMap(({ mib }) => mib[column] ?? []);
-        return values.length === 0 ? '-' : Math.max(...values).toFixed(0);
+        const values = within.flatMap(({ mib }) => mib[column] ?? []).filter(Number.isFinite);
+        return figure(Math.max(...values), 0);
       });
       rows.push([to.toFixed(0), ...highest]);
     }
-    const heads = ['seconds', ...this.names];
-    const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |\n`;
-    return [line(heads), line(heads.map(() => '---:')), ...rows.map(line)].join('');
-  }
-}
-
-function residentMib(pid: number): number | undefined {
-  try {
-    const kib = /^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
-    return kib === undefined ? undefined : Number(kib) / 1024;
-  } catch {
-    return undefined;
+    return `${labelledTable(['seconds', ...this.names], rows)}\n`;
   }
 }

@@ -48,10 +48,11 @@ export class Connection {
   }
 
   /**
-   * @param followsMembers whether the list of servers changes with the members of the cluster
+   * Unless `followsMembers` is false, the list of servers changes with the members of the cluster.
+   *
    * @throws ConfigError if the token or the CA certificate is unusable
    */
-  constructor(options: ResolvedOptions, followsMembers = true) {
+  constructor(options: ResolvedOptions, { followsMembers = true } = {}) {
     const credentials = credentialsOf(options);
     const list = (this.list = new ServerList(options, credentials));
     this.members = list.members;

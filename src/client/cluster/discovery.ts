@@ -1,6 +1,6 @@
 // Finds the servers of a cluster, and their ids, from some of their addresses.
 import { setMaxListeners } from 'node:events';
-import { areSameServers, ConfigError } from '../../config/clusterFile.js';
+import { ConfigError } from '../../config/clusterFile.js';
 import { HttpError } from '../../wire/http/client.js';
 import { questionTo, reasonIn } from '../../wire/http/idleTimeoutRequest.js';
 import type { HttpResponse } from '../../wire/http/message.js';
@@ -20,6 +20,7 @@ import { isTransientStatus } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { ClientOperation, DEFAULT_BACKOFF, DEFAULT_DEADLINE_MS, type OperationOptions } from './operation.js';
 import { ConnectionPool } from './pool.js';
+import { isSameAddress } from './memberSurvey.js';
 
 /** A server with its id. The TLS setting travels with the address, so any client can be given these as `servers`. */
 type DiscoveredServer = ServerInfo & Endpoint;
@@ -276,7 +277,7 @@ function failsAtOnce(probe: Reply | undefined): boolean {
 }
 
 function includes(addresses: readonly Endpoint[], wanted: Endpoint): boolean {
-  return addresses.some((at) => areSameServers([addressOf(at)], [addressOf(wanted)]));
+  return addresses.some((at) => isSameAddress(at, wanted));
 }
 
 /** @throws ConfigError */
