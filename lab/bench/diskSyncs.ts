@@ -1,7 +1,6 @@
-import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { median } from './results.js';
+import { temporaryFile } from '../cluster/cluster.js';
 
 const SYNCS = 200;
 
@@ -10,8 +9,7 @@ export class DiskSyncs {
   private readonly times: number[] = [];
 
   measure(): void {
-    const directory = mkdtempSync(join(tmpdir(), 'surfstore-sync-'));
-    const file = openSync(join(directory, 'file'), 'w');
+    const file = openSync(temporaryFile('file', ''), 'w');
     const record = Buffer.alloc(300, 'x');
     for (let sync = 0; sync < SYNCS; sync += 1) {
       const startedAt = performance.now();
@@ -20,7 +18,6 @@ export class DiskSyncs {
       this.times.push(performance.now() - startedAt);
     }
     closeSync(file);
-    rmSync(directory, { recursive: true });
   }
 
   get medianMs(): number {

@@ -26,7 +26,6 @@ interface Settings {
 class Load {
   updates = 0;
   private readonly versions: number[];
-  private isStopped = false;
 
   constructor(
     private readonly client: SurfStoreClient,
@@ -35,16 +34,10 @@ class Load {
     this.versions = Array<number>(settings.files).fill(0);
   }
 
-  /** Runs until this many updates are done in total, or until `stop`. */
-  async run(upTo: number): Promise<void> {
-    this.isStopped = false;
+  async runUntil(isDone: () => boolean): Promise<void> {
     const { clients, files } = this.settings;
     const work = async (worker: number): Promise<void> => {
-      for (
-        let file = this.next(worker);
-        this.updates < upTo && !this.isStopped;
-        file = this.next(file + clients)
-      ) {
+      for (let file = worker; !isDone(); file = file + clients < files ? file + clients : worker) {
         this.updates += 1;
         const version = (this.versions[file] ?? 0) + 1;
         const hash = `${file.toString(16).padStart(8, '0')}${version.toString(16).padStart(56, '0')}`;
@@ -56,10 +49,6 @@ class Load {
     await Promise.all(Array.from({ length: Math.min(clients, files) }, (_, worker) => work(worker)));
   }
 
-  stop(): void {
-    this.isStopped = true;
-  }
-
   /** @throws Error when a file does not have the last acknowledged version */
   async check(): Promise<void> {
     const map = await this.client.getFileInfoMap();
@@ -67,10 +56,6 @@ class Load {
       const found = map.get(nameOf(file))?.version ?? 0;
       if (found !== version) throw new Error(`${nameOf(file)} has version ${found}, not ${version}`);
     }
-  }
-
-  private next(file: number): number {
-    return file < this.settings.files ? file : file % this.settings.clients;
   }
 }
 
@@ -116,7 +101,7 @@ async function grow(
   for (let point = 1; point <= points; point += 1) {
     const before = load.updates;
     const startedAt = performance.now();
-    await load.run(Math.round((updates * point) / points));
+    await load.runUntil(() => load.updates >= Math.round((updates * point) / points));
     const perSecond = ((load.updates - before) * 1000) / (performance.now() - startedAt);
     const memory = cluster.ids.map((id) => ` ${cluster.memoryMib(id).toFixed(0)} |`).join('');
     console.log(`| ${load.updates} | ${perSecond.toFixed(0)} |${memory} ${await termOf(client)} |`);
@@ -149,7 +134,8 @@ async function replaceDisk(
   const term = await termOf(client);
   // The next report then covers only the refill.
   if (settings.delays === true) for (const id of cluster.ids) await cluster.loopDelay(id);
-  const working = load.run(Number.POSITIVE_INFINITY);
+  let isRefilled = false;
+  const working = load.runUntil(() => isRefilled);
   const before = load.updates;
   await cluster.kill(follower);
   if (cluster.durable) cluster.wipe(follower);
@@ -158,7 +144,7 @@ async function replaceDisk(
   const { commitIndex } = await client.status(leader.id);
   while ((await client.status(follower)).lastApplied < commitIndex) await pause();
   const tookMs = performance.now() - startedAt;
-  load.stop();
+  isRefilled = true;
   await working;
   console.log(
     `the empty follower had all ${commitIndex} entries after ${tookMs.toFixed(0)} ms, start included; ` +

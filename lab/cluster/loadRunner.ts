@@ -60,14 +60,18 @@ export class LoadRunner {
   }
 
   /** Waits until this many more writes are acknowledged. @throws the error of a client that failed */
-  async progress(writes: number, deadlineMs: number): Promise<void> {
+  async progress(writes: number, deadlineMs = this.operationMs): Promise<void> {
     const { acknowledged } = this.settings;
     const goal = acknowledged() + writes;
     await this.until(`${writes} more writes are acknowledged`, () => acknowledged() >= goal, deadlineMs);
   }
 
   /** Waits until a condition holds. @throws the error of a client that failed */
-  async until(what: string, holds: () => boolean | Promise<boolean>, deadlineMs: number): Promise<void> {
+  async until(
+    what: string,
+    holds: () => boolean | Promise<boolean>,
+    deadlineMs = this.operationMs,
+  ): Promise<void> {
     const checked = (): boolean | Promise<boolean> => {
       this.check();
       return holds();

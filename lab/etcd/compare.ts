@@ -1,5 +1,5 @@
 // Differential testing: etcd 3.4 is the specification, except for the entries of differences.ts.
-import { EtcdCluster } from '../bench/peers/etcd.js';
+import { startEtcdCluster } from '../bench/peers/etcd.js';
 import { BENCH_KEY } from '../bench/protocols/conversation.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections } from '../cluster/cluster.js';
 import { until } from '../cluster/waiting.js';
@@ -21,7 +21,7 @@ export async function checkCompare({
   seed: number;
   calls?: number;
 }): Promise<void> {
-  const etcd = (await (await EtcdCluster.start(1)).roles()).leader.port;
+  const etcd = (await (await startEtcdCluster(1)).roles()).leader.port;
   await new GrpcClient(etcd).call('KV/DeleteRange', { key: BENCH_KEY });
   const cluster = await Cluster.start(3, { flags: ['--etcd', ...slowElections], startMs: LONG_TIMEOUT_MS });
   await cluster.leader(LONG_TIMEOUT_MS);

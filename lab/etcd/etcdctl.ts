@@ -1,6 +1,6 @@
 // etcdctl on a follower, first plain and then with TLS and a token.
 import assert from 'node:assert/strict';
-import { EtcdCluster } from '../bench/peers/etcd.js';
+import { startEtcdCluster } from '../bench/peers/etcd.js';
 import { slowElections, temporaryFile } from '../cluster/cluster.js';
 import { Program } from '../cluster/program.js';
 import { newToken } from '../cluster/secrets.js';
@@ -11,7 +11,7 @@ const STATE_BYTES_MAX = 100_000;
 
 export async function checkEtcdctl(): Promise<void> {
   console.log((await run('etcdctl', 'version')).split('\n')[0]);
-  const { host, port } = (await (await EtcdCluster.start(1)).roles()).leader;
+  const { host, port } = (await (await startEtcdCluster(1)).roles()).leader;
   const source = ['etcdctl', `--endpoints=${host}:${port}`];
   const flags = [...slowElections, '--state-bytes-max', String(STATE_BYTES_MAX)];
   for (const isSecure of [false, true]) {

@@ -7,7 +7,8 @@ import { within } from '../cluster/waiting.js';
 import { declarationOf, mapScalars, recodeBytes, type Message } from './messages.js';
 
 const ANSWER_MS = 30_000;
-const PREFIX_BYTES = 5;
+export const PREFIX_BYTES = 5;
+export const GRPC_HEADERS = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
 
 /** The responses of one call. An error is the last response. */
 class Responses {
@@ -84,13 +85,7 @@ export class GrpcClient extends RawClient {
   open(method: string): GrpcStream {
     const { grpcPath, request, response } = declarationOf(method);
     const responses = new Responses(method);
-    const stream = this.session.request({
-      ':method': 'POST',
-      ':path': grpcPath,
-      'content-type': 'application/grpc',
-      te: 'trailers',
-      ...this.metadata,
-    });
+    const stream = this.session.request({ ...GRPC_HEADERS, ':path': grpcPath, ...this.metadata });
     const onStatus = ({ 'grpc-status': code = '0', 'grpc-message': text }: IncomingHttpHeaders): void => {
       if (code !== '0') responses.add({ failed: `${String(code)} ${decodeURIComponent(String(text))}` });
     };

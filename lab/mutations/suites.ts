@@ -1,6 +1,6 @@
-import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { Mutation } from './mutation.js';
+import { Program } from '../cluster/program.js';
 
 /** How a suite ended. `broken`: it could not even be loaded, so nothing has been shown. */
 export type SuiteResult =
@@ -285,34 +285,16 @@ function unfinished(
   return { kind, by: `exit code ${exitCode ?? 'none'}, ${where}: ${error}` };
 }
 
-function runProgram(
-  [file = '', ...args]: readonly string[],
+async function runProgram(
+  command: readonly string[],
   cwd: string,
   limitMs = GROUP_LIMIT_MS,
 ): Promise<ProcessResult> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(file, args, { cwd, stdio: ['ignore', 'pipe', 'pipe'], detached: true });
-    let output = '';
-    let timedOut = false;
-    const note = (chunk: Buffer): void => {
-      output += chunk.toString();
-    };
-    child.stdout.on('data', note);
-    child.stderr.on('data', note);
-    // Mocha starts a process of its own for the loader: the whole group has to go.
-    const killGroup = (): void => {
-      if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
-    };
-    const limit = setTimeout(() => {
-      timedOut = true;
-      killGroup();
-    }, limitMs);
-    process.once('exit', killGroup);
-    child.once('error', reject);
-    child.once('close', (exitCode) => {
-      clearTimeout(limit);
-      process.removeListener('exit', killGroup);
-      resolve({ exitCode, output, timedOut });
-    });
-  });
+  const program = new Program(command, { cwd });
+  let timedOut = false;
+  // Mocha starts a process of its own for the loader: the whole group has to go.
+  const limit = setTimeout(() => (timedOut = program.signalGroup('SIGKILL')), limitMs);
+  const status = await program.closed.finally(() => clearTimeout(limit));
+  const output = program.stdout + program.stderr;
+  return { exitCode: typeof status === 'number' ? status : null, output, timedOut };
 }

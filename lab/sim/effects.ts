@@ -3,7 +3,8 @@ import type { CommandResult } from '../../src/protocol/command.js';
 import { decodeCommand } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState, type StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import { isAsReference, Reference, sorted } from './reference.js';
-import { contentOf, isSuccess, isWrite, markOf, type RequestOutcome, type Request } from './requests.js';
+import { isSuccess, isWrite, markOf, type RequestOutcome, type Request } from './requests.js';
+import { plainTextOf } from '../../src/protocol/records.js';
 import { SafetyViolation } from './safety.js';
 
 /** Everything in a state machine as one text. Its records come in no particular order, so they are sorted. */
@@ -111,7 +112,7 @@ function markOfCommand(text: string): string | undefined {
         kind: 'update',
         file: command.name,
         version: command.version,
-        content: contentOf(command.hashList),
+        content: plainTextOf(command.hashList),
       });
     case 'kvPut':
       return JSON.stringify(command.value);

@@ -1,4 +1,4 @@
-import type { HashList, JsonValue, RequestId } from '../../src/protocol/command.js';
+import type { JsonValue, RequestId } from '../../src/protocol/command.js';
 import {
   encodeAppend,
   encodeDelete,
@@ -7,6 +7,7 @@ import {
 } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type { Prng } from '../kit/prng.js';
+import { plainTextOf } from '../../src/protocol/records.js';
 
 /** The names under this prefix belong to the condition `revisions`, whose transactions have a checker of their own. */
 export const REVISION_PREFIX = 'rev/';
@@ -87,11 +88,6 @@ export function markOf(write: Write): string {
   return JSON.stringify(write.value);
 }
 
-/** A hash list as the one text that clients of the simulator write. */
-export function contentOf(hashList: HashList): string {
-  return typeof hashList === 'string' ? hashList : JSON.stringify(hashList);
-}
-
 /** The answer to a read from this state. */
 export function answerTo(read: Read, { files, keys }: ServiceState): RequestOutcome {
   if (read.kind === 'readMap') return { kind: 'read', files: listing(files.list()) };
@@ -104,7 +100,7 @@ function listing(files: ReturnType<ServiceState['files']['list']>): FileMap {
   return new Map(
     files
       .filter(([name]) => !name.startsWith(REVISION_PREFIX))
-      .map(([name, { version, hashList }]) => [name, { version, content: contentOf(hashList) }]),
+      .map(([name, { version, hashList }]) => [name, { version, content: plainTextOf(hashList) }]),
   );
 }
 

@@ -1,6 +1,6 @@
+import assert, { AssertionError } from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import { isCursorRefused, KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { TTL_MS_MAX } from '../../src/protocol/records.js';
 import type { Prng } from '../kit/prng.js';
@@ -43,7 +43,6 @@ export interface BackupFigures {
 /** Saves three servers under load, and restores the backup as five. */
 export class BackupRun {
   private readonly figures: Partial<BackupFigures> = {};
-  private readonly problems: string[] = [];
 
   private constructor(
     private readonly options: BackupOptions,
@@ -55,8 +54,13 @@ export class BackupRun {
     const common = { durable: true, main: options.main, startMs: LONG_TIMEOUT_MS };
     const old = await Cluster.start(3, { ...common, flags: slowElections });
     const run = new BackupRun(options, old, await Cluster.prepare(5, slowElections, common));
-    await run.play().catch((error: unknown) => run.problems.push(String(error)));
-    return { figures: run.figures, problems: run.problems };
+    const problems: string[] = [];
+    await run
+      .play()
+      .catch((error: unknown) =>
+        problems.push(error instanceof AssertionError ? `not true: ${error.message}` : String(error)),
+      );
+    return { figures: run.figures, problems };
   }
 
   private async play(): Promise<void> {
@@ -75,27 +79,20 @@ export class BackupRun {
 
     const extracted = temporaryFolder();
     await this.must('backup', 'extract', file, '--to', extracted);
-    this.expect(
-      isDeepStrictEqual(contentOf(extracted), contentOf(folder)),
-      'the synced folder is extracted byte for byte',
-    );
+    assert.deepEqual(contentOf(extracted), contentOf(folder), 'the synced folder is extracted byte for byte');
     await this.tryCorrupted(file);
     await this.restore(file);
     const restoredKeys = restored.connect(KeyValueClient, PATIENT);
     const names = namesOfLoad(await restored.connect(SurfStoreClient, PATIENT).getFileInfoMap());
     this.figures.writes = [before.length, names.length, sent];
-    this.expect(
-      isDeepStrictEqual(names, history.slice(0, names.length)),
-      'the state is a prefix of the history',
-    );
+    assert.deepEqual(names, history.slice(0, names.length), 'the state is a prefix of the history');
     const kept = new Set(names);
-    this.expect(
+    assert.ok(
       before.every((name) => kept.has(name)),
       'it has all that was acknowledged before the save',
     );
-    this.expect(names.length <= sent && names.length < history.length, 'it has nothing from after the save');
-    for (const [key, value] of keys)
-      this.expect((await restoredKeys.get(key)) === value, `${key} is restored`);
+    assert.ok(names.length <= sent && names.length < history.length, 'it has nothing from after the save');
+    for (const [key, value] of keys) assert.ok((await restoredKeys.get(key)) === value, `${key} is restored`);
 
     await this.checkRevisions(savedMark, lostMark);
     await this.withoutTwoServers(folder);
@@ -148,8 +145,8 @@ export class BackupRun {
       const isRefused =
         outcomes.every(({ status, stderr }) => status === 1 && /^.*damaged\.jsonl is .*\n$/.test(stderr)) &&
         readdirSync(target).length === 0;
-      this.expect(isRefused, `a backup that ${what} is refused in one line`);
-      if (isRefused) this.figures.damagedRefused += 1;
+      assert.ok(isRefused, `a backup that ${what} is refused in one line`);
+      this.figures.damagedRefused += 1;
     }
   }
 
@@ -183,16 +180,16 @@ export class BackupRun {
       version: 1,
       ttl_ms: TTL_MS_MAX,
     };
-    this.expect(isDeepStrictEqual(keys, [record]), 'a key keeps its revision and its time to live');
+    assert.deepEqual(keys, [record], 'a key keeps its revision and its time to live');
     const next = await markOf(this.restored, 'restored');
-    this.expect(next.revision > lost.revision, 'revisions continue above those of the lost cluster');
+    assert.ok(next.revision > lost.revision, 'revisions continue above those of the lost cluster');
     const stale = await metadata.transact([{ key: MARK, ifRevision: lost.revision, delete: true }]);
-    this.expect(!stale.applied, 'a condition from the lost cluster fails');
+    assert.ok(!stale.applied, 'a condition from the lost cluster fails');
     for (const { cursor } of [saved, lost]) {
       const outcome = await metadata
         .getChanges({ of: 'keys', prefix: MARK, cursor })
         .catch((error: unknown) => error);
-      this.expect(isCursorRefused(outcome), 'a cursor of the lost cluster is refused');
+      assert.ok(isCursorRefused(outcome), 'a cursor of the lost cluster is refused');
     }
   }
 
@@ -201,11 +198,11 @@ export class BackupRun {
     const { restored } = this;
     await restored.kill(0, 1);
     const files = restored.connect(SurfStoreClient, PATIENT);
-    this.expect(await files.updateFile('.gone', 1, ['0']), 'three of five accept a write');
+    assert.ok(await files.updateFile('.gone', 1, ['0']), 'three of five accept a write');
     const copy = temporaryFolder();
     await this.must('sync', restored.addresses[2] ?? '', copy, '--tree');
     const [original, synced] = [contentOf(folder), contentOf(copy)];
-    this.expect(isDeepStrictEqual(original, synced), 'the synced folder comes back byte for byte');
+    assert.deepEqual(original, synced, 'the synced folder comes back byte for byte');
     this.figures.syncedFiles = synced.size;
   }
 
@@ -219,7 +216,7 @@ export class BackupRun {
       '--data-dir',
       old.dataDir(0),
     );
-    this.expect(status === 2 && stderr.includes('belongs to a cluster of'), 'five servers refuse an old one');
+    assert.ok(status === 2 && stderr.includes('belongs to a cluster of'), 'five servers refuse an old one');
     await restored.kill(...restored.running);
     old.wipe(0);
     old.wipe(1);
@@ -235,12 +232,8 @@ export class BackupRun {
     const files = old.connect(SurfStoreClient, PATIENT);
     await files.updateFile('.new', 1, ['0']);
     const [, count] = this.figures.writes ?? [];
-    this.expect(namesOfLoad(await files.getFileInfoMap()).length === count, 'the old server adds nothing');
-    this.expect((await old.version(2, '.new')) === 0, 'the old server gets nothing');
-  }
-
-  private expect(holds: boolean, what: string): void {
-    if (!holds) this.problems.push(`not true: ${what}`);
+    assert.ok(namesOfLoad(await files.getFileInfoMap()).length === count, 'the old server adds nothing');
+    assert.ok((await old.version(2, '.new')) === 0, 'the old server gets nothing');
   }
 
   private start(args: readonly string[]): Program {

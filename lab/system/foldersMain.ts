@@ -2,6 +2,7 @@ import { Command, Option } from 'commander';
 import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { FoldersRun, type FoldersPlan } from './folders/foldersRun.js';
 import { stopEverything } from '../cluster/cluster.js';
+import { messageOf } from '../../src/util/errors.js';
 
 // Two real folders on a real cluster: their clients are killed, or their servers are crashed. See docs/internals/verification.md.
 
@@ -35,12 +36,7 @@ const startedAt = performance.now();
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 say(`seed ${flags.seed}`);
 const run = await FoldersRun.start({ ...flags, faults: flags.chaos, say });
-let violation: string | null = null;
-try {
-  await run.run();
-} catch (error) {
-  violation = error instanceof Error ? error.message : String(error);
-}
+const violation = await run.run().then(() => null, messageOf);
 const seconds = Math.round((performance.now() - startedAt) / 1_000);
 say(JSON.stringify({ ...flags, seconds, ...run.figures, violation }));
 say(

@@ -68,16 +68,13 @@ function compileC(): string[] | undefined {
   return [program];
 }
 
-/** The outcome of one client. It must be served, and fail both with a wrong token and with another authority. */
-export type LanguageResult =
-  | { readonly name: string; readonly skipped: string }
-  | { readonly name: string; readonly problems: readonly string[] };
-
-/** Runs each client against a server with `--tokens` and `--tls-only`, halfway through a change of its authority. */
+/**
+ * Runs each client against a server with `--tokens` and `--tls-only`, halfway through a change of its authority. Each
+ * must be served, and fail both with a wrong token and with another authority.
+ */
 export async function runLanguages(
   main: string | undefined,
-  report: (result: LanguageResult) => void,
-): Promise<void> {
+): Promise<Record<'ran' | 'skipped' | 'problems', string[]>> {
   const cluster = await Cluster.prepare(1, [], { main, startMs: LONG_TIMEOUT_MS });
   const [secrets, unrelated, token] = [new ClusterSecrets(cluster), new ClusterSecrets(cluster), newToken()];
   await unrelated.certs();
@@ -94,21 +91,28 @@ export async function runLanguages(
     },
     { what: 'another authority', env: { SURFSTORE_CA: unrelated.ca }, expected: /^[1-9].*certificat/is },
   ];
+  const ran: string[] = [];
+  const skipped: string[] = [];
+  const problems: string[] = [];
   for (const { name, packages, prepare } of languages) {
     const command = prepare();
     if (command === undefined) {
-      report({ name, skipped: `apt-get install ${packages}` });
+      skipped.push(name);
+      console.log(`${name.padEnd(8)}skipped: apt-get install ${packages}`);
       continue;
     }
-    const problems: string[] = [];
+    const known = problems.length;
     for (const { what, env, expected } of cases) {
       const client = new Program([...command, `localhost:${cluster.port(0)}`, `${name}.txt`], {
         env: { SURFSTORE_TOKEN: token, SURFSTORE_CA: secrets.ca, ...env },
       });
       const status = await within(client.closed, 2 * LONG_TIMEOUT_MS, `the end of the client in ${name}`);
       const outcome = `${status} ${client.stdout}${status === 0 ? '' : client.stderr}`;
-      if (!expected.test(outcome)) problems.push(`with ${what}: exit code and output are ${outcome}`);
+      if (!expected.test(outcome)) problems.push(`${name} with ${what}: exit code and output are ${outcome}`);
     }
-    report({ name, problems });
+    ran.push(name);
+    if (problems.length === known)
+      console.log(`${name.padEnd(8)}served; fails with a wrong token, and with another authority`);
   }
+  return { ran, skipped, problems };
 }

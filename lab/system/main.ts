@@ -21,17 +21,8 @@ const program = new Command('field')
 
 command('languages', 'clients in six languages, each with a token and a private CA').action(
   async ({ main }: Flags) => {
-    const problems: string[] = [];
-    const [ran, skipped]: [string[], string[]] = [[], []];
-    await runLanguages(main, (result) => {
-      ('skipped' in result ? skipped : ran).push(result.name);
-      if ('skipped' in result) console.log(`${result.name.padEnd(8)}skipped: ${result.skipped}`);
-      else if (result.problems.length > 0)
-        problems.push(...result.problems.map((one) => `${result.name} ${one}`));
-      else
-        console.log(`${result.name.padEnd(8)}served; fails with a wrong token, and with another authority`);
-    });
-    finish(problems, { ran, skipped });
+    const { problems, ...names } = await runLanguages(main);
+    finish(problems, names);
   },
 );
 

@@ -25,7 +25,7 @@ import { NodeFileSystem } from '../../src/sync/folder/nodeFileSystem.js';
 import { syncFolder } from '../../src/sync/syncFolder.js';
 import { forEachOf } from '../../src/util/concurrency.js';
 import { messageOf } from '../../src/util/errors.js';
-import { atEnd, Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../cluster/cluster.js';
 import { HostFaults } from '../cluster/hostFaults.js';
 import { until } from '../cluster/waiting.js';
 import { Prng } from '../kit/prng.js';
@@ -51,8 +51,7 @@ export async function revertTrees(
     const host = new HostFaults();
     const cluster = await Cluster.start(1, { env: host.env, startMs: LONG_TIMEOUT_MS });
     const config = readClusterFile(cluster.configFile);
-    const connection = new Connection({ servers: config.servers, deadlineMs: LONG_TIMEOUT_MS });
-    atEnd(() => connection.close());
+    const connection = cluster.connect(Connection, { deadlineMs: LONG_TIMEOUT_MS });
     const client = new MetadataClient(connection);
     const session = { cluster: config, connection, client: new SurfStoreClient(connection) };
     const contents = new FileContents(session, LONG_TIMEOUT_MS);

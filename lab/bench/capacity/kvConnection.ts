@@ -1,8 +1,7 @@
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from 'node:http2';
 import { atEnd } from '../../cluster/cluster.js';
 import { declarationOf } from '../../etcd/messages.js';
-
-const PREFIX_BYTES = 5;
+import { GRPC_HEADERS, PREFIX_BYTES } from '../../etcd/rawClient.js';
 
 /** The members of etcd's responses that the benchmark reads. Numbers of 64 bits are strings. */
 export interface Answer {
@@ -27,13 +26,7 @@ export class KvConnection {
     const frame = Buffer.concat([Buffer.alloc(PREFIX_BYTES), request.encode(message).finish()]);
     frame.writeUInt32BE(frame.length - PREFIX_BYTES, 1);
     return new Promise((resolve, reject) => {
-      const headers = {
-        ':method': 'POST',
-        ':path': grpcPath,
-        'content-type': 'application/grpc',
-        te: 'trailers',
-      };
-      const stream = this.connected().request(headers);
+      const stream = this.connected().request({ ...GRPC_HEADERS, ':path': grpcPath });
       const chunks: Buffer[] = [];
       let status: IncomingHttpHeaders = {};
       const onStatus = (fields: IncomingHttpHeaders): void => void (status = fields);

@@ -1,12 +1,9 @@
 import type { RecordedValue } from './history.js';
+import { isObject } from '../../../src/util/objects.js';
 
 /** The value as JSON with the members of every object in order of name: equal values give equal texts. */
 export function canonicalJson(value: RecordedValue): string {
   return JSON.stringify(value, (_name, part: RecordedValue) => (isObject(part) ? sorted(part) : part));
-}
-
-function isObject(value: RecordedValue): value is Readonly<Record<string, RecordedValue>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function sorted(value: Readonly<Record<string, RecordedValue>>): RecordedValue {

@@ -38,13 +38,9 @@ export const largeValues = timedFault({
 /** Writes lists that each take this many bytes as JSON. */
 function putLists(bytes: number, count: number): Write {
   return async ({ bed }) => {
-    const client = new KeyValueClient({ ...bed.access.clientOptions(), ...PATIENT });
+    const client = bed.cluster.connect(KeyValueClient, { ...bed.access.clientOptions(), ...PATIENT });
     const list = Array<string>(bytes / 1_000).fill('x'.repeat(997));
-    try {
-      for (let key = 0; key < count; key += 1) await client.put(`large/${key}`, list);
-    } finally {
-      client.close();
-    }
+    for (let key = 0; key < count; key += 1) await client.put(`large/${key}`, list);
   };
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadataClient } from '../../../src/client/index.js';
 import type { TransactionOutcome } from '../../../src/protocol/records.js';
-import { LoadRunner, OPERATION_MS } from '../../cluster/loadRunner.js';
+import { LoadRunner } from '../../cluster/loadRunner.js';
 import type { Prng } from '../../kit/prng.js';
 import { Operator } from '../operator.js';
 import type { Testbed } from '../testbed.js';
@@ -65,12 +65,8 @@ export class Ballast implements Load {
     const taken = (): Promise<number> => operator.metric(id, 'raft_snapshots_taken_total');
     const before = await taken();
     this.isPaced = false;
-    await this.runner.until(
-      `server ${id} takes a snapshot`,
-      async () => (await taken()) > before,
-      OPERATION_MS,
-    );
-    await this.runner.progress(LONG_LOG_SHARE * this.size, OPERATION_MS);
+    await this.runner.until(`server ${id} takes a snapshot`, async () => (await taken()) > before);
+    await this.runner.progress(LONG_LOG_SHARE * this.size);
     this.isPaced = true;
   }
 

@@ -6,7 +6,6 @@ import type { Plan } from '../plan.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from '../workloads/libraryClients.js';
 import type { Load } from '../workloads/workload.js';
-import { OPERATION_MS } from '../../cluster/loadRunner.js';
 import { Ballast } from './ballast.js';
 import { dataKinds, listedBlocks } from './dataKinds.js';
 import { startBackups, startHealthChecks } from './routines.js';
@@ -53,14 +52,14 @@ export async function fillStore(
   started.set('ballast', ballast);
   if (!without.includes('health')) started.set('health', startHealthChecks(bed, prng.fork(1)));
   if (!without.includes('backup')) started.set('backup', startBackups(bed, prng.fork(2)));
-  await ballast.runner.until('the store refuses a write', () => ballast.counts.refused > 0, OPERATION_MS);
+  await ballast.runner.until('the store refuses a write', () => ballast.counts.refused > 0);
   const stateBytes = await operator.metric(0, 'server_state_bytes');
   say(`a write is refused at a state of ${Math.round(stateBytes / 2 ** 20)} MiB; overwriting`);
 
   if (history > 0) {
     const hasDropped = async (): Promise<boolean> =>
       (await client.getHistory())[kind.of].oldest > revision + 1;
-    await ballast.runner.until('the history drops its oldest versions', hasDropped, OPERATION_MS);
+    await ballast.runner.until('the history drops its oldest versions', hasDropped);
     say('the history has dropped its oldest versions');
   }
   ballast.isPaced = true;

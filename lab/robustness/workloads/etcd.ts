@@ -70,7 +70,7 @@ class GoClients implements Load {
 
   async verify(): Promise<Counts> {
     const { runner, steady, bed } = this;
-    await runner.progress(20, OPERATION_MS);
+    await runner.progress(20);
     await runner.end();
     steady.signal('SIGINT');
     await this.untilLogged('the writers have stopped');

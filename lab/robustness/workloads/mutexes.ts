@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { ClientError, connect } from '../../../src/client/index.js';
 import { temporaryFile } from '../../cluster/cluster.js';
-import { LoadRunner, OPERATION_MS } from '../../cluster/loadRunner.js';
+import { LoadRunner } from '../../cluster/loadRunner.js';
 import { Program } from '../../cluster/program.js';
 import { install } from '../../etcd/installation.js';
 import type { Prng } from '../../kit/prng.js';
@@ -61,11 +61,7 @@ class Contenders implements Load {
 
   async verify(): Promise<Counts> {
     const { runner, counts } = this;
-    await runner.until(
-      'each kind has held its lock',
-      () => CONTENDERS.every(([kind]) => counts[kind] > 0),
-      OPERATION_MS,
-    );
+    await runner.until('each kind has held its lock', () => CONTENDERS.every(([kind]) => counts[kind] > 0));
     await runner.end();
     if (this.bed.plan.faults.length === 0)
       assert.equal(counts.overlapped + counts.failed, 0, JSON.stringify(counts));

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, isConflict, MetadataClient } from '../../../src/client/index.js';
 import type { NamedRecord, Step } from '../../../src/protocol/records.js';
-import { LoadRunner, type Operation, OPERATION_MS } from '../../cluster/loadRunner.js';
+import { LoadRunner, type Operation } from '../../cluster/loadRunner.js';
 import {
   checkRevisions,
   type RevisionCall,
@@ -60,7 +60,7 @@ class Revisions implements Load {
   async verify(): Promise<Counts> {
     const { counts, runner } = this;
     const { copies } = counts;
-    await runner.until('a watcher completes another copy', () => counts.copies > copies, OPERATION_MS);
+    await runner.until('a watcher completes another copy', () => counts.copies > copies);
     await runner.end();
     const client = clientOf(this.bed, MetadataClient)();
     if (this.heldLockRevision !== undefined) {

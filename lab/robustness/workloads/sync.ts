@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryFile, temporaryFolder } from '../../cluster/cluster.js';
-import { LoadRunner, OPERATION_MS } from '../../cluster/loadRunner.js';
+import { LoadRunner } from '../../cluster/loadRunner.js';
 import type { Program } from '../../cluster/program.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
@@ -75,7 +75,7 @@ class Folders implements Load {
         assert.ok(watch.stderr === '', `sync wrote: ${watch.stderr}`);
       return changed.every((name) => this.isCurrent(folder, name));
     };
-    await this.runner.until('both folders have all changes', () => machines.every(hasArrived), OPERATION_MS);
+    await this.runner.until('both folders have all changes', () => machines.every(hasArrived));
     this.counts.rounds += 1;
   }
 

@@ -35,18 +35,14 @@ interface State {
  */
 export const undo: Workload = {
   async start(bed, prng) {
-    const operator = new MetadataClient(bed.access.clientOptions('peer'));
-    try {
-      const { keys } = await operator.getHistory();
-      await operator.keepHistory({
-        files_bytes: HISTORY_BYTES,
-        files_for_ms: RETENTION_MS,
-        keys_bytes: keys.bytes_max === 0 && !bed.plan.workloads.includes('etcd') ? HISTORY_BYTES : undefined,
-        keys_for_ms: hasOlderRelease(bed) ? undefined : RETENTION_MS,
-      });
-    } finally {
-      operator.close();
-    }
+    const operator = bed.cluster.connect(MetadataClient, bed.access.clientOptions('peer'));
+    const { keys } = await operator.getHistory();
+    await operator.keepHistory({
+      files_bytes: HISTORY_BYTES,
+      files_for_ms: RETENTION_MS,
+      keys_bytes: keys.bytes_max === 0 && !bed.plan.workloads.includes('etcd') ? HISTORY_BYTES : undefined,
+      keys_for_ms: hasOlderRelease(bed) ? undefined : RETENTION_MS,
+    });
     const counts = { writes: 0, reads: 0, readsAtTimes: 0, reverts: 0, compacted: 0 };
     const acknowledged = (): number => counts.writes;
     const runner = new LoadRunner({ clients: 2, prng, pauseMsMax: 400 * slowdown(bed), acknowledged });

@@ -1,4 +1,4 @@
-import { type LoadRunner, type LongestTimes, OPERATION_MS } from '../../cluster/loadRunner.js';
+import type { LoadRunner, LongestTimes } from '../../cluster/loadRunner.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 
@@ -36,7 +36,7 @@ export class Loads {
 
   /** Waits until every workload has had further writes acknowledged. */
   progress(writes = 1): Promise<void> {
-    return this.each(({ runner }) => runner.progress(writes, OPERATION_MS));
+    return this.each(({ runner }) => runner.progress(writes));
   }
 
   /** Waits until no operation that is now in flight remains, and so none with earlier credentials or members. */

@@ -2,13 +2,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Prng } from '../../kit/prng.js';
 import { Cluster, temporaryFolder } from '../../cluster/cluster.js';
-import { Program, surfstoreCommand } from '../../cluster/program.js';
+import { surfstore, type Program } from '../../cluster/program.js';
 import { within } from '../../cluster/waiting.js';
 import { FolderClient, type SyncEnd } from './client.js';
 import { KillMoments, whyNoSteps } from './killMoment.js';
 import { GuaranteeViolation, Ledger } from './ledger.js';
 import { MemoryCurve } from './memory.js';
 import { LARGE, User } from './user.js';
+import type { RunRecord } from '../../kit/runRecord.js';
 
 export interface FoldersPlan {
   readonly seed: number;
@@ -28,22 +29,6 @@ export interface FoldersPlan {
   readonly say: (text: string) => void;
 }
 
-export interface FoldersFigures {
-  rounds: number;
-  syncs: number;
-  kills: number;
-  operations: number;
-  conflicts: number;
-  leftAlone: number;
-  contents: number;
-  longestSyncSeconds: number;
-  /** Clients were killed before calls of these names, or at a time. */
-  readonly killedAt: Record<string, number>;
-  /** Faults of the servers, and the elections that followed. */
-  faults: number;
-  elections: number;
-}
-
 const SERVERS = 3;
 /** Two clients that take turns are in step after two syncs each; two at the same time may need one more. */
 const SYNCS_MAX = 8;
@@ -51,16 +36,9 @@ const CHAOS_SECONDS = 36_000;
 /** A check on the monkey's own calls. It reads the whole map in the end, and a large one takes it seconds to understand. */
 const OWN_CALLS = 'blocked calls finish';
 
-/** The parts of the result of the chaos monkey that are of interest here. */
-interface ChaosResult {
-  readonly faults: readonly unknown[];
-  readonly elections: readonly unknown[];
-  readonly checks: readonly { readonly name: string; readonly verdict: string; readonly summary: string }[];
-}
-
 /** Two users' folders on one cluster with data directories, and the faults that are injected into their clients. */
 export class FoldersRun {
-  readonly figures: FoldersFigures = {
+  readonly figures = {
     rounds: 0,
     syncs: 0,
     kills: 0,
@@ -69,7 +47,9 @@ export class FoldersRun {
     leftAlone: 0,
     contents: 0,
     longestSyncSeconds: 0,
-    killedAt: {},
+    /** Clients were killed before calls of these names, or at a time. */
+    killedAt: {} as Record<string, number>,
+    /** Faults of the servers, and the elections that followed. */
     faults: 0,
     elections: 0,
   };
@@ -206,8 +186,7 @@ export class FoldersRun {
     const flags = ['--faults', faults, '--seed', String(this.plan.seed), '--out', out];
     // The clients of the monkey would write files of their own, which do not belong to the folders.
     const quiet = ['--clients', '0', '--kv-clients', '0', '--duration', String(CHAOS_SECONDS)];
-    const command = [...surfstoreCommand, 'chaos', this.cluster.configFile, ...flags, ...quiet];
-    return { program: new Program(command), out };
+    return { program: surfstore(['chaos', this.cluster.configFile, ...flags, ...quiet]), out };
   }
 
   private async endChaos({ program, out }: ReturnType<FoldersRun['startChaos']>): Promise<void> {
@@ -215,7 +194,7 @@ export class FoldersRun {
       throw new Error(`the chaos monkey ended by itself: ${program.stderr.slice(-1_000)}`);
     program.signal('SIGTERM');
     await within(program.closed, 60_000, 'the end of the chaos monkey');
-    const result = JSON.parse(readFileSync(join(out, 'result.json'), 'utf8')) as ChaosResult;
+    const result = JSON.parse(readFileSync(join(out, 'result.json'), 'utf8')) as RunRecord;
     this.figures.faults = result.faults.length;
     this.figures.elections = result.elections.length;
     for (const { name, verdict, summary } of result.checks) {

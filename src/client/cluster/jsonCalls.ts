@@ -22,7 +22,8 @@ import {
 import { warnOnce } from './ignoredArguments.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { type ConnectionPool, extendLimits, type Page } from './pool.js';
-import { jsonOf, type KeyPageQuery } from './values.js';
+import { jsonOf, type KeyPageQuery, unexpected } from './values.js';
+import { isObject } from '../../util/objects.js';
 
 /** The longest that a server lets a message wait. */
 const SERVER_TIMEOUT_MS_MAX = 600_000;
@@ -296,14 +297,6 @@ function parsed(text: string): unknown {
   }
 }
 
-function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
 function isOutcome(value: unknown): value is FailureOutcome {
   return value === 'notDone' || value === 'unknown';
-}
-
-function unexpected(what: string): TypeError {
-  return new TypeError(`the server's answer is not ${what}; is it a server of this service?`);
 }

@@ -6,6 +6,7 @@ import { warnOfArguments, warnOfOptions } from './ignoredArguments.js';
 import type { ServerInfo } from './leaderFinder.js';
 import type { BackoffOptions } from './operation.js';
 import { described, isPlainObject } from './values.js';
+import { isObject } from '../../util/objects.js';
 
 /** The options of all clients, apart from the servers. */
 export interface ClientSettings extends CredentialOptions {
@@ -167,7 +168,3 @@ function requireServers(servers: readonly unknown[]): readonly ServerInfo[] {
 }
 
 type Fields = Readonly<Record<string, unknown>>;
-
-function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}

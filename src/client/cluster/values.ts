@@ -242,8 +242,7 @@ export function asBytes(value: ParsedValue): Uint8Array {
 
 /** @throws TypeError */
 export function asTexts(value: ParsedValue): string[] {
-  if (!Array.isArray(value)) throw unexpected('an array');
-  return value.map(asText);
+  return asArray(value).map(asText);
 }
 
 /** @throws TypeError */
@@ -406,6 +405,6 @@ function text(struct: Map<string, ParsedValue>, name: string): string {
   return value;
 }
 
-function unexpected(what: string): TypeError {
+export function unexpected(what: string): TypeError {
   return new TypeError(`the server's answer is not ${what}; is it a server of this service?`);
 }

@@ -26,6 +26,7 @@ import { notJson } from '../../../protocol/valueInput.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
 import { SharedJson } from '../http/sharedJson.js';
 import type { Route } from '../apis.js';
+import { isObject } from '../../../util/objects.js';
 
 /** The reply to a message (course assignment 001). In a `fail`, `error` and `outcome` are machine-readable. */
 type JsonReply =
@@ -289,10 +290,6 @@ function* parsed(text: string): Sliced<Fields> {
   }
   if (!isObject(value)) throw new NoMessageError(`a message must be an object; ${EXAMPLE}`);
   return value;
-}
-
-function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function noSuchKey(key: string): JsonReply {
