@@ -18,7 +18,9 @@ export const handshakes: Fault = {
   isTimed: true,
   planNeeds: { workloads: ['writes'], secure: true },
   prepare: ({ plan }) =>
-    plan.secure && plan.during.length === 0 ? undefined : 'it needs --secure, and no --during',
+    plan.secure && plan.during.length === 0 && !plan.full
+      ? undefined
+      : 'it needs --secure, and excludes --full and --during',
   async inject({ bed: { cluster, plan }, operator, loads, measurements, turn }) {
     const leader = await operator.leader();
     const readTerm = async (): Promise<number> =>
