@@ -184,6 +184,8 @@ export class Elections {
     state.trace({ kind: 'leaderLost', term: state.term, leader });
     state.leaderContactTicks = Number.POSITIVE_INFINITY;
     const turn = votersOf(state.configuration).filter((server) => isBetween(leader, server, id)).length;
+    // The slots also apply to followers whose timeout has passed while they allowed for a pause.
+    if (!state.electionTimer.isShortened) state.electionTimer.timeout += state.peerPauseTicks;
     state.electionTimer.shorten(turn * config.turnTicks);
   }
 

@@ -58,6 +58,18 @@ describe('servers whose peers may pause for two seconds', () => {
     expect(cluster.leader).to.equal(1);
   });
 
+  it('campaign one after another when a leader dies during its pause', async () => {
+    const cluster = await ledByServer0();
+    cluster.isolate(0);
+    await cluster.advance(1500);
+    const candidates = new Set<number>();
+    cluster.onSent = ({ type, from }) => void (type === 'preVote' && candidates.add(from));
+    cluster.cut(1, 2);
+    for (const id of [1, 2]) cluster.server(id).node.leaderLost(0);
+    await cluster.advance(60);
+    expect([...candidates]).to.deep.equal([1]);
+  });
+
   it('elect their first leader within the ordinary timeout', async () => {
     const cluster = new ManualCluster(3, { raft: { peerPauseTicks: () => 200 } });
     await cluster.advance(1200);

@@ -5,6 +5,8 @@ const MIB = 1024 * 1024;
 const HARMLESS_MIB = 512;
 /** On a busy machine, a collection was seen to stop a server for a third of this time. */
 const MS_PER_MIB = 1;
+/** Leaves time for the election within the 5 s that are guaranteed. */
+const PAUSE_MS_MAX = 2_500;
 
 /**
  * The time that is added to the default election timeouts for a peer that may be collecting garbage. Timeouts that the
@@ -18,5 +20,5 @@ export function collectionPauseMs(
 ): number {
   if (electionMinMs !== defaultOptions.electionMinMs || electionMaxMs !== defaultOptions.electionMaxMs)
     return 0;
-  return Math.max(0, dataBytes / MIB - HARMLESS_MIB) * MS_PER_MIB;
+  return Math.min(PAUSE_MS_MAX, Math.max(0, dataBytes / MIB - HARMLESS_MIB) * MS_PER_MIB);
 }

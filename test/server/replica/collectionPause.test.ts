@@ -5,9 +5,9 @@ import { collectionPauseMs } from '../../../src/server/replica/collectionPause.j
 const MIB = 1024 * 1024;
 
 describe('the time that election timeouts allow for garbage collection', () => {
-  it('is a millisecond for each MiB of data beyond 512', () => {
-    const pauses = [0, 512, 1024, 3072].map((mib) => collectionPauseMs(defaultOptions, mib * MIB));
-    expect(pauses).to.deep.equal([0, 0, 512, 2560]);
+  it('is a millisecond for each MiB of data beyond 512, up to 2.5 s', () => {
+    const pauses = [0, 512, 1024, 2048, 8192].map((mib) => collectionPauseMs(defaultOptions, mib * MIB));
+    expect(pauses).to.deep.equal([0, 0, 512, 1536, 2500]);
   });
 
   it('is not added to timeouts that the operator has changed', () => {
