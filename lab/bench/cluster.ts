@@ -64,6 +64,12 @@ export class BenchCluster extends Cluster implements System {
     return JSON.parse(readFileSync(file, 'utf8')) as LoopDelay;
   }
 
+  /** Unlike `stop`, it waits for as long as the servers need. */
+  async stopAll(): Promise<void> {
+    for (const server of this.programs) server.signal('SIGTERM');
+    await Promise.all(this.programs.map(({ closed }) => closed));
+  }
+
   private async startSecurely(permission: string): Promise<void> {
     const secrets = new ClusterSecrets(this);
     await secrets.certs();

@@ -1,5 +1,5 @@
 import { SurfStoreClient } from '../../src/client/index.js';
-import { hashOf } from '../../src/sync/folder/fileSystem.js';
+import { keyOf } from '../../src/protocol/blocks.js';
 import { forEachOf } from '../../src/util/concurrency.js';
 import { BenchCluster } from './cluster.js';
 import { writtenBytes } from '../cluster/usage.js';
@@ -37,7 +37,7 @@ async function measureOnce(cluster: BenchCluster, files: number): Promise<number
   const { leader, followers } = await cluster.roles();
   const client = cluster.connect(SurfStoreClient);
   await forEachOf(Array(files).keys(), CLIENTS, async (file) => {
-    const hashes = Array.from({ length: HASHES }, (_none, at) => hashOf(Buffer.from(`${file} ${at}`)));
+    const hashes = Array.from({ length: HASHES }, (_none, at) => keyOf(Buffer.from(`${file} ${at}`)));
     await client.updateFile(`file-${file}`, 1, hashes);
   });
   const residentMib = median(cluster.ids.map((id) => cluster.memoryMib(id)));

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
 import { MetadataClient, SurfStoreClient, type FileStep } from '../../src/client/index.js';
 import { STEPS_MAX } from '../../src/protocol/records.js';
-import { hashOf } from '../../src/sync/folder/fileSystem.js';
+import { keyOf } from '../../src/protocol/blocks.js';
 import { wholeNumber } from '../kit/flagValues.js';
 import { BenchCluster } from './cluster.js';
 import { atEnd, temporaryFolder } from '../cluster/cluster.js';
@@ -36,7 +36,7 @@ await runAndCleanUp(async () => {
   const small = await startStore();
   await fill(small, files, STEPS_MAX, (at) => ({
     // Names of 27 characters, in no particular order.
-    file: `file-${hashOf(Buffer.from(String(at))).slice(0, 18)}.dat`,
+    file: `file-${keyOf(Buffer.from(String(at))).slice(0, 18)}.dat`,
     hashlist: [small.hashOf(at)],
   }));
   await restart(small);
@@ -66,7 +66,7 @@ async function startStore(): Promise<BenchStore> {
   const blocks = Array.from({ length: BLOCKS }, () => randomBytes(BLOCK_BYTES));
   const uploader = cluster.connect(SurfStoreClient);
   await Promise.all(blocks.map((block) => uploader.putBlock(0, block)));
-  const hashes = blocks.map(hashOf);
+  const hashes = blocks.map(keyOf);
   const client = cluster.connect(MetadataClient, { deadlineMs: 600_000, attemptMs: 600_000 });
   return { cluster, client, hashOf: (number) => hashes[number % BLOCKS] ?? '' };
 }
@@ -128,7 +128,7 @@ async function watchOneChange(store: BenchStore): Promise<void> {
   const watcher = startSync(proxy.port, folder, '--watch');
   const idleWith = async (path: string): Promise<{ bytes: number; micros: number }> => {
     for (;;) {
-      if (!watcher.isRunning) throw new Error('sync --watch has ended');
+      if (!watcher.isRunning) throw new Error(`sync --watch has ended: ${watcher.stderr}`);
       const [was, isThere] = [{ bytes, micros: cpuMicros(watcher.pid) }, existsSync(join(folder, path))];
       await sleep(IDLE_MS);
       if (isThere && bytes === was.bytes && cpuMicros(watcher.pid) - was.micros < IDLE_CPU_MICROS) return was;

@@ -78,7 +78,8 @@ export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProce
   const syncs = new DiskSyncs();
   const results = await new Rounds(settings, load, subjects).run(() => syncs.measure());
   // A server writes its profile only if it is stopped gracefully.
-  for (const { system } of subjects) if (system instanceof BenchCluster) await system.stop(...system.running);
+  if (settings.cpuProfile !== undefined)
+    for (const { system } of subjects) if (system instanceof BenchCluster) await system.stopAll();
   const owns = measured.map((one) => one.own);
   return [
     `${servers} servers${limited ? ' with a limited token and TLS' : secure === true ? ' with tokens and TLS' : ''}, ${FILES}+ files; ${legend(settings)}`,

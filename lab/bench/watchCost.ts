@@ -128,8 +128,8 @@ class Pair {
     await until(
       `${name} arrives`,
       async () => {
-        if (this.clients.some(({ isRunning }) => !isRunning))
-          throw new Error(`a client has ended (${this.tool})`);
+        const ended = this.clients.find(({ isRunning }) => !isRunning);
+        if (ended !== undefined) throw new Error(`a client has ended (${this.tool}): ${ended.stderr}`);
         return (await read(this.folders[1])) === wanted;
       },
       DEADLINE_MS,

@@ -93,11 +93,6 @@ export class Cluster extends LocalCluster<Program> {
     return new Cluster(ports, flags, options, await options.routes?.(ports));
   }
 
-  /** A cluster with no server started yet, each of which is to have a data directory of its own. */
-  static prepareDurable(size: number, flags: readonly string[] = []): Promise<Cluster> {
-    return Cluster.prepare(size, flags, { durable: true });
-  }
-
   /** Starts the servers. If all of them are started with data directories, also waits for the bootstrap. */
   static async start(size: number, { flags, up, ...options }: ClusterOptions = {}): Promise<Cluster> {
     const cluster = await Cluster.prepare(size, flags, options);
@@ -353,6 +348,13 @@ export function atEnd(cleanup: () => void): void {
  * `after`.
  */
 export async function stopEverything(): Promise<void> {
-  await killPrograms();
-  for (const cleanup of cleanups.splice(0).reverse()) cleanup();
+  const failures: unknown[] = [];
+  await killPrograms().catch((error: unknown) => failures.push(error));
+  for (const cleanup of cleanups.splice(0).reverse())
+    try {
+      cleanup();
+    } catch (error) {
+      failures.push(error);
+    }
+  if (failures.length > 0) throw failures[0];
 }

@@ -1,4 +1,5 @@
 import { stopEverything } from './cluster.js';
+import { killPrograms } from './program.js';
 
 /** Exit code of a program that was interrupted, as shells report it for SIGINT. */
 const INTERRUPTED = 130;
@@ -15,7 +16,8 @@ export async function runAndCleanUp(program: () => Promise<void>): Promise<void>
     const outcome = await Promise.race([program(), interrupted]);
     if (outcome === 'interrupted') process.exitCode = INTERRUPTED;
   } finally {
-    await stopEverything();
+    // An interrupted program may start more processes while the first ones are killed.
+    await killPrograms().finally(stopEverything).catch(console.error);
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.off(signal, interrupt);
   }
   // An interrupted program may wait for servers that are gone.

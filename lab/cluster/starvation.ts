@@ -20,11 +20,10 @@ interface Sample {
 export class Starvation {
   private readonly samples: Sample[] = [];
   private dueAt = performance.now() + STEP_MS;
-  private readonly timer: NodeJS.Timeout;
 
   constructor(private readonly cluster: Cluster) {
-    this.timer = setInterval(() => this.sample(), STEP_MS);
-    atEnd(() => clearInterval(this.timer));
+    const timer = setInterval(() => this.sample(), STEP_MS);
+    atEnd(() => clearInterval(timer));
   }
 
   /** In the last milliseconds before a moment of the wall clock, as text. */

@@ -15,6 +15,18 @@ export interface Mutation {
   readonly suite?: string;
 }
 
+/** A mutation that makes one replacement. */
+export function mutation(
+  id: string,
+  title: string,
+  file: string,
+  find: string,
+  replace: string,
+  source = 'ours',
+): Mutation {
+  return { id, title, source, edits: [{ file, find, replace }] };
+}
+
 /** Thrown when a mutation no longer matches the source. It must be updated, or the run would prove nothing. */
 export class OutdatedMutation extends Error {
   override readonly name = 'OutdatedMutation';
@@ -26,16 +38,16 @@ export class OutdatedMutation extends Error {
  * @param read gives the text of a source file by its path from the root
  * @throws OutdatedMutation when an edit does not apply exactly once
  */
-export function mutate(mutation: Mutation, read: (file: string) => string): Map<string, string> {
+export function mutate({ id, edits }: Mutation, read: (file: string) => string): Map<string, string> {
   const changed = new Map<string, string>();
-  for (const { file, find, replace } of mutation.edits) {
+  for (const { file, find, replace } of edits) {
     const text = changed.get(file) ?? read(file);
     const parts = text.includes(find) ? text.split(find) : text.split(patternOf(find));
     const [before, after] = parts;
     if (before === undefined || after === undefined || parts.length !== 2 || find === replace) {
       const times = parts.length - 1;
       throw new OutdatedMutation(
-        `mutation ${mutation.id} no longer applies: in ${file} its text occurs ${times} times, not once:\n${find}`,
+        `mutation ${id} no longer applies: in ${file} its text occurs ${times} times, not once:\n${find}`,
       );
     }
     changed.set(file, before + replace + after);

@@ -12,6 +12,8 @@ import { timed, until, within } from '../cluster/waiting.js';
 
 const COMMAND_MS = 10 * 60_000;
 const MEGABYTE = 1_000_000;
+/** The load makes this much progress before the backup, and after it. */
+const WRITES_PER_CLIENT = 10;
 const LOAD = 'load ';
 const MARK = 'mark';
 const PATIENT = { deadlineMs: LONG_TIMEOUT_MS };
@@ -71,7 +73,7 @@ export class BackupRun {
     const savedMark = await markOf(old, 'saved');
     const load = new Load(old, options.clients);
     const { file, before, sent } = await this.saveUnder(load);
-    await load.progress();
+    await load.runner.progress(WRITES_PER_CLIENT * options.clients);
     await load.runner.end();
     const history = namesOfLoad(await old.connect(SurfStoreClient, PATIENT).getFileInfoMap());
     const lostMark = await markOf(old, 'lost');
@@ -112,8 +114,8 @@ export class BackupRun {
 
   /** The leader is asked first, since it is the server that must not fall silent. */
   private async saveUnder(load: Load): Promise<{ file: string; before: string[]; sent: number }> {
-    const { old } = this;
-    await load.progress();
+    const { old, options } = this;
+    await load.runner.progress(WRITES_PER_CLIENT * options.clients);
     const leader = await old.leader(LONG_TIMEOUT_MS);
     const config = join(temporaryFolder(), 'leader-first.txt');
     const lines = [leader, ...old.others(leader)].map((id, at) => `metadata${at}: ${old.addresses[id]}\n`);
@@ -258,10 +260,7 @@ class Load {
   sent = 0;
   readonly runner: LoadRunner;
 
-  constructor(
-    cluster: Cluster,
-    private readonly clients: number,
-  ) {
+  constructor(cluster: Cluster, clients: number) {
     const acknowledged = (): number => this.acknowledged.length;
     this.runner = new LoadRunner({ clients, acknowledged });
     const client = cluster.connect(SurfStoreClient, PATIENT);
@@ -270,10 +269,6 @@ class Load {
       if (!(await client.updateFile(name, 1, ['0']))) throw new Error(`"${name}" was refused`);
       this.acknowledged.push(name);
     });
-  }
-
-  progress(): Promise<void> {
-    return this.runner.progress(10 * this.clients, LONG_TIMEOUT_MS);
   }
 }
 

@@ -1,4 +1,5 @@
-import { hashOf, isZeros, unlessRefused } from './folder/fileSystem.js';
+import { isZeros, unlessRefused } from './folder/fileSystem.js';
+import { keyOf } from '../protocol/blocks.js';
 import type { Content } from './plan/plan.js';
 import { TRANSFERS_AT_ONCE, type Round } from './round.js';
 
@@ -53,11 +54,11 @@ export class BlockSource {
     const file = await this.round.files.open(path);
     try {
       const head = await file.read(0, likelySize);
-      const blockSize = (hashOf(head) === first ? head : await this.find(first))?.length ?? 0;
+      const blockSize = (keyOf(head) === first ? head : await this.find(first))?.length ?? 0;
       let [blocks, bytes] = [0, 0];
       for (const hash of content) {
         const block = await file.read(bytes, blockSize);
-        if (hashOf(block) !== hash) break;
+        if (keyOf(block) !== hash) break;
         this.remember(hash, block, path, bytes);
         this.spared(block);
         blocks += 1;
@@ -126,7 +127,7 @@ export class BlockSource {
     if (own !== undefined) return this.spared(own);
     const block = await store.getBlock(hash);
     // Wrong bytes count as a missing block.
-    if (block === undefined || block.length > FOREIGN_BLOCK_BYTES_MAX || hashOf(block) !== hash)
+    if (block === undefined || block.length > FOREIGN_BLOCK_BYTES_MAX || keyOf(block) !== hash)
       return undefined;
     emit({ kind: 'bytes', direction: 'down', bytes: block.length });
     return block;
@@ -146,7 +147,7 @@ export class BlockSource {
       // A file that is still being written does not include its trailing zeros yet.
       const block = new Uint8Array(place.length);
       block.set(await file.read(place.offset, place.length));
-      return hashOf(block) === hash ? block : undefined;
+      return keyOf(block) === hash ? block : undefined;
     } finally {
       await file.close();
     }

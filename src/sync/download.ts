@@ -9,10 +9,10 @@ import {
   systemCodeOf,
   parentOf,
   hashesOf,
-  hashOf,
   PIECE_BYTES,
   unlessRefused,
 } from './folder/fileSystem.js';
+import { keyOf } from '../protocol/blocks.js';
 import { FOLDER_HERE, caseVariantReason } from './plan/names.js';
 import { isSame, type Content, type SyncOperation } from './plan/plan.js';
 import type { OperationEnd, Round } from './round.js';
@@ -258,7 +258,7 @@ export class Downloads {
     try {
       for (let offset = 0; offset < first.size; offset += PIECE_BYTES) {
         const pieces = [await one.read(offset, PIECE_BYTES), await other.read(offset, PIECE_BYTES)];
-        if (new Set(pieces.map(hashOf)).size !== 1) return false;
+        if (new Set(pieces.map(keyOf)).size !== 1) return false;
       }
       return true;
     } finally {
@@ -271,6 +271,6 @@ export class Downloads {
 /** The number of blocks that take up disk space: all but those that consist of zeros. */
 function countOfData(content: Content, blockSize: number): number {
   if (content.length === 1) return 1;
-  const zeros = hashOf(new Uint8Array(blockSize));
+  const zeros = keyOf(new Uint8Array(blockSize));
   return content.filter((hash) => hash !== zeros).length;
 }

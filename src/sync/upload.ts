@@ -1,7 +1,8 @@
 import { HASHES_PER_QUESTION, storedAmong } from '../client/api/contents.js';
 import type { StoredBlocks } from '../client/cluster/httpBlocks.js';
 import { hashListOf } from '../protocol/hashLists.js';
-import { isSameStat, hashOf } from './folder/fileSystem.js';
+import { isSameStat } from './folder/fileSystem.js';
+import { keyOf } from '../protocol/blocks.js';
 import { forEachOf } from '../util/concurrency.js';
 import type { SyncOperation } from './plan/plan.js';
 import { TRANSFERS_AT_ONCE, type OperationEnd, type Round } from './round.js';
@@ -77,7 +78,7 @@ export class Uploads {
         if (changed.length > 0) return;
         // Read no more than the file holds: a full-size buffer for each of many small files would waste memory.
         const block = await file.read(index * blockSize, Math.min(blockSize, stat.size - index * blockSize));
-        if (hashOf(block) === hash) {
+        if (keyOf(block) === hash) {
           await this.send(hash, block);
           sentBytes += block.length;
         } else changed.push(index);

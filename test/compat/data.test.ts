@@ -38,7 +38,7 @@ for (const commit of releasesWithData())
     let cluster: Cluster;
 
     beforeEach(async () => {
-      cluster = await Cluster.prepareDurable(3, flags);
+      cluster = await Cluster.prepare(3, flags, { durable: true });
       unpackData(commit, join(cluster.dataDir(0), '..'));
     });
     afterEach(stopEverything);
@@ -95,7 +95,7 @@ describe('the data directories of 26f7e91, whose servers are killed while they b
   after(stopEverything);
 
   it('open with all that a client read', async () => {
-    const cluster = await Cluster.prepareDurable(3, flags);
+    const cluster = await Cluster.prepare(3, flags, { durable: true });
     unpackData('26f7e91', join(cluster.dataDir(0), '..'));
     for (const [id, steps] of killedAt.entries())
       for (const step of steps) {

@@ -26,7 +26,7 @@ for (const release of releasesWithData('backup.tar.gz'))
       unpackData(release, saved, 'backup.tar.gz');
       unpackData(release, synced, 'folder.tar.gz');
       const backup = join(saved, readdirSync(saved).find((name) => name.endsWith('.jsonl')) ?? '');
-      const cluster = await Cluster.prepareDurable(1, quickElections);
+      const cluster = await Cluster.prepare(1, quickElections, { durable: true });
       // With a given revision, the restore does not depend on how this machine's clock compares to the backup's.
       const target = [
         cluster.configFile,

@@ -105,7 +105,7 @@ describe('release 0.4 with a cluster at level 3 that keeps history', function ()
       [older, 2],
       [undefined, 3],
     ] as const) {
-      const restored = await Cluster.prepareDurable(1, slowElections);
+      const restored = await Cluster.prepare(1, slowElections, { durable: true });
       const target = [restored.configFile, '0', '--data-dir', restored.dataDir(0)];
       expect(await run(main, 'backup', 'restore', file, ...target))
         .to.match(/^0 /)

@@ -123,7 +123,7 @@ describe('a block store that is full', function () {
 
   it('degrades the cluster when the inodes run out, and leaves some for the log', async function () {
     if (whyNoMounts() !== undefined) this.skip();
-    const cluster = await Cluster.prepareDurable(1);
+    const cluster = await Cluster.prepare(1, [], { durable: true });
     mountSmallDisk(cluster.dataDir(0), 2_048);
     execFileSync('mount', ['-o', 'remount,nr_inodes=64', cluster.dataDir(0)]);
     await cluster.startServer(0);

@@ -324,7 +324,7 @@ describe('blocks on real servers', function () {
       console.log(`    disks cannot be mounted here: ${whyNot}`);
       this.skip();
     }
-    const single = await Cluster.prepareDurable(1, quickElections);
+    const single = await Cluster.prepare(1, quickElections, { durable: true });
     mountSmallDisk(single.dataDir(0), 16);
     await single.startServer(0);
     await single.leader();

@@ -25,7 +25,7 @@ describe('a server whose disk breaks', function () {
 
   it('ends with one clear message when the disk is full or refuses new files; the others continue; nothing is lost', async function () {
     if (whyNot !== undefined) this.skip();
-    const cluster = await Cluster.prepareDurable(5, quickElections);
+    const cluster = await Cluster.prepare(5, quickElections, { durable: true });
     mountSmallDisk(cluster.dataDir(0), 1);
     // Log and snapshots adapt to a small disk, but this leaves room for little more than the first segment.
     mkdirSync(join(cluster.dataDir(0), 'lost+found'));

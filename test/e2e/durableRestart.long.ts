@@ -153,7 +153,7 @@ describe('a server with --data-dir', function () {
   });
 
   it('is made by the cluster command with a directory for each, on which it can be started alone later', async () => {
-    const cluster = await Cluster.prepareDurable(3, quickElections);
+    const cluster = await Cluster.prepare(3, quickElections, { durable: true });
     const parent = join(cluster.dataDir(0), '..');
     const together = surfstore(['cluster', cluster.configFile, ...quickElections, '--data-dir', parent]);
     await until('the table', () => together.stdout.includes('Ctrl-C'), 15_000);
@@ -178,7 +178,7 @@ describe('a server with --data-dir', function () {
   });
 
   it('takes an empty directory that is there already', async () => {
-    const cluster = await Cluster.prepareDurable(1);
+    const cluster = await Cluster.prepare(1, [], { durable: true });
     mkdirSync(cluster.dataDir(0));
     await cluster.startServer(0);
     await cluster.leader();

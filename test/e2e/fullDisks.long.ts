@@ -16,7 +16,7 @@ describe('three servers on equal disks that fill up', function () {
 
   before(async function () {
     if (whyNoMounts() !== undefined) this.skip();
-    cluster = await Cluster.prepareDurable(3, slowElections);
+    cluster = await Cluster.prepare(3, slowElections, { durable: true });
     for (const id of cluster.ids) mountSmallDisk(cluster.dataDir(id), DISK_MIB);
     await cluster.restart(...cluster.ids);
     await cluster.waitForVoters();

@@ -9,7 +9,7 @@ describe('the largest writes', function () {
   after(stopEverything);
 
   it('reach a server that was down by a snapshot, are read back unchanged, and a little more is refused', async () => {
-    const cluster = await Cluster.prepareDurable(3, slowElections);
+    const cluster = await Cluster.prepare(3, slowElections, { durable: true });
     await cluster.restart(...cluster.ids);
     const leader = await cluster.leader(LONG_TIMEOUT_MS);
     const [follower = -1, absent = -1] = cluster.others(leader);

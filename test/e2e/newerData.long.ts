@@ -8,7 +8,7 @@ describe('a server on a directory that a newer version wrote to', () => {
 
   for (const novelty of novelties)
     it(`ends with exit code ${novelty.exitCode}, and changes nothing: ${novelty.name}`, async () => {
-      const cluster = await Cluster.prepareDurable(3);
+      const cluster = await Cluster.prepare(3, [], { durable: true });
       const directory = cluster.dataDir(0);
       await writeNewer(directory, { server: 0, servers: cluster.addresses }, novelty);
       const before = bytesOf(directory);

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { Connection } from '../../src/client/cluster/connection.js';
 import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
 import { ClusterStore } from '../../src/sync/remote/clusterStore.js';
-import { hashOf } from '../../src/sync/folder/fileSystem.js';
+import { keyOf } from '../../src/protocol/blocks.js';
 import { Limiter } from '../../src/sync/remote/blockTransport.js';
 import { MapCache } from '../../src/sync/remote/mapCache.js';
 import type { UpdateResult } from '../../src/sync/remote/store.js';
@@ -39,7 +39,7 @@ class CourseServer {
       case 'surfstore.hasblocks':
         return (first as string[]).filter((hash) => this.blocks.has(hash));
       case 'surfstore.putblock':
-        this.blocks.set(hashOf(first as Uint8Array), first as Uint8Array);
+        this.blocks.set(keyOf(first as Uint8Array), first as Uint8Array);
         return true;
       case 'surfstore.getblock':
         return this.blocks.get(first as string) ?? '';
@@ -84,11 +84,11 @@ describe('a store of our servers', () => {
     try {
       const update = (
         name: string,
-        content = [hashOf(Buffer.from(name))],
+        content = [keyOf(Buffer.from(name))],
         version = 1,
       ): Promise<UpdateResult> =>
         store.update({ name, version, content, request: `request ${name}`, epoch: undefined });
-      const large = Array.from({ length: 60 }, (_, at) => hashOf(Buffer.from(`${at}`)));
+      const large = Array.from({ length: 60 }, (_, at) => keyOf(Buffer.from(`${at}`)));
       // From then on it knows whose servers they are.
       expect(await update('first')).to.equal('applied');
       const results = await Promise.all([
@@ -191,7 +191,7 @@ describe('a store of servers of the course', () => {
   }
 
   const block = Buffer.from('some bytes');
-  const hash = hashOf(block);
+  const hash = keyOf(block);
 
   for (const status of [404, 200, 400, 501])
     it(`moves blocks by the calls of the course when it answers ours with ${status}`, async () => {

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { StoreRefusal } from '../../src/client/cluster/httpBlocks.js';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { CourseBlocks, Limiter } from '../../src/sync/remote/blockTransport.js';
-import { hashOf } from '../../src/sync/folder/fileSystem.js';
+import { keyOf as hashOf } from '../../src/protocol/blocks.js';
 import { XmlRpcFault, type ParsedValue, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, startServer } from '../support/xmlrpcServer.js';
 

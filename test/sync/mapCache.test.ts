@@ -4,7 +4,7 @@ import { ClientError, type ChangePage, type RecordOf } from '../../src/client/in
 import { changePage } from '../../src/server/stateMachine/changeFeed.js';
 import { CursorError } from '../../src/server/stateMachine/cursor.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import { hashOf } from '../../src/sync/folder/fileSystem.js';
+import { keyOf } from '../../src/protocol/blocks.js';
 import { CACHE_FILE, MapCache, type MapSource } from '../../src/sync/remote/mapCache.js';
 import { remoteMapOf, type RemoteMap } from '../../src/sync/remote/store.js';
 import { copyOf, revisedState, transact } from '../server/stateMachine/revisedStates.js';
@@ -30,7 +30,7 @@ class Feed implements MapSource {
 
   write(...names: readonly string[]): void {
     for (const file of names)
-      apply(this.state, transact({ file, hashlist: [hashOf(Buffer.from(`${this.state.lastApplied}`))] }));
+      apply(this.state, transact({ file, hashlist: [keyOf(Buffer.from(`${this.state.lastApplied}`))] }));
   }
 
   page(cursor: string | undefined): Promise<ChangePage<RecordOf<'files'>>> {

@@ -1,4 +1,4 @@
-import type { Mutation } from '../mutation.js';
+import { mutation, type Mutation } from '../mutation.js';
 
 const ours = 'our own';
 const access = 'src/server/api/access.ts';
@@ -6,10 +6,6 @@ const gate = 'src/server/listener/authorization.ts';
 const admission = 'src/server/listener/connectionLimit.ts';
 const surface = 'src/server/api/xmlrpc/xmlrpcApi.ts';
 const watched = 'src/config/watchedFiles.ts';
-
-function mutation(id: string, title: string, file: string, find: string, replace: string): Mutation {
-  return { id, title, source: ours, edits: [{ file, find, replace }] };
-}
 
 /** Bugs in authentication and authorization. */
 export const accessMutations: readonly Mutation[] = [

@@ -1,12 +1,8 @@
-import type { Edit, Mutation } from '../mutation.js';
+import { mutation, type Mutation } from '../mutation.js';
 
 const moves = 'src/config/moves.ts';
 const clusterCheck = 'src/raft/membership/clusterCheck.ts';
 const membership = 'src/raft/membership/membership.ts';
-
-function mutation(id: string, title: string, file: Edit['file'], find: string, replace: string): Mutation {
-  return { id, title, source: 'ours', edits: [{ file, find, replace }] };
-}
 
 /** Servers that move to other addresses, and `--join`. */
 export const moveMutations: readonly Mutation[] = [

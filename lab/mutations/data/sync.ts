@@ -1,4 +1,4 @@
-import type { Mutation } from '../mutation.js';
+import { mutation, type Mutation } from '../mutation.js';
 
 const plan = 'src/sync/plan/plan.ts';
 const treeNames = 'src/protocol/treeNames.ts';
@@ -14,17 +14,6 @@ const cache = 'src/sync/remote/mapCache.ts';
 const attributes = 'src/sync/attributes/attributeMerge.ts';
 
 const ours = 'ours';
-
-function mutation(
-  id: string,
-  title: string,
-  file: string,
-  find: string,
-  replace: string,
-  source = ours,
-): Mutation {
-  return { id, title, source, edits: [{ file, find, replace }] };
-}
 
 /** Mistakes of tools that sync folders. */
 export const syncMutations: readonly Mutation[] = [
@@ -133,7 +122,7 @@ export const syncMutations: readonly Mutation[] = [
     'y16',
     'blocks are not verified',
     'src/sync/blockSource.ts',
-    ' || hashOf(block) !== hash) return undefined;',
+    ' || keyOf(block) !== hash) return undefined;',
     ') return undefined;',
   ),
   mutation(

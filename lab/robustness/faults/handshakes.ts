@@ -34,10 +34,12 @@ export const handshakes: Fault = {
       timed(() => operator.withClient((client) => client.updateFile('newcomer', turn + 1, []))),
     ]);
     await loads.drain();
+    const { gapMs, callMs } = loads.takeLongest();
     const times = {
       burst: burst.tookMs,
       newcomer: newcomer.tookMs,
-      'slowest call': loads.takeLongest().callMs,
+      'gap in writes': gapMs,
+      'slowest call': callMs,
     };
     const terms = (await readTerm()) - term;
     measurements.add(`${plan.handshakes} handshakes`, times, terms);

@@ -1,14 +1,14 @@
 // The kinds of data with which the condition `full` fills a store. Each has another ratio of heap, log and estimate.
 import { createHash } from 'node:crypto';
 import type { FileStep, KeyStep, NameSpace } from '../../../src/protocol/records.js';
-import { hashOf } from '../../../src/sync/folder/fileSystem.js';
+import { keyOf } from '../../../src/protocol/blocks.js';
 
 const VALUE_BYTES = 100_000;
 const HASHES_PER_LIST = 2_000;
 
 /** The blocks that the hash lists name. They must be stored, since a backup fetches them. */
 export const listedBlocks = Array.from({ length: 8 }, (_none, at) => Buffer.from(`ballast ${at}`));
-const listedHashes = listedBlocks.map(hashOf);
+const listedHashes = listedBlocks.map(keyOf);
 
 type Content = Pick<KeyStep, 'value' | 'encoding'> | Pick<FileStep, 'hashlist'>;
 

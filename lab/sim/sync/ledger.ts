@@ -5,7 +5,7 @@ import { SafetyViolation } from '../safety.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { decodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { hashOf } from '../../../src/sync/folder/fileSystem.js';
+import { keyOf as hashOf } from '../../../src/protocol/blocks.js';
 import type { Content } from '../../../src/sync/plan/plan.js';
 
 /** The hash list of the files that another program writes outside the folders' prefix. */

@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { contentIn } from '../../../src/protocol/hashLists.js';
 import { isAttributesEntry, isIgnoreFile } from '../../../src/protocol/treeNames.js';
 import { encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
-import { hashOf } from '../../../src/sync/folder/fileSystem.js';
+import { keyOf } from '../../../src/protocol/blocks.js';
 import { Prng } from '../../kit/prng.js';
 import type { RunResult } from '../run.js';
 import { SafetyViolation } from '../safety.js';
@@ -382,7 +382,7 @@ class SyncRun {
       answer !== undefined && 'value' in answer && answer.value.status === 200
         ? answer.value.body
         : undefined;
-    if (body !== undefined && hashOf(body) === hash) return body;
+    if (body !== undefined && keyOf(body) === hash) return body;
     throw new SafetyViolation(
       'every block of the map can be read',
       `${hash} of ${name} from server ${server}`,

@@ -11,7 +11,8 @@ import {
 } from '../../protocol/attributeLines.js';
 import { attributesEntryOf, OWN_FOLDER, foldedName, directoryOf } from '../../protocol/treeNames.js';
 import type { KnownAttributes } from './attributeMerge.js';
-import { hashOf, parentOf, unlessRefused, type FileStat, type FileSystem } from '../folder/fileSystem.js';
+import { parentOf, unlessRefused, type FileStat, type FileSystem } from '../folder/fileSystem.js';
+import { keyOf } from '../../protocol/blocks.js';
 import { isSame, type Content, type RemoteFile, type SyncEvent } from '../plan/plan.js';
 import type { Scan } from '../folder/scan.js';
 import type { SyncState } from '../folder/state.js';
@@ -89,12 +90,12 @@ export class AttributeEntries {
     if (bytes.length > TEXT_BYTES_MAX)
       return { reason: 'the folder has too many files for their attributes' };
     const blocks = blocksOfEntry(bytes);
-    const content = blocks.length === 0 ? null : blocks.map(hashOf);
+    const content = blocks.length === 0 ? null : blocks.map(keyOf);
     let epoch: number | undefined;
     if (content !== null) {
       const known = await store.storedBlocks(content);
       ({ epoch } = known);
-      for (const block of blocks) if (!known.stored.has(hashOf(block))) await this.send(block);
+      for (const block of blocks) if (!known.stored.has(keyOf(block))) await this.send(block);
     }
     const request = newId();
     // Otherwise a client that is killed now would later mistake its own update for another folder's.
@@ -109,7 +110,7 @@ export class AttributeEntries {
   }
 
   private async send(block: Uint8Array): Promise<void> {
-    await this.options.store.putBlock(hashOf(block), block);
+    await this.options.store.putBlock(keyOf(block), block);
     this.options.emit({ kind: 'bytes', direction: 'up', bytes: block.length });
   }
 
@@ -118,7 +119,7 @@ export class AttributeEntries {
     let size = 0;
     for (const [index, hash] of content.entries()) {
       const block = await this.options.store.getBlock(hash);
-      if (block === undefined || hashOf(block) !== hash)
+      if (block === undefined || keyOf(block) !== hash)
         return `block ${index} of ${content.length} is on no server that answers`;
       this.options.emit({ kind: 'bytes', direction: 'down', bytes: block.length });
       blocks.push(block);

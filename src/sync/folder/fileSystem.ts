@@ -1,5 +1,5 @@
-import { createHash } from 'node:crypto';
 import { decodeText } from '../../util/decodeText.js';
+import { keyOf } from '../../protocol/blocks.js';
 
 /** The facts about a file that the client needs. Symbolic links are `other`: they are never followed. */
 export interface FileStat {
@@ -271,11 +271,6 @@ export function isZeros(bytes: Uint8Array): boolean {
 /** A file is read in pieces of about this size, whatever its block size. */
 export const PIECE_BYTES = 1024 * 1024;
 
-/** The name of a block: SHA-256 in lower case hex. */
-export function hashOf(block: Uint8Array): string {
-  return createHash('sha256').update(block).digest('hex');
-}
-
 /**
  * The hashes of a file's blocks.
  *
@@ -288,7 +283,7 @@ export async function hashesOf(file: OpenFile, blockSize: number, size: number):
   for (let offset = 0; ; offset += pieceSize) {
     const piece = await file.read(offset, pieceSize);
     for (let at = 0; at < piece.length; at += blockSize)
-      hashes.push(hashOf(piece.subarray(at, at + blockSize)));
+      hashes.push(keyOf(piece.subarray(at, at + blockSize)));
     if (piece.length < pieceSize) return hashes;
   }
 }

@@ -1,7 +1,6 @@
 import { OWN_FOLDER } from '../../protocol/treeNames.js';
 import {
   systemCodeOf,
-  hashOf,
   isSameStatAndCtime,
   parentOf,
   PIECE_BYTES,
@@ -13,6 +12,7 @@ import {
   type NewAttributes,
   type NewFile,
 } from './fileSystem.js';
+import { keyOf } from '../../protocol/blocks.js';
 import { temporaryName } from '../plan/names.js';
 
 const TEMPORARY_FOLDER = `${OWN_FOLDER}/tmp`;
@@ -219,7 +219,7 @@ export class Temporaries {
 }
 
 function partialName(target: string): string {
-  return temporaryName(`partial-${hashOf(Buffer.from(target)).slice(0, 32)}`, 0, target);
+  return temporaryName(`partial-${keyOf(Buffer.from(target)).slice(0, 32)}`, 0, target);
 }
 
 function pathIn(folder: string, name: string): string {

@@ -1,5 +1,5 @@
 import { IGNORE_FILE, type Profile } from '../../protocol/treeNames.js';
-import { hashOf } from '../folder/fileSystem.js';
+import { keyOf } from '../../protocol/blocks.js';
 import type { IgnoreRules } from '../folder/ignoreRules.js';
 import type { LeftFile } from './names.js';
 import { isSame, type BaseFile, type Content } from './plan.js';
@@ -56,7 +56,7 @@ export class IncomingRules {
     const blocks: Uint8Array[] = [];
     for (const hash of content) {
       const block = await this.options.store.getBlock(hash);
-      if (block === undefined || hashOf(block) !== hash) return undefined;
+      if (block === undefined || keyOf(block) !== hash) return undefined;
       blocks.push(block);
     }
     return Buffer.concat(blocks);

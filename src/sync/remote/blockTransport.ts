@@ -1,9 +1,8 @@
 import { Rotation } from '../../client/cluster/rounds.js';
 import { SILENCE_MS, StoreRefusal, type StoredBlocks } from '../../client/cluster/httpBlocks.js';
-import { BLOCK_BYTES_MAX } from '../../protocol/blocks.js';
+import { BLOCK_BYTES_MAX, keyOf } from '../../protocol/blocks.js';
 import { ClientError, type ServerInfo, type SurfStoreClient } from '../../client/index.js';
 import { transferMsOf } from '../../wire/net/silence.js';
-import { hashOf } from '../folder/fileSystem.js';
 
 /** How blocks reach the servers. Every method tries the servers in turn until the signal is aborted. */
 export interface BlockTransport {
@@ -60,7 +59,7 @@ export class CourseBlocks implements BlockTransport {
           return undefined;
         });
       // Wrong bytes count as a missing block.
-      if (block !== undefined && hashOf(block) === hash) return block;
+      if (block !== undefined && keyOf(block) === hash) return block;
       const isLast = round >= MISSING_ROUNDS && server === this.servers.at(-1);
       return isLast ? new Uint8Array(0) : undefined;
     }, this.signal);
