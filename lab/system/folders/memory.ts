@@ -24,7 +24,7 @@ export class MemoryCurve {
       const seconds = (performance.now() - this.startedAt) / 1_000;
       const mib = pids().map((pid) => (pid === undefined ? Number.NaN : memoryMib(pid, 'VmRSS')));
       this.samples.push({ seconds, mib });
-    }, EVERY_MS);
+    }, EVERY_MS).unref();
   }
 
   end(): void {
