@@ -63,7 +63,9 @@ describe('servers whose peers may pause for two seconds', () => {
     cluster.isolate(0);
     await cluster.advance(1500);
     const candidates = new Set<number>();
-    cluster.onSent = ({ type, from }) => void (type === 'preVote' && candidates.add(from));
+    cluster.onSent = ({ type, from }) => {
+      if (type === 'preVote') candidates.add(from);
+    };
     cluster.cut(1, 2);
     for (const id of [1, 2]) cluster.server(id).node.leaderLost(0);
     await cluster.advance(60);

@@ -13,8 +13,6 @@ const trash = 'src/sync/folder/trash.ts';
 const cache = 'src/sync/remote/mapCache.ts';
 const attributes = 'src/sync/attributes/attributeMerge.ts';
 
-const ours = 'ours';
-
 /** Mistakes of tools that sync folders. */
 export const syncMutations: readonly Mutation[] = [
   mutation(
