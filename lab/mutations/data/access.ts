@@ -1,6 +1,5 @@
 import { mutation, type Mutation } from '../mutation.js';
 
-const ours = 'our own';
 const access = 'src/server/api/access.ts';
 const gate = 'src/server/listener/authorization.ts';
 const admission = 'src/server/listener/connectionLimit.ts';
