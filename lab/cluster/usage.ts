@@ -1,6 +1,7 @@
 // The resources that processes use. Only Linux reports those of a process.
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { codeOf } from '../../src/util/errors.js';
 
 /** The unit of CPU times under Linux. */
 const MICROS_PER_TICK = 10_000;
@@ -25,7 +26,8 @@ export function memoryMib(pid: number, field: 'VmRSS' | 'VmHWM' | 'RssAnon'): nu
     return (
       Number(new RegExp(`${field}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
     );
-  } catch {
+  } catch (error) {
+    if (codeOf(error) !== 'ENOENT' && codeOf(error) !== 'ESRCH') throw error;
     return Number.NaN;
   }
 }

@@ -3,9 +3,9 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { dirname, join } from 'node:path';
 import { isCursorRefused, KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { TTL_MS_MAX } from '../../src/protocol/records.js';
+import { LONG_TIMEOUT_MS, Cluster, slowElections, temporaryFolder } from '../cluster/cluster.js';
 import type { Prng } from '../kit/prng.js';
 import { corruptions } from './backupCorruptions.js';
-import { Cluster, LONG_TIMEOUT_MS, slowElections, temporaryFolder } from '../cluster/cluster.js';
 import { LoadRunner } from '../cluster/loadRunner.js';
 import { type ExitStatus, surfstore, type Program } from '../cluster/program.js';
 import { timed, until, within } from '../cluster/waiting.js';
@@ -262,7 +262,7 @@ class Load {
 
   constructor(cluster: Cluster, clients: number) {
     const acknowledged = (): number => this.acknowledged.length;
-    this.runner = new LoadRunner({ clients, acknowledged });
+    this.runner = new LoadRunner({ clients, acknowledged }, LONG_TIMEOUT_MS);
     const client = cluster.connect(SurfStoreClient, PATIENT);
     this.runner.start(() => async () => {
       const name = `${LOAD}${(this.sent += 1)}`;

@@ -80,6 +80,7 @@ export {
   type TracedStep,
 } from './cluster/values.js';
 export type { BurstKind, Burst, Activity } from '../protocol/activity.js';
+export type { Author, Attribution, AuthorFilter } from '../protocol/authors.js';
 export type { JsonValue, HashList, KeyPage } from '../protocol/command.js';
 export type {
   Moment,

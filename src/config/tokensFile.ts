@@ -27,6 +27,8 @@ export interface Principal {
   readonly requestScope?: string | undefined;
   /** For messages and metrics; it is no secret. */
   readonly name: string;
+  /** As the history records it. Absent for a caller without a credential. */
+  readonly author?: { readonly kind: 'token' | 'certificate' | 'unnamed-token'; readonly name: string };
 }
 
 /** Every caller of a server without `--tokens`. */
@@ -139,7 +141,10 @@ export function parseTokens(text: string, source: string): Tokens {
   };
 }
 
-function principalOf({ level, grants: own, name, token, isNamed }: Line, everybody: Principal): Principal {
+function principalOf(
+  { level, grants: own, name, token, isNamed, isCertificate }: Line,
+  everybody: Principal,
+): Principal {
   const grants = isAtLeast(level, 'write') ? [] : [...own, ...everybody.grants];
   // The name outlasts a rotation of the token, which the number of a line may not.
   const scope = isNamed ? `name ${name}` : `token ${digestOf(token)}`;
@@ -147,6 +152,7 @@ function principalOf({ level, grants: own, name, token, isNamed }: Line, everybo
     level: isAtLeast(level, everybody.level) ? level : everybody.level,
     grants,
     name,
+    author: { kind: isCertificate === true ? 'certificate' : isNamed ? 'token' : 'unnamed-token', name },
     requestScope: grants.length > 0 ? scope : undefined,
   };
 }

@@ -1,3 +1,5 @@
+import type { Burst } from '../protocol/activity.js';
+
 /** `12,345`. */
 export function whole(value: number): string {
   return Math.round(value).toLocaleString('en-US');
@@ -24,16 +26,6 @@ export function duration(ms: number | null | undefined): string {
   return hours < 47.5 ? `${Math.round(hours)} h` : `${Math.round(hours / 24)} d`;
 }
 
-const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
-
-/** `12 MiB`. */
-export function bytes(value: number | null | undefined): string {
-  if (value === null || value === undefined) return '–';
-  const power = Math.min(UNITS.length - 1, Math.floor(Math.log2(Math.max(1, value)) / 10));
-  const scaled = value / 1024 ** power;
-  return `${scaled < 9.95 && power > 0 ? scaled.toFixed(1) : String(Math.round(scaled))} ${UNITS[power] ?? 'B'}`;
-}
-
 /** `14:03:27`, in the reader's time zone and locale. */
 export function clockTime(atMs: number): string {
   return new Date(atMs).toLocaleTimeString([], { hour: '2-digit', minute: '2-digit', second: '2-digit' });
@@ -47,4 +39,14 @@ export function seconds(ms: number, digits = 2): string {
 /** A lease id as etcdctl prints it. */
 export function hexLease(id: string): string {
   return BigInt(id).toString(16).padStart(16, '0');
+}
+
+/** The time of a burst of changes. */
+export function periodOf({ first_time: first, last_time: last }: Burst): string {
+  if (first === undefined) return 'now';
+  const [from, to] = [new Date(first), last === undefined ? undefined : new Date(last)];
+  const dated = (date: Date): string => `${date.toLocaleDateString()} ${clockTime(date.getTime())}`;
+  if (to === undefined) return `${dated(from)} to now`;
+  if (last === first) return dated(from);
+  return `${dated(from)} to ${to.toDateString() === from.toDateString() ? clockTime(to.getTime()) : dated(to)}`;
 }

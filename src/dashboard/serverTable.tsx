@@ -1,6 +1,7 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { type HealthStatus, PEER_RPC_BUDGET, type ServerView } from '../protocol/sample.js';
-import { bytes, duration, rate, whole } from './format.js';
+import { duration, rate, whole } from './format.js';
+import { bytes } from '../util/format.js';
 import { Prose } from './prose.js';
 import { RoleShape } from './roleShape.js';
 import { ServerButtons } from './faults.js';

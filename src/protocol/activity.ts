@@ -1,4 +1,5 @@
 // The summary of recent changes, in its JSON form and in words. The dashboard imports this module too.
+import type { Attribution } from './authors.js';
 import { escapedName } from './binaryNames.js';
 import { type NameSpace, NOUNS } from './records.js';
 
@@ -12,8 +13,11 @@ export const BURSTS_MAX = 1_000;
  */
 export type BurstKind = 'created' | 'overwritten' | 'deleted' | 'attributes' | 'frequent' | 'expiring';
 
-/** Changes of one kind that followed each other closely. Bursts of different kinds may overlap. */
-export interface Burst {
+/** A longer pause ends a burst. */
+export const PAUSE_MS = 3_500;
+
+/** Changes of one kind, author and note that followed each other closely. Other bursts may overlap them. */
+export interface Burst extends Attribution {
   readonly kind: BurstKind;
   /** The revision before the first change. A revert to it undoes the burst. */
   readonly before: number;
@@ -27,6 +31,8 @@ export interface Burst {
   readonly folder: string;
   /** Up to five different names. */
   readonly names: readonly string[];
+  /** With an author: the newest revision in the history that one of these changes has replaced, or 0. */
+  readonly replaced?: number;
 }
 
 /** The newest bursts under a prefix, in descending order of `before`. */

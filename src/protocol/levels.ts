@@ -26,6 +26,8 @@ export const LEVEL_OF = {
   packing: 5,
   /** The higher default limit of a durable server's state. */
   largeState: 5,
+  /** The authors and notes of the changes in a history. */
+  authors: 5,
 } as const;
 
 export type Feature = keyof typeof LEVEL_OF;

@@ -15,6 +15,7 @@ export interface RecordReader {
   getChanges<Of extends NameSpace>(
     query: ListingQuery<Of> & {
       readonly binaryNames: boolean;
+      readonly everyChange?: boolean;
       readonly cursor: string | undefined;
       readonly limit: number;
     },
@@ -47,6 +48,27 @@ export async function listRecords<Of extends NameSpace>(
       if ('removed' in record) records.delete(record.name);
       else records.set(record.name, record);
     if (!page.more) return { records, revision: page.revision };
+    ({ cursor } = page);
+  }
+}
+
+/** In pages: the records at the moment `at`, and then every later change up to the revision `until`. */
+export async function* changesSince<Of extends NameSpace>(
+  client: RecordReader,
+  query: ListingQuery<Of>,
+  until: number,
+): AsyncGenerator<readonly RecordOf<Of>[], void> {
+  for (let cursor: string | undefined; ;) {
+    const page = await client.getChanges({
+      ...query,
+      everyChange: true,
+      binaryNames: true,
+      cursor,
+      limit: PAGE_RECORDS,
+    });
+    yield page.records.filter(({ revision }) => revision <= until);
+    // The pages of the listing have the revision of `at`, and the last of them has no `more`.
+    if (page.revision > until || (page.revision === until && !page.more)) return;
     ({ cursor } = page);
   }
 }

@@ -1,4 +1,5 @@
 // The arguments and results of `getrecords`, `getchanges` and `transact`, in their JSON form.
+import type { Attribution } from './authors.js';
 import type { HashList, JsonValue } from './command.js';
 import { isTombstone } from './hashLists.js';
 
@@ -20,13 +21,13 @@ export interface NamedChange {
 }
 
 /** A file. A deleted file is a tombstone, whose hash list is `["0"]` unless the deleting client chose another form. */
-export interface FileRecord extends NamedChange {
+export interface FileRecord extends NamedChange, Attribution {
   readonly version: number;
   readonly hashlist: HashList;
 }
 
 /** A key and its value. */
-export interface KeyRecord extends NamedChange {
+export interface KeyRecord extends NamedChange, Attribution {
   readonly value: JsonValue;
   /** The time to live that the key was written with, not the time that is left. */
   readonly ttl_ms?: number;
@@ -46,7 +47,7 @@ export function plainTextOf(value: JsonValue): string {
 }
 
 /** A name that does not exist. Its revision is 0 in a read by name, and that of its removal in a change feed. */
-export interface RemovedRecord extends NamedChange {
+export interface RemovedRecord extends NamedChange, Attribution {
   readonly removed: true;
 }
 

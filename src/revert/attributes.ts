@@ -11,11 +11,13 @@ import {
   parseLines,
   TEXT_BYTES_MAX,
 } from '../protocol/attributeLines.js';
+import { matcherOf } from '../protocol/authors.js';
 import { versionsOf } from '../protocol/pagedReads.js';
 import { liveRecord, type NamedRecord, versionOf } from '../protocol/records.js';
 import { attributesEntryOf, directoryOf, isAttributesEntry } from '../protocol/treeNames.js';
 import { forEachOf } from '../util/concurrency.js';
 import { messageOf } from '../util/errors.js';
+import { AuthorLines } from './authorLines.js';
 import { type Comparison, covers, namesIn, type Plan } from './plan.js';
 import { CONCURRENT_WRITE, type Report } from './report.js';
 import { bytesOf, type Past, RevertError, type RevertStore } from './store.js';
@@ -46,13 +48,17 @@ export class AttributeRevert {
   private readonly edits = new Map<string, readonly Edit[]>();
   /** For each folder, the files of the scope that it had at the target revision, and the subfolders that lead to such files. */
   private readonly pastPaths = new Map<string, Set<string>>();
+  /** For the revert of one author: the folders in which that author has changed a file. */
+  private readonly authoredFolders: ReadonlySet<string>;
 
   constructor(
     private readonly store: RevertStore,
     private readonly comparison: Comparison,
     private readonly files: Plan,
     private readonly report: Report,
-  ) {}
+  ) {
+    this.authoredFolders = new Set([...(comparison.past.authored?.keys() ?? [])].map(directoryOf));
+  }
 
   get hasEdits(): boolean {
     return this.edits.size > 0;
@@ -107,14 +113,49 @@ export class AttributeRevert {
     const hasChanged = isNewer(current) || paths.some((path) => isNewer(present.records.get(path)));
     if (!hasChanged && !comparison.deletesNewer && past.backup === undefined) return [];
     const now = (await this.read(current)).lines;
-    const then = new Map((await this.read(old, past)).lines);
-    if (past.backup === undefined) await this.addLateLines(name, paths, then);
+    const then =
+      past.authored === undefined
+        ? await this.pastLines(name, old, paths)
+        : await this.linesWithoutAuthor(directory, current?.revision ?? 0);
+    if (then === undefined) {
+      for (const path of now.keys()) if (path.endsWith('/')) this.folders.add(path);
+      return [];
+    }
     return [...new Set([...then.keys(), ...now.keys()])].flatMap((path) => {
       const from = now.get(path) ?? noAttributes;
       const to = this.lineFor(path, then, from);
       if (path.endsWith('/') && to.mode !== undefined) this.folders.add(path);
       return from.mode === to.mode && isEqual(from.time, to.time) ? [] : [{ path, from, to }];
     });
+  }
+
+  private async pastLines(
+    name: string,
+    old: NamedRecord | undefined,
+    paths: readonly string[],
+  ): Promise<AttributeLines> {
+    const { past } = this.comparison;
+    const lines = new Map((await this.read(old, past)).lines);
+    if (past.backup === undefined) await this.addLateLines(name, paths, lines);
+    return lines;
+  }
+
+  /** Undefined if the author has changed neither the entry nor a file of its folder. */
+  private async linesWithoutAuthor(directory: string, newest: number): Promise<AttributeLines | undefined> {
+    const { past } = this.comparison;
+    const matches = matcherOf(this.comparison);
+    const isByAuthor = (version: NamedRecord): boolean =>
+      version.revision > past.revision && matches(version);
+    const versions: NamedRecord[] = [];
+    for await (const version of versionsOf(this.store.client, 'files', attributesEntryOf(directory))) {
+      if (version.revision <= newest) versions.push(version);
+      if (version.revision <= past.revision) break;
+    }
+    if (!this.authoredFolders.has(directory) && !versions.some(isByAuthor)) return undefined;
+    const merged = new AuthorLines((path) => versionOf(past.records.get(path)));
+    for (const version of versions.reverse())
+      merged.add((await this.read(version)).lines, isByAuthor(version));
+    return merged.lines;
   }
 
   /** Adds the lines that describe the past content of these paths, but were written after the target revision. */
@@ -152,7 +193,10 @@ export class AttributeRevert {
     if (path.endsWith('/') && then !== undefined) return then;
     if (this.files.skipped.has(path) || this.files.refused.has(path)) return now;
     if (!existed) {
-      const isKnown = comparison.past.unknown === undefined || this.files.steps.has(path);
+      const { unknown, authored } = comparison.past;
+      const isKnown =
+        this.files.steps.has(path) ||
+        (unknown === undefined && (authored === undefined || path.endsWith('/')));
       return comparison.deletesNewer && isKnown ? noAttributes : now;
     }
     const [pastVersion, version] = [versionOf(comparison.past.records.get(path)), this.versionAfter(path)];

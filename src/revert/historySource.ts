@@ -26,17 +26,25 @@ export class HistorySource {
     return revision;
   }
 
-  /** Holds as much of the history as possible. */
-  async holdRest(): Promise<void> {
-    for (const margin of HOLD_MARGINS) {
+  /** Runs the work with a revision close to the oldest that the history has. */
+  async fromOldest<Result>(work: (revision: number) => Promise<Result>): Promise<Result> {
+    for (let attempt = 0; ; attempt += 1) {
       const status = await this.store.client.getHistory();
       try {
-        await this.hold(Math.min(status.revision, status[this.scope.of].oldest + margin));
-        return;
+        return await work(
+          Math.min(status.revision, status[this.scope.of].oldest + (HOLD_MARGINS[attempt] ?? 0)),
+        );
       } catch (error) {
-        if (this.store.kindOf(error) !== 'compacted' || margin === HOLD_MARGINS.at(-1)) throw error;
+        this.release();
+        if (this.store.kindOf(error) !== 'compacted' || attempt === HOLD_MARGINS.length - 1) throw error;
       }
     }
+  }
+
+  /** The revision of a moment. */
+  async revisionOf(at: Moment): Promise<number> {
+    const query = { ...this.query, at, binaryNames: true, cursor: undefined, limit: 1 };
+    return (await this.store.client.getChanges(query)).revision;
   }
 
   release(): void {

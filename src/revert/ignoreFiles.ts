@@ -21,7 +21,10 @@ export async function respectIgnoreRules(store: RevertStore, scope: Comparison, 
     if (!isListed && record === undefined && names.some(returns))
       plan.warnings.push(`the token cannot read ${shown}, which may ignore the deleted files that return`);
     if (liveRecord(record) === undefined && !plan.steps.has(file)) continue;
-    const old = isListed ? past.records.get(file) : await past.file(file);
+    const old =
+      isListed && (past.authored === undefined || plan.steps.has(file))
+        ? past.records.get(file)
+        : await past.file(file);
     const [now, then] = [await readText(store, store, record), await readText(store, past, old)];
     if (now === undefined && old?.revision === record?.revision && past.backup === undefined) continue;
     if (plan.steps.has(file) && (isSuggested || file !== prefix)) keepRules(plan, file, remedy, now, then);

@@ -1,4 +1,5 @@
 // Compares the past with the present, and decides what a revert writes.
+import type { AuthorFilter } from '../protocol/authors.js';
 import { stepOnKey } from '../protocol/binaryNames.js';
 import type { Listing } from '../protocol/pagedReads.js';
 import {
@@ -13,8 +14,8 @@ import {
 import { directoryOf, isAttributesEntry } from '../protocol/treeNames.js';
 import type { Past } from './store.js';
 
-/** The names that a revert covers. */
-export interface Scope {
+/** The names that a revert covers, and the author whose changes it undoes, if not everybody's. */
+export interface Scope extends AuthorFilter {
   readonly of: NameSpace;
   readonly name: string;
   readonly isPrefix: boolean;
@@ -52,7 +53,14 @@ export function covers({ name, isPrefix }: Scope, other: string): boolean {
 }
 
 export function namesIn({ past, present }: Comparison): string[] {
-  return [...new Set([...past.records.keys(), ...present.records.keys(), ...(past.unknown ?? [])])].sort();
+  return [
+    ...new Set([
+      ...past.records.keys(),
+      ...present.records.keys(),
+      ...(past.unknown ?? []),
+      ...(past.authored?.keys() ?? []),
+    ]),
+  ].sort();
 }
 
 /** The folders that contain a path, innermost first, without their slashes and without the root. */
@@ -81,6 +89,8 @@ export function planRevert(comparison: Comparison): Plan {
   };
   for (const name of namesIn(comparison)) {
     if (of === 'files' && isAttributesEntry(name)) continue;
+    if (past.authored?.has(name) === false) continue;
+    const whyLeft = past.authored?.get(name);
     const [wanted, current] = [past, present].map(({ records }) => liveRecord(records.get(name)));
     const ifRevision = present.records.get(name)?.revision ?? 0;
     const isNowExpiring = wanted !== undefined && !expires(wanted) && expires(current);
@@ -89,7 +99,8 @@ export function planRevert(comparison: Comparison): Plan {
     else if (isNowExpiring ? !overwritesExpiring : expires(wanted) || expires(current)) {
       plan.skipped.set(name, 'the key has, or had then, a lease or a time to live');
       if (isNowExpiring) plan.nowExpiring.push(name);
-    } else if (past.unknown?.has(name) === true)
+    } else if (whyLeft !== undefined) refuse(plan, name, whyLeft);
+    else if (past.unknown?.has(name) === true)
       refuse(plan, name, `the history no longer shows what it was at ${past.title}`);
     else if (!isNowExpiring && contentOf(wanted) === contentOf(current)) continue;
     else if (wanted !== undefined) plan.steps.set(name, { ...stepToRestore(wanted, past), ifRevision });
@@ -108,7 +119,7 @@ function expires(record: NamedRecord | undefined): boolean {
   return record !== undefined && ('lease' in record || 'ttl_ms' in record);
 }
 
-function contentOf(record: FileRecord | KeyRecord | undefined): string | undefined {
+export function contentOf(record: FileRecord | KeyRecord | undefined): string | undefined {
   return record && JSON.stringify('hashlist' in record ? record.hashlist : [record.value, record.encoding]);
 }
 

@@ -1,7 +1,9 @@
+import type { AuthorFilter } from '../protocol/authors.js';
+import type { Moment } from '../protocol/history.js';
 import type { RevertRequest } from './reverter.js';
 
 /** The flags of `surfstore revert` that the library has too. */
-export interface RevertFlags {
+export interface RevertFlags extends AuthorFilter {
   /** Also deletes the names that did not exist then. */
   readonly deleteNewer?: boolean;
   /** Also restores permanent keys that have since got a lease or a time to live. */
@@ -12,9 +14,22 @@ export interface RevertFlags {
   readonly dryRun?: boolean;
 }
 
-export const REVERT_FLAGS = ['deleteNewer', 'overwriteExpiring', 'partial', 'dryRun'] as const;
+export const REVERT_FLAGS = [
+  'deleteNewer',
+  'overwriteExpiring',
+  'partial',
+  'dryRun',
+  'by',
+  'byKind',
+  'byNote',
+] as const;
 
 export const NOT_REVERTIBLE = 'sync keeps attributes in this entry; revert the files or their folder instead';
+
+/** The note of a revert's writes, unless the user has chosen another. */
+export function revertNote(target: Moment): string {
+  return `revert to ${target}`;
+}
 
 export function requestFor(
   names: Pick<RevertRequest, 'of' | 'name' | 'isPrefix'>,
@@ -22,6 +37,7 @@ export function requestFor(
 ): RevertRequest {
   return {
     ...names,
+    ...{ by: flags.by, byKind: flags.byKind, byNote: flags.byNote },
     deletesNewer: flags.deleteNewer ?? false,
     overwritesExpiring: flags.overwriteExpiring ?? false,
     allowsPartial: flags.partial ?? false,

@@ -1,4 +1,5 @@
 import { SiblingCheck } from '../protocol/activity.js';
+import { filterText, isFiltering } from '../protocol/authors.js';
 import type { Moment } from '../protocol/history.js';
 import { type Listing, versionsOf } from '../protocol/pagedReads.js';
 import { liveRecord, type NamedRecord, NOUNS } from '../protocol/records.js';
@@ -6,10 +7,12 @@ import { DELETIONS_FREE, isIgnoreFile } from '../protocol/treeNames.js';
 import { messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
 import { AttributeRevert } from './attributes.js';
+import { authorPast } from './authorPast.js';
 import { HistorySource } from './historySource.js';
 import { respectIgnoreRules } from './ignoreFiles.js';
 import { obstaclesToSync } from './obstacles.js';
 import { type Comparison, namesIn, type Plan, planRevert, refuse, type Scope } from './plan.js';
+import { previewsOf } from './previews.js';
 import { Report, type RevertListener } from './report.js';
 import { reportSteps, StepWriter } from './steps.js';
 import { type Past, RevertError, type RevertStore } from './store.js';
@@ -18,6 +21,8 @@ export interface RevertRequest extends Scope {
   readonly isDryRun: boolean;
   /** Restores what is left if the target lies before the history. */
   readonly allowsPartial?: boolean;
+  /** Whether a dry run gives each step its present and restored value or size as the reason. */
+  readonly hasPreviews?: boolean;
   /** The revision of a dry run that the user has reviewed. The names that have changed since are left alone. */
   readonly from?: number;
 }
@@ -44,13 +49,15 @@ export class Reverter {
 
   async revert(to: Moment): Promise<void> {
     try {
-      const comparison = await this.compare(to).catch((error: unknown) => {
-        if (this.store.kindOf(error) !== 'compacted') throw error;
-        if (typeof to === 'number') return this.comparePartly(to, error);
-        throw new RevertError(
-          `${messageOf(error)}. If log --prefix still shows a part of the damage, revert to its revision with --partial`,
-        );
-      });
+      const comparison = isFiltering(this.request)
+        ? await this.compareForAuthor(to)
+        : await this.compare(to).catch((error: unknown) => {
+            if (this.store.kindOf(error) !== 'compacted') throw error;
+            if (typeof to === 'number') return this.comparePartly(to, error);
+            throw new RevertError(
+              `${messageOf(error)}. If log --prefix still shows a part of the damage, revert to its revision with --partial`,
+            );
+          });
       await this.apply(comparison);
     } finally {
       this.history.release();
@@ -118,7 +125,7 @@ export class Reverter {
     };
     history.release();
     if (request.allowsPartial === true) {
-      if (!request.isDryRun) await history.holdRest();
+      if (!request.isDryRun) await history.fromOldest((revision) => history.hold(revision));
       return compare();
     }
     const plan = await compare().then(planRevert, () => undefined);
@@ -128,6 +135,26 @@ export class Reverter {
       `${messageOf(compacted)}. Nothing was changed. With --partial, the history can still restore ` +
         `${counted(saved, NOUNS[request.of])}, and the past of ${plan.refused.size} more is unknown`,
     );
+  }
+
+  private async compareForAuthor(moment: Moment): Promise<Comparison> {
+    const { store, request, history } = this;
+    const compare = async (start: Moment, to?: number): Promise<Comparison> => {
+      const from = await (request.isDryRun ? history.revisionOf(start) : history.hold(start));
+      const present = await this.listPresent();
+      const { warning, ...past } = await authorPast(store, request, present, { to: to ?? from, from });
+      if (warning !== undefined) this.report.listener.warning(warning);
+      return { ...request, present, past: history.pastOf(past) };
+    };
+    return compare(moment).catch((error: unknown) => {
+      if (store.kindOf(error) !== 'compacted') throw error;
+      history.release();
+      if (request.allowsPartial === true && typeof moment === 'number')
+        return history.fromOldest((revision) => compare(revision, moment));
+      throw new RevertError(
+        `${messageOf(error)}. Nothing was changed. To undo the changes that the history still has, revert to a revision with --partial`,
+      );
+    });
   }
 
   /** A listing at a fixed revision ends however fast others write, and all their later writes count as concurrent. */
@@ -141,7 +168,12 @@ export class Reverter {
     const plan = await this.plan(comparison);
     const attributes = new AttributeRevert(store, comparison, plan, report);
     if (of === 'files') await attributes.plan();
-    if (past.records.size + present.records.size === 0 && !attributes.hasEdits && past.unknown === undefined)
+    if (
+      past.records.size + present.records.size === 0 &&
+      !attributes.hasEdits &&
+      past.unknown === undefined &&
+      !past.authored?.size
+    )
       throw nothingFound(comparison);
     const obstacles = attributes.isSynced
       ? await obstaclesToSync(store, comparison, plan, attributes.folders)
@@ -150,7 +182,10 @@ export class Reverter {
     report.listener.planned({
       from: present.revision,
       to: past.revision,
-      title: past.title,
+      title:
+        past.authored === undefined
+          ? past.title
+          : `${past.title}, only the changes of ${filterText(comparison)}`,
       steps: plan.steps.size,
     });
     [report.nowExpiring, report.isPartial] = [plan.nowExpiring, past.unknown !== undefined];
@@ -162,7 +197,11 @@ export class Reverter {
       .sort(([a], [b]) => Number(isIgnoreFile(b)) - Number(isIgnoreFile(a)))
       .map(([, step]) => step);
     if (this.request.isDryRun) {
-      reportSteps(steps, report);
+      reportSteps(
+        steps,
+        report,
+        this.request.hasPreviews === true ? await previewsOf(store, comparison, plan) : undefined,
+      );
       attributes.reportEdits();
     } else {
       await attributes.write('before');
@@ -182,7 +221,7 @@ export class Reverter {
     const plan = planRevert(comparison);
     const obstacle =
       plan.newer.length > 0
-        ? `it did not exist at ${past.title}; --delete-newer deletes it`
+        ? `${past.authored === undefined ? `it did not exist at ${past.title}` : 'this author has created it'}; --delete-newer deletes it`
         : plan.skipped.get(name);
     const remedy = plan.nowExpiring.length > 0 ? '; if it is not a lock, add --overwrite-expiring' : '';
     if (!isPrefix && obstacle !== undefined)

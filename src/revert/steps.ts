@@ -13,8 +13,13 @@ const BATCH_BYTES = 60_000;
 /** Well below the number of arguments at which a call overflows the stack. */
 const ARGUMENTS_MAX = 8_192;
 
-export function reportSteps(steps: Iterable<Step>, report: Report): void {
-  for (const step of steps) report.add(step.delete === true ? 'delete' : 'restore', nameOf(step));
+export function reportSteps(
+  steps: Iterable<Step>,
+  report: Report,
+  previews?: ReadonlyMap<string, string>,
+): void {
+  for (const step of steps)
+    report.add(step.delete === true ? 'delete' : 'restore', nameOf(step), previews?.get(nameOf(step)));
 }
 
 export class StepWriter {

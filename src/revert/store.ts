@@ -51,7 +51,12 @@ export interface Past extends Listing {
   readonly title: string;
   /** If the history has lost a part of this state: the names whose past is unknown, which the listing omits. */
   readonly unknown?: ReadonlySet<string>;
-  /** A file outside the scope. */
+  /**
+   * For the revert of one author: the names that the author has changed, each with the reason if it must be left alone. The
+   * listing has the present record of those names, and of all others.
+   */
+  readonly authored?: ReadonlyMap<string, string | undefined>;
+  /** A file outside the scope, or one that the author has not changed. */
   file(name: string): Promise<NamedRecord | undefined>;
   read(file: FileRecord): Blocks;
   /** Only for a backup, whose revisions and blocks the cluster need not have. */

@@ -8,6 +8,16 @@ export function listed(items: readonly (string | number)[]): string {
   return items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1) ?? ''}`;
 }
 
+const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
+
+/** `12 MiB`. */
+export function bytes(value: number | null | undefined): string {
+  if (value === null || value === undefined) return '–';
+  const power = Math.min(UNITS.length - 1, Math.floor(Math.log2(Math.max(1, value)) / 10));
+  const scaled = value / 1024 ** power;
+  return `${scaled < 9.95 && power > 0 ? scaled.toFixed(1) : String(Math.round(scaled))} ${UNITS[power] ?? 'B'}`;
+}
+
 /** The value at this share (0 to 1) of values in ascending order; NaN if there are none. */
 export function quantile(sortedAscending: readonly number[], share: number): number {
   const index = Math.min(sortedAscending.length - 1, Math.floor(sortedAscending.length * share));

@@ -16,6 +16,8 @@ import {
   terminalText,
   warn,
   suggest,
+  writeCommand,
+  type ClientFlags,
 } from '../shared/command.js';
 import { getFile, listFiles } from '../shared/fileListing.js';
 import { givenHashes, type ValueFlags } from '../shared/givenValues.js';
@@ -33,7 +35,7 @@ export function fileCommands(program: Command): void {
     .option('--prefix <prefix>', 'only files whose names begin with this')
     .addOption(atOption())
     .action((config: string, flags: { timeout: number; output: Format; prefix?: string; at?: Moment }) =>
-      withClient(config, flags.timeout, async (session) => {
+      withClient(config, flags, async (session) => {
         const files = [...(await listFiles(session, flags.timeout, flags.prefix ?? '', flags.at))].sort(
           ([a], [b]) => (a < b ? -1 : 1),
         );
@@ -50,7 +52,7 @@ export function fileCommands(program: Command): void {
     .argument('<name>', 'file name')
     .action(
       (config: string, name: string, { timeout, output }: { timeout: number; output: 'text' | 'json' }) =>
-        withClient(config, timeout, async (session) => {
+        withClient(config, { timeout }, async (session) => {
           const file = await getFile(session, timeout, name);
           if (file === undefined) throw await noSuchFile(session, name, 'get');
           if (output === 'json') print(JSON.stringify(jsonFile([name, file])[1]));
@@ -60,7 +62,7 @@ export function fileCommands(program: Command): void {
             suggest('these are the version and the block hashes; for the content, use cat');
         }),
     );
-  clientCommand(program, 'update', 'set the hashes of a file; VERSION must be the stored version plus 1')
+  writeCommand(program, 'update', 'set the hashes of a file; VERSION must be the stored version plus 1')
     .argument('<name>', 'file name', carried)
     .argument('<version>', 'new version; 1 for a new file')
     .argument(
@@ -70,7 +72,7 @@ export function fileCommands(program: Command): void {
     )
     .option('--file <file>', 'read the hashes from this file, one on each line; - is stdin')
     .action((config: string, name: string, version: string, texts: string[], flags: Flags) =>
-      withClient(config, flags.timeout, async (session) => {
+      withClient(config, flags, async (session) => {
         if (!/^-?\d{1,15}$/.test(version))
           throw new CommandError(`VERSION must be a whole number, got ${version}`, EXIT.usage);
         const applied = await session.client.updateFile(
@@ -90,7 +92,7 @@ export function fileCommands(program: Command): void {
     .argument('<name>', 'file name')
     .option('--server <id>', 'ask this server, crashed or not (default: the leader)')
     .action((config: string, name: string, flags: { timeout: number; server?: string }) =>
-      withClient(config, flags.timeout, async (session) => {
+      withClient(config, flags, async (session) => {
         const server = await serverFor(flags.server ?? 'leader', session);
         print(String(await session.client.versionAt(server, name)));
       }),
@@ -101,7 +103,7 @@ export function faultCommands(program: Command): void {
   clientCommand(program, 'crash', 'crash a server with its crash hook; the process keeps running')
     .argument('<server>', 'id of a server, or "leader"')
     .action((config: string, which: string, { timeout }: { timeout: number }) =>
-      withClient(config, timeout, async (session) => {
+      withClient(config, { timeout }, async (session) => {
         const id = await serverFor(which, session);
         await session.client.crash(id);
         print(`server ${id} is crashed`);
@@ -110,7 +112,7 @@ export function faultCommands(program: Command): void {
   clientCommand(program, 'restore', 'restore a crashed server')
     .argument('<server>', 'id of a server, or "all"')
     .action((config: string, which: string, { timeout }: { timeout: number }) =>
-      withClient(config, timeout, async ({ cluster, client }) => {
+      withClient(config, { timeout }, async ({ cluster, client }) => {
         if (!/^(?:all|leader|-?\d*)$/.test(which))
           throw new CommandError(
             `restore takes the id of a crashed server, or "all", not ${JSON.stringify(which)}; for a file use undelete or revert, and for a backup use backup restore`,
@@ -131,10 +133,10 @@ export function faultCommands(program: Command): void {
 
 function withClient(
   config: string,
-  deadlineMs: number,
+  flags: ClientFlags,
   action: (session: Session<SurfStoreClient>) => Promise<void>,
 ): Promise<void> {
-  return withClientOf(SurfStoreClient, config, deadlineMs, action);
+  return withClientOf(SurfStoreClient, config, flags, action);
 }
 
 async function serverFor(which: string, { cluster, client }: Session<SurfStoreClient>): Promise<number> {

@@ -7,8 +7,8 @@ import { type Moment, SurfStoreClient } from '../../client/index.js';
 import { codeOf, messageOf } from '../../util/errors.js';
 import { counted } from '../../util/format.js';
 import { standardInput, treatOutputAs } from '../../process/stdio.js';
-import { carried } from './clientCommands.js';
 import {
+  writeCommand,
   clientCommand,
   CommandError,
   EXIT,
@@ -16,14 +16,15 @@ import {
   printBytes,
   terminalText,
   withClientOf,
+  type ClientFlags,
 } from '../shared/command.js';
+import { carried } from './clientCommands.js';
 import { FileContents } from '../shared/fileContents.js';
 import { noSuchFile } from '../shared/hints.js';
 import { atOption, missingAt } from '../shared/moment.js';
 import { withProgress } from '../shared/progress.js';
 
-interface Flags {
-  readonly timeout: number;
+interface Flags extends ClientFlags {
   readonly at?: Moment;
 }
 
@@ -35,25 +36,25 @@ interface Source {
 }
 
 export function contentCommands(program: Command): void {
-  clientCommand(program, 'put', 'store the content of a file, replacing any stored file of that name')
+  writeCommand(program, 'put', 'store the content of a file, replacing any stored file of that name')
     .argument('<file>', 'the file to read; - is stdin')
     .argument('[name]', 'its name in the store (default: the last part of its path)', fileName)
-    .action(async (config: string, path: string, given: string | undefined, { timeout }: Flags) => {
+    .action(async (config: string, path: string, given: string | undefined, flags: Flags) => {
       if (path === '-' && given === undefined)
         throw new CommandError('stdin has no name: give the name to store it under after the -', EXIT.usage);
       const source = await sourceAt(path);
-      await withContents(config, timeout, (contents) => put(contents, given ?? basename(path), source));
+      await withContents(config, flags, (contents) => put(contents, given ?? basename(path), source));
     });
   clientCommand(program, 'cat', 'print the content of a file, verified against its hashes')
     .argument('<name>', 'file name', fileName)
     .addOption(atOption())
     .action((config: string, name: string, { timeout, at }: Flags) =>
-      withContents(config, timeout, (contents) => cat(contents, name, at)),
+      withContents(config, { timeout }, (contents) => cat(contents, name, at)),
     );
-  clientCommand(program, 'rm', 'delete a file')
+  writeCommand(program, 'rm', 'delete a file')
     .argument('<name>', 'file name', fileName)
-    .action((config: string, name: string, { timeout }: Flags) =>
-      withContents(config, timeout, async (contents) => {
+    .action((config: string, name: string, flags: Flags) =>
+      withContents(config, flags, async (contents) => {
         if (!(await contents.delete(name))) throw await noSuchFile(contents.session, name, 'delete');
       }),
     );
@@ -66,11 +67,11 @@ export function fileName(text: string): string {
 
 export function withContents(
   config: string,
-  timeoutMs: number,
+  flags: ClientFlags,
   action: (contents: FileContents) => Promise<void>,
 ): Promise<void> {
-  return withClientOf(SurfStoreClient, config, timeoutMs, async (session) => {
-    const contents = new FileContents(session, timeoutMs);
+  return withClientOf(SurfStoreClient, config, flags, async (session) => {
+    const contents = new FileContents(session, flags.timeout);
     try {
       await action(contents);
     } finally {

@@ -26,6 +26,8 @@ import {
   terminalText,
   withClientOf,
   suggest,
+  writeCommand,
+  type ClientFlags,
 } from '../shared/command.js';
 import { givenItem, givenPlainValue, givenValue, type ValueFlags } from '../shared/givenValues.js';
 import { noSuchKey } from '../shared/hints.js';
@@ -34,8 +36,7 @@ import { logCommand } from '../undo/logCommand.js';
 import { atOption, missingAt } from '../shared/moment.js';
 import { withMetadataClient } from './revisionCommands.js';
 
-interface Flags extends ValueFlags {
-  readonly timeout: number;
+interface Flags extends ValueFlags, ClientFlags {
   readonly revision?: boolean;
   readonly ifRevision?: number;
   readonly ttl?: number;
@@ -76,7 +77,7 @@ function getCommand(kv: Command): void {
     .action((config: string, key: string, flags: Flags) => {
       if (flags.prefix === true) return printPrefix(config, key, flags);
       if ((flags.revision ?? flags.raw ?? flags.at) !== undefined) return printRecord(config, key, flags);
-      return withClientOf(KeyValueClient, config, flags.timeout, async (session) => {
+      return withClientOf(KeyValueClient, config, flags, async (session) => {
         const value = await session.client.get(key);
         if (value === undefined) throw await noSuchKey(session, key, 'cat');
         print(JSON.stringify(value));
@@ -85,7 +86,7 @@ function getCommand(kv: Command): void {
 }
 
 function writeCommands(kv: Command): void {
-  clientCommand(kv, 'set', 'store text under a key, or with --file any bytes')
+  writeCommand(kv, 'set', 'store text under a key, or with --file any bytes')
     .argument('<key>', 'name of the key')
     .argument('[text]', 'the value')
     .option('--file <file>', 'store the exact bytes of this file; - is stdin')
@@ -106,7 +107,7 @@ function writeCommands(kv: Command): void {
         ...(lease !== undefined && { lease: lease.id }),
       });
     });
-  clientCommand(kv, 'put', 'store a list of strings under a key, or with --json any value')
+  writeCommand(kv, 'put', 'store a list of strings under a key, or with --json any value')
     .argument('<key>', 'name of the key')
     .argument('[values...]', 'the strings of the list, in order')
     .option('--json', 'take a single value, and parse it as JSON')
@@ -115,20 +116,20 @@ function writeCommands(kv: Command): void {
     .addOption(timeToLive())
     .action(async (config: string, key: string, texts: string[], flags: Flags) => {
       const value = await givenValue(texts, flags, config);
-      const { timeout, ifRevision, ttl } = flags;
+      const { ifRevision, ttl } = flags;
       if (ifRevision === undefined && ttl === undefined)
-        await withClientOf(KeyValueClient, config, timeout, ({ client }) => client.put(key, value));
+        await withClientOf(KeyValueClient, config, flags, ({ client }) => client.put(key, value));
       else await transactOn(config, flags, { key, value, ...(ttl === undefined ? {} : { ttl_ms: ttl }) });
       if (texts.length === 1 && flags.json !== true)
         suggest('kv put has stored a list of one string; to store plain text, use kv set');
     });
-  clientCommand(kv, 'append', 'add a string, or with --json any value, to the end of the list under a key')
+  writeCommand(kv, 'append', 'add a string, or with --json any value, to the end of the list under a key')
     .argument('<key>', 'name of the key')
     .argument('<item>', 'the string or value to add')
     .option('--json', 'the item is JSON')
     .action(async (config: string, key: string, text: string, flags: Flags) => {
       const item = givenItem(text, flags);
-      await withClientOf(KeyValueClient, config, flags.timeout, ({ client }) => client.append(key, item));
+      await withClientOf(KeyValueClient, config, flags, ({ client }) => client.append(key, item));
     });
 }
 
@@ -139,29 +140,29 @@ function listCommand(kv: Command): void {
     .option('--limit <count>', 'at most this many keys (default: all)', parseCount)
     .option('--json', 'write each key as a JSON string, so that a key with a line break stays on one line')
     .action((config: string, prefix: string, flags: ListFlags) =>
-      withClientOf(KeyValueClient, config, flags.timeout, ({ client }) => printKeys(client, prefix, flags)),
+      withClientOf(KeyValueClient, config, flags, ({ client }) => printKeys(client, prefix, flags)),
     );
 }
 
 function deleteCommand(kv: Command): void {
-  clientCommand(kv, 'delete', 'remove a key and its value')
+  writeCommand(kv, 'delete', 'remove a key and its value')
     .argument('<key>', 'name of the key')
     .addOption(condition().conflicts('prefix'))
     .option('--prefix', 'atomically remove all keys that begin with KEY')
     .option('--all', "allow the empty prefix '', which removes every key")
     .action((config: string, key: string, flags: Flags) => {
-      const { timeout, prefix = false, all = false } = flags;
+      const { prefix = false, all = false } = flags;
       if (all ? !prefix : prefix && key === '')
         throw new CommandError(
           "to delete every key, give the empty prefix '' with both --prefix and --all",
           EXIT.usage,
         );
       if (prefix)
-        return withMetadataClient(config, timeout, async (client) =>
+        return withMetadataClient(config, flags, async (client) =>
           print(`deleted ${counted(await client.deletePrefix(key, { all }), 'key')}`),
         );
       if (flags.ifRevision !== undefined) return transactOn(config, flags, { key, delete: true });
-      return withClientOf(KeyValueClient, config, timeout, async (session) => {
+      return withClientOf(KeyValueClient, config, flags, async (session) => {
         if (!(await session.client.delete(key))) throw await noSuchKey(session, key, 'rm');
       });
     });
@@ -184,7 +185,7 @@ function condition(): Option {
 }
 
 function printRecord(config: string, key: string, { timeout, at, revision, raw }: Flags): Promise<void> {
-  return withClientOf(MetadataClient, config, timeout, async (session) => {
+  return withClientOf(MetadataClient, config, { timeout }, async (session) => {
     const [record] = (await session.client.getRecords({ keys: [key], at })).keys;
     if (record === undefined || 'removed' in record)
       throw at === undefined ? await noSuchKey(session, key, 'cat') : missingAt('keys', key, at);
@@ -201,7 +202,7 @@ function printRecord(config: string, key: string, { timeout, at, revision, raw }
 }
 
 function printPrefix(config: string, prefix: string, { timeout, at }: Flags): Promise<void> {
-  return withMetadataClient(config, timeout, async (client) => {
+  return withMetadataClient(config, { timeout }, async (client) => {
     const { records } = await listRecords(client, { of: 'keys', prefix, at });
     treatOutputAs('stream');
     await printJsonLines([...records.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
@@ -211,10 +212,10 @@ function printPrefix(config: string, prefix: string, { timeout, at }: Flags): Pr
 /** Runs one step under the condition of the flags. With a condition or a time to live, prints the new revision. */
 function transactOn(
   config: string,
-  { timeout, ifRevision, ttl, lease }: Flags,
+  { timeout, note, ifRevision, ttl, lease }: Flags,
   step: KeyStep,
 ): Promise<void> {
-  return withMetadataClient(config, timeout, async (client) => {
+  return withMetadataClient(config, { timeout, note }, async (client) => {
     const outcome = await withLeaseHint(
       lease,
       client.transact([ifRevision === undefined ? step : { ...step, ifRevision }]),

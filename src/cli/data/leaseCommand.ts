@@ -14,6 +14,8 @@ import {
   print,
   printJsonLines,
   terminalText,
+  writeCommand,
+  type ClientFlags,
 } from '../shared/command.js';
 import { withMetadataClient } from './revisionCommands.js';
 import { table } from '../shared/table.js';
@@ -38,13 +40,13 @@ export function leaseCommand(program: Command): void {
   clientCommand(lease, 'grant', 'create a lease, and print its id for kv set --lease')
     .argument('<ttl>', 'its time to live, from 1s to 24h', parseTimeToLive)
     .action((config: string, ttlMs: number, { timeout }: Flags) =>
-      withMetadataClient(config, timeout, async (client) => print((await client.grantLease(ttlMs)).id)),
+      withMetadataClient(config, { timeout }, async (client) => print((await client.grantLease(ttlMs)).id)),
     );
   clientCommand(lease, 'keep-alive', 'renew a lease until stopped; exits with 1 if the lease has ended')
     .argument('<id>', ID_HELP, parseLeaseId)
     .option('--once', 'renew the lease once, and exit')
     .action((config: string, given: GivenLease, { timeout, once }: Flags) =>
-      withMetadataClient(config, timeout, async (client) => {
+      withMetadataClient(config, { timeout }, async (client) => {
         const { id, text } = given;
         const { ttl_ms: ttlMs } = await withLeaseHint(given, client.renewLease(id));
         print(`renewed lease ${text} for ${ttlMs / 1_000}s`);
@@ -55,17 +57,17 @@ export function leaseCommand(program: Command): void {
         }
       }),
     );
-  clientCommand(lease, 'revoke', 'end a lease, and delete its keys')
+  writeCommand(lease, 'revoke', 'end a lease, and delete its keys')
     .argument('<id>', ID_HELP, parseLeaseId)
-    .action((config: string, given: GivenLease, { timeout }: Flags) =>
-      withMetadataClient(config, timeout, async (client) =>
+    .action((config: string, given: GivenLease, flags: ClientFlags) =>
+      withMetadataClient(config, flags, async (client) =>
         print(`deleted ${counted(await withLeaseHint(given, client.revokeLease(given.id)), 'key')}`),
       ),
     );
   addOutputFlags(clientCommand(lease, 'list', 'list the leases, or one lease with its keys'))
     .argument('[id]', ID_HELP, parseLeaseId)
     .action((config: string, given: GivenLease | undefined, { timeout, output }: Flags) =>
-      withMetadataClient(config, timeout, async (client) => {
+      withMetadataClient(config, { timeout }, async (client) => {
         const leases = await withLeaseHint(given, listLeases(client, given?.id));
         if (output === 'json') await printJsonLines(leases);
         else if (leases.length > 0) print(table(['ID', 'TTL', 'LEFT', 'KEYS'], leases.map(leaseRow)));

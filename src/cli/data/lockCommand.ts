@@ -8,7 +8,6 @@ import { shown } from '../../config/savedText.js';
 import { exitCodeOf, onStopSignal } from '../../process/signals.js';
 import { messageOf } from '../../util/errors.js';
 import {
-  clientCommand,
   CommandError,
   EXIT,
   parseDuration,
@@ -16,6 +15,7 @@ import {
   type Session,
   warn,
   withClientOf,
+  writeCommand,
 } from '../shared/command.js';
 import { LockedCommand } from './lock/lockedCommand.js';
 
@@ -33,7 +33,7 @@ interface LockFlags {
 }
 
 export function lockCommand(program: Command): void {
-  clientCommand(program, 'lock', 'run a command while holding a lock; exits with the code of the command')
+  writeCommand(program, 'lock', 'run a command while holding a lock; exits with the code of the command')
     .argument('<key>', 'the key of the lock')
     .argument('<command...>', 'after --: the command; SURFSTORE_REVISION holds its fencing token')
     .option('--fair', "serve waiters in order, and also exclude etcd's clients (recommended)")
@@ -52,7 +52,7 @@ export function lockCommand(program: Command): void {
       'the value of the key while the lock is held (default: host name and process id)',
     )
     .action((config: string, key: string, words: string[], flags: LockFlags) =>
-      withClientOf(MetadataClient, config, flags.timeout, (session) => runLocked(session, key, words, flags)),
+      withClientOf(MetadataClient, config, flags, (session) => runLocked(session, key, words, flags)),
     );
 }
 

@@ -19,6 +19,8 @@ import {
   printJsonLines,
   warn,
   withClientOf,
+  writeCommand,
+  type ClientFlags,
 } from '../shared/command.js';
 import { givenJsonOrLines } from '../shared/givenValues.js';
 
@@ -43,7 +45,7 @@ export function revisionCommands(program: Command): void {
         prefix: string,
         { timeout, keys = false, cursor, everyChange, binaryNames }: WatchFlags,
       ) =>
-        withMetadataClient(config, timeout, async (client) => {
+        withMetadataClient(config, { timeout }, async (client) => {
           treatOutputAs('stream');
           // A watch waits through outages, so a cluster that is down from the start is reported beforehand.
           await client.getRecords({});
@@ -62,38 +64,38 @@ export function revisionCommands(program: Command): void {
           }
         }),
     );
-  clientCommand(program, 'transact', 'change several files and keys at once, if their revisions match')
+  writeCommand(program, 'transact', 'change several files and keys at once, if their revisions match')
     .requiredOption(
       '--file <file>',
       'JSON: a list of steps, a step on each line, or {"steps": [...]}; - is stdin',
     )
-    .action(async (config: string, flags: { timeout: number; file: string }) => {
+    .action(async (config: string, flags: ClientFlags & { file: string }) => {
       const {
         steps,
         timeout_ms: timeout = flags.timeout,
         ...options
       } = transactionIn(await givenJsonOrLines(flags.file, config));
-      await withMetadataClient(config, timeout, async (client) => {
+      await withMetadataClient(config, { ...flags, timeout }, async (client) => {
         const outcome = await client.transact(steps, options);
         print(JSON.stringify(outcome));
         if (!outcome.applied)
           throw new CommandError(`the condition of step ${outcome.failed} has failed; nothing was changed`);
       });
     });
-  clientCommand(program, 'mv', 'rename a file atomically; the new name must not be in use')
+  writeCommand(program, 'mv', 'rename a file atomically; the new name must not be in use')
     .argument('<old>', 'name of the file')
     .argument('<new>', 'its new name')
-    .action((config: string, from: string, to: string, { timeout }: { timeout: number }) =>
-      withClientOf(Client, config, timeout, ({ client }) => rename(client, from, to)),
+    .action((config: string, from: string, to: string, flags: ClientFlags) =>
+      withClientOf(Client, config, flags, ({ client }) => rename(client, from, to)),
     );
 }
 
 export function withMetadataClient(
   config: string,
-  deadlineMs: number,
+  flags: ClientFlags,
   action: (client: MetadataClient) => Promise<void>,
 ): Promise<void> {
-  return withClientOf(MetadataClient, config, deadlineMs, ({ client }) => action(client));
+  return withClientOf(MetadataClient, config, flags, ({ client }) => action(client));
 }
 
 async function printBatch({ records, revision, cursor, isReset, isComplete }: WatchBatch): Promise<void> {

@@ -32,7 +32,7 @@ import type { SyncOptions, SyncResult } from '../../sync/syncOptions.js';
 import { RELEASE, type Release } from '../../sync/folder/uncoveredPaths.js';
 import { SyncSchedule, WATCH_TIMES, watchStore } from '../../sync/watch/watch.js';
 import { CLUSTER_HELP, notACluster, readCluster } from '../shared/clusterArgument.js';
-import { EXIT, CommandError, parseDuration, warn } from '../shared/command.js';
+import { EXIT, CommandError, parseDuration, warn, noteOption } from '../shared/command.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
 
 /** Exit codes of a sync, besides those of all commands. The contract lists these names; `brake` is a safety check. */
@@ -56,6 +56,7 @@ interface SyncFlags {
   readonly fetchMissing?: boolean;
   readonly json?: boolean;
   readonly limit?: number;
+  readonly note?: string;
   readonly prefix?: string;
   readonly trashDays: number;
   readonly tree?: boolean;
@@ -116,6 +117,7 @@ export function syncCommand(program: Command): void {
     .option('--trash-days <days>', 'keep replaced and deleted files for this many days', parseDays, 30)
     .option('--tree', 'sync subfolders, too: their files get names with / in the store')
     .option('--prefix <subfolder>', 'sync only this subfolder of the store, such as photos/', parsePrefix)
+    .addOption(noteOption('the name of this host'))
     .option('--json', 'print the report as lines of JSON')
     .option('-v, --verbose', 'print a line for every file')
     .addOption(
@@ -359,7 +361,7 @@ async function connectJob(
   // After a change of the members, the server at the given address may be gone.
   if (job.connection?.members.isFollowing === true && !existsSync(job.server)) return job.connection;
   const servers = await givenServers(job.server, files, signal, onWaiting);
-  job.connection ??= new Connection({ servers, forwarding: true });
+  job.connection ??= new Connection({ servers, note: job.flags.note ?? hostname(), forwarding: true });
   job.connection.members.give(servers);
   return job.connection;
 }

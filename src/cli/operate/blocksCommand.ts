@@ -216,7 +216,7 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
       if (!isIntact(verified, repair)) process.exitCode = EXIT.failure;
     });
   };
-  await withClientOf(SurfStoreClient, config, timeout, run, { requiresAll: true });
+  await withClientOf(SurfStoreClient, config, { timeout }, run, { requiresAll: true });
 }
 
 function isIntact({ broken, silent, failed, thin, repaired }: Verification, repair: boolean): boolean {

@@ -12,7 +12,7 @@ export function transferCommand(program: Command): void {
       withClientOf(
         SurfStoreClient,
         config,
-        timeout,
+        { timeout },
         async ({ cluster, client }) => {
           const successor = id === undefined ? undefined : serverOf(cluster, id).id;
           // A linearizable read leads the client past a former leader that is cut off. If it fails, the transfer says why.

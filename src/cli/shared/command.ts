@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { Connection } from '../../client/cluster/connection.js';
 import type { ClusterConfig } from '../../config/clusterFile.js';
 import { escaped, TERMINAL_CONTROLS, terminalLines } from '../../config/savedText.js';
+import { NOTE_CHARS_MAX } from '../../protocol/authors.js';
 import { escapedName } from '../../protocol/binaryNames.js';
 import { TTL_MS_MAX, TTL_MS_MIN } from '../../protocol/records.js';
 import { CLUSTER_HELP, findCluster, findMembers } from './clusterArgument.js';
@@ -47,6 +48,33 @@ export function clientCommand(program: Command, name: string, description: strin
     );
 }
 
+/** The flags that {@link clientCommand} and {@link writeCommand} declare. */
+export interface ClientFlags {
+  readonly timeout: number;
+  readonly note?: string | undefined;
+}
+
+/** A {@link clientCommand} that changes files or keys. */
+export function writeCommand(
+  program: Command,
+  name: string,
+  description: string,
+  defaultNote?: string,
+): Command {
+  return clientCommand(program, name, description).addOption(noteOption(defaultNote));
+}
+
+export function noteOption(byDefault?: string): Option {
+  const more = byDefault === undefined ? '' : `; '' for none (default: ${byDefault})`;
+  return new Option('--note <text>', `a note that the history keeps with the changes${more}`).argParser(
+    (text) => {
+      if (text.trim().length > NOTE_CHARS_MAX)
+        warn(`warning: the note is cut to ${NOTE_CHARS_MAX} characters`);
+      return text;
+    },
+  );
+}
+
 /** Adds `--output`, and `--json` as its short form. @param plain the name of the format for people */
 export function addOutputFlags(command: Command, plain: 'table' | 'text' = 'table'): Command {
   return command
@@ -65,12 +93,12 @@ export function addOutputFlags(command: Command, plain: 'table' | 'text' = 'tabl
 export async function withClientOf<Client>(
   kind: new (connection: Connection) => Client,
   config: string,
-  deadlineMs: number,
+  { timeout: deadlineMs, note }: ClientFlags,
   action: (session: Session<Client>) => Promise<void>,
   needs?: { readonly requiresAll: boolean },
 ): Promise<void> {
   const cluster = await (needs === undefined ? findCluster : findMembers)(config, deadlineMs, needs);
-  const connection = new Connection({ servers: cluster.servers, deadlineMs, forwarding: true });
+  const connection = new Connection({ servers: cluster.servers, deadlineMs, note, forwarding: true });
   try {
     await action({ cluster, connection, client: new kind(connection) });
   } finally {

@@ -1,13 +1,15 @@
 // The output of `log --prefix` and `kv log --prefix`.
 import type { Burst, MetadataClient, Moment, NameSpace } from '../../client/index.js';
 import { shellWord } from '../../config/ownCommand.js';
-import { BURSTS, BURSTS_MAX, burstText } from '../../protocol/activity.js';
+import { BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
+import { linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
+import { type AuthorFilter, filterText, isAttributed, isFiltering } from '../../protocol/authors.js';
 import { print, printJsonLines, terminalText, warn } from '../shared/command.js';
 import { otherSpaceHint } from '../shared/hints.js';
 import { localTime } from '../shared/moment.js';
-import { table } from '../shared/table.js';
+import { authorFlagsText, tableWithAuthors } from './authorFlags.js';
 
-export interface LogFlags {
+export interface LogFlags extends AuthorFilter {
   readonly timeout: number;
   readonly output: 'table' | 'json';
   readonly limit?: number;
@@ -22,9 +24,13 @@ export async function printActivity(
   prefix: string,
   flags: LogFlags,
 ): Promise<void> {
-  const { output, since } = flags;
+  const { output, since, by, byKind, byNote } = flags;
   const limit = Math.min(BURSTS_MAX, flags.limit ?? (since === undefined ? BURSTS : BURSTS_MAX));
-  const { bursts, more, oldest, truncated } = await client.getActivity({ of, prefix, since, limit });
+  // A line of the table may join several bursts, and must not lack the first of them.
+  const query = { of, prefix, since, by, byKind, byNote, limit: output === 'json' ? limit : BURSTS_MAX };
+  const { bursts, more, oldest, truncated } = await client.getActivity(query);
+  const all = output === 'json' ? [] : linesOf(bursts);
+  const lines = newestLines(all, limit);
   if (bursts.length === 0) {
     const hint = await otherSpaceHint(
       client,
@@ -32,20 +38,28 @@ export async function printActivity(
       of === 'keys' ? 'use log' : 'use kv log',
     );
     warn(
-      `the history has no changes of ${of} under ${JSON.stringify(prefix)}${since === undefined ? '' : ' since then'}${hint}`,
+      `the history has no changes of ${of} under ${JSON.stringify(prefix)}${isFiltering(flags) ? ` by ${filterText(flags)}` : ''}${since === undefined ? '' : ' since then'}${hint}`,
     );
   } else if (output === 'json') await printJsonLines(bursts);
   else {
-    const rows = bursts.map((burst) => [
-      String(burst.before),
-      periodOf(burst),
-      terminalText(burstText(of, burst), true),
-    ]);
-    print(table(['BEFORE', 'LOCAL TIME', 'CHANGE'], rows));
+    const rows = lines.map(
+      (line) => [line, String(line.before), periodOf(line), terminalText(lineText(of, line), true)] as const,
+    );
+    print(tableWithAuthors(['BEFORE', 'LOCAL TIME', 'CHANGE'], rows));
     const command = `surfstore revert ${shellWord(config)} ${shellWord(prefix)} --prefix${of === 'keys' ? ' --keys' : ''}`;
-    print(terminalText(`to undo a line and all later changes: ${command} --to BEFORE`));
+    if (isFiltering(flags))
+      print(
+        terminalText(
+          `to undo a line and this author's later changes: ${command}${authorFlagsText(flags)} --to BEFORE`,
+        ),
+      );
+    else {
+      if (lines.some(isAttributed))
+        print('to undo only the changes of one author, add --by NAME or --by-note NOTE to the next command');
+      print(terminalText(`to undo a line and all later changes: ${command} --to BEFORE`));
+    }
   }
-  if (more)
+  if (more || lines.length < all.length)
     warn(
       `older changes are not shown: ${limit < BURSTS_MAX ? 'raise --limit, or ' : ''}give a longer prefix`,
     );

@@ -21,7 +21,7 @@ export function forgetCommand(program: Command): void {
     .requiredOption('--older-than <duration>', 'how long ago at least, such as 90d', parseAge)
     .option('--dry-run', 'only count them')
     .action((config: string, { olderThan, dryRun = false, timeout }: ForgetFlags) =>
-      withClientOf(SurfStoreClient, config, timeout, async ({ client, connection }) => {
+      withClientOf(SurfStoreClient, config, { timeout }, async ({ client, connection }) => {
         const { versions, retained } = await preview(new MetadataClient(connection), olderThan);
         const count = await client.forgetDeleted(olderThan, { isDryRun: dryRun });
         print(`${dryRun ? 'would forget' : 'forgot'} ${counted(count, 'deleted file')}`);

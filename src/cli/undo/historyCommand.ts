@@ -132,7 +132,7 @@ function printStatus(
   { timeout, output }: Flags,
   call: (client: MetadataClient) => Promise<HistoryStatus>,
 ): Promise<void> {
-  return withMetadataClient(config, timeout, async (client) => {
+  return withMetadataClient(config, { timeout }, async (client) => {
     const status = await call(client);
     print(output === 'json' ? JSON.stringify(status) : statusText(status));
   });

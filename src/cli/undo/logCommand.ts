@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { NameSpace, MetadataClient } from '../../client/index.js';
 import { BURSTS } from '../../protocol/activity.js';
+import { type Attribution, attributionOf, matcherOf } from '../../protocol/authors.js';
 import { itemsOf } from '../../protocol/hashLists.js';
 import { type Version, versionsOf } from '../../protocol/pagedReads.js';
 import { liveRecord, NOUNS } from '../../protocol/records.js';
@@ -19,7 +20,7 @@ import {
 import { otherSpaceHint } from '../shared/hints.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { withMetadataClient } from '../data/revisionCommands.js';
-import { table } from '../shared/table.js';
+import { addAuthorFlags, tableWithAuthors } from './authorFlags.js';
 
 const VALUE_CHARS_MAX = 40;
 const HASH_CHARS = 8;
@@ -27,11 +28,13 @@ const HASH_CHARS = 8;
 /** Adds `log` for files, or `kv log` for keys. */
 export function logCommand(parent: Command, of: NameSpace): void {
   const noun = NOUNS[of];
-  addOutputFlags(
-    clientCommand(
-      parent,
-      'log',
-      `list the versions of a ${noun}, or the recent changes under a prefix, newest first`,
+  addAuthorFlags(
+    addOutputFlags(
+      clientCommand(
+        parent,
+        'log',
+        `list the versions of a ${noun}, or the recent changes under a prefix, newest first`,
+      ),
     ),
   )
     .argument(
@@ -46,7 +49,7 @@ export function logCommand(parent: Command, of: NameSpace): void {
       parseCount,
     )
     .action((config: string, name: string, flags: LogFlags) =>
-      withMetadataClient(config, flags.timeout, (client) => {
+      withMetadataClient(config, flags, (client) => {
         treatOutputAs('stream');
         return flags.prefix === true
           ? printActivity(client, config, of, name, flags)
@@ -59,9 +62,10 @@ async function printVersions(
   client: MetadataClient,
   of: NameSpace,
   name: string,
-  { output, limit, since = 0 }: LogFlags,
+  { output, limit, since = 0, ...filter }: LogFlags,
 ): Promise<void> {
-  const rows: string[][] = [];
+  const rows: [Attribution, ...string[]][] = [];
+  const matches = matcherOf(filter);
   // A version has no time if it is very new, or older than the history.
   const oldest = typeof since === 'number' ? since + 1 : (await client.getHistory())[of].oldest;
   let isFound = false;
@@ -70,8 +74,13 @@ async function printVersions(
     isFound = true;
     if (revision < oldest) break;
     if (typeof since === 'string' && time !== undefined && time <= since) continue;
+    if (!matches(version)) continue;
     if (output === 'json') await printJsonLines([version]);
-    if (rows.push([String(revision), time ?? '-', terminalText(changeOf(version))]) === limit) break;
+    if (
+      rows.push([attributionOf(version), String(revision), time ?? '-', terminalText(changeOf(version))]) ===
+      limit
+    )
+      break;
   }
   if (!isFound) {
     const hint = await otherSpaceHint(
@@ -83,7 +92,7 @@ async function printVersions(
       `the history has no ${NOUNS[of]} ${JSON.stringify(name)}; for a folder or prefix, add --prefix${hint}`,
     );
   }
-  if (output === 'table') print(table(['REVISION', 'TIME', 'CHANGE'], rows));
+  if (output === 'table') print(tableWithAuthors(['REVISION', 'TIME', 'CHANGE'], rows));
 }
 
 function changeOf(version: Version): string {

@@ -1,3 +1,4 @@
+import { basename } from 'node:path';
 import { type Command, Option } from 'commander';
 import { backupFileAt } from '../../backup/backupDirectory.js';
 import { readBackup } from '../../backup/backupFile.js';
@@ -7,20 +8,21 @@ import { withLimits } from '../../client/api/collection.js';
 import { MetadataClient, type Moment } from '../../client/index.js';
 import { revertStore } from '../../client/api/revertStore.js';
 import { shellWord } from '../../config/ownCommand.js';
+import { isFiltering } from '../../protocol/authors.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
-import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../../revert/request.js';
+import { NOT_REVERTIBLE, requestFor, type RevertFlags, revertNote } from '../../revert/request.js';
 import { NothingFoundError, Reverter, type RevertRequest } from '../../revert/reverter.js';
 import { RevertError } from '../../revert/store.js';
 import { explained } from '../operate/backupCommand.js';
-import { clientCommand, CommandError, EXIT, warn } from '../shared/command.js';
+import { CommandError, EXIT, warn, writeCommand, type ClientFlags } from '../shared/command.js';
 import { withContents, fileName } from '../data/contentCommands.js';
 import type { FileContents } from '../shared/fileContents.js';
 import { otherSpaceHint } from '../shared/hints.js';
 import { MOMENT_HELP, parseMoment, timeText } from '../shared/moment.js';
+import { addAuthorFlags, authorFlagsText } from './authorFlags.js';
 import { RevertOutput } from './revertOutput.js';
 
-interface Flags extends RevertFlags {
-  readonly timeout: number;
+interface Flags extends RevertFlags, ClientFlags {
   /** Required by `revert`, except with a backup. */
   readonly to?: Moment;
   readonly fromBackup?: string;
@@ -29,7 +31,7 @@ interface Flags extends RevertFlags {
 }
 
 export function revertCommands(program: Command): void {
-  clientCommand(program, 'undelete', 'restore the last version of a deleted file or key')
+  writeCommand(program, 'undelete', 'restore the last version of a deleted file or key', 'undelete')
     .argument('<name>', 'name of a file or key', fileName)
     .option('--keys', 'restore a key instead of a file')
     .option('--dry-run', 'only show the plan')
@@ -39,7 +41,14 @@ export function revertCommands(program: Command): void {
   const to = new Option('--to <when>', `${MOMENT_HELP}; log --prefix finds the revision`).argParser(
     parseMoment,
   );
-  clientCommand(program, 'revert', 'restore files or keys to a past moment, by writing new versions')
+  addAuthorFlags(
+    writeCommand(
+      program,
+      'revert',
+      'restore files or keys to a past moment, by writing new versions',
+      'revert to WHEN',
+    ),
+  )
     .argument('<name>', "name of a file or key; with --prefix, a prefix such as photos/, or '' for all names")
     .addOption(to.makeOptionMandatory())
     .on('option:from-backup', () => to.makeOptionMandatory(false))
@@ -67,6 +76,11 @@ export function revertCommands(program: Command): void {
 async function revert(config: string, name: string, flags: Flags): Promise<void> {
   const { to, fromBackup } = flags;
   const request = requestOf(name, flags);
+  if (fromBackup !== undefined && isFiltering(flags))
+    throw new CommandError(
+      'a backup has no authors: --from-backup excludes --by, --by-kind and --by-note',
+      EXIT.usage,
+    );
   if (typeof to === 'string') warn(`--to means ${timeText(to)}`);
   if (fromBackup !== undefined) await revertToBackup(config, request, flags, fromBackup);
   else if (to !== undefined) await withReverter(config, request, flags, (reverter) => reverter.revert(to));
@@ -108,23 +122,29 @@ function requestOf(name: string, flags: Flags): RevertRequest {
   if (!keys && isAttributesEntry(name)) throw new CommandError(NOT_REVERTIBLE, EXIT.usage);
   if (!keys && overwriteExpiring)
     throw new CommandError('only keys expire: --overwrite-expiring needs --keys', EXIT.usage);
-  return requestFor({ of: keys ? 'keys' : 'files', name, isPrefix: prefix }, flags);
+  // Scripts read the lines of a plan, so only a terminal gets more.
+  return {
+    ...requestFor({ of: keys ? 'keys' : 'files', name, isPrefix: prefix }, flags),
+    hasPreviews: process.stdout.isTTY,
+  };
 }
 
 function withReverter(
   config: string,
   request: RevertRequest,
-  { timeout, fromBackup, partial }: Flags,
+  { timeout, to, fromBackup, partial, note: given }: Flags,
   action: (reverter: Reverter, contents: FileContents) => Promise<void>,
 ): Promise<void> {
   const { of, name } = request;
-  const output = new RevertOutput(request);
+  const target = fromBackup === undefined ? to : basename(fromBackup);
+  const note = given ?? (target === undefined ? 'undelete' : revertNote(target));
+  const output = new RevertOutput(request, note);
   // An age, or the newest backup, would mean a later moment in a second run.
   const source = (): string =>
     fromBackup === undefined
-      ? `--to ${output.plan?.to ?? 0}${partial === true ? ' --partial' : ''}`
+      ? `--to ${output.plan?.to ?? 0}${partial === true ? ' --partial' : ''}${authorFlagsText(request)}`
       : `--from-backup ${shellWord(fromBackup)}`;
-  return withContents(config, timeout, async (contents) => {
+  return withContents(config, { timeout, note }, async (contents) => {
     const client = new MetadataClient(contents.session.connection);
     const reverter = new Reverter(revertStore(withLimits(client, {}), contents.blocks), request, output);
     let canUndo: boolean;

@@ -1,7 +1,9 @@
+import { cleanNote, isFiltering } from '../../protocol/authors.js';
 import type { Action, Report, RevertListener } from '../../revert/report.js';
 import type { RevertRequest } from '../../revert/reverter.js';
 import { counted, listed } from '../../util/format.js';
 import { CommandError, print, terminalText, warn } from '../shared/command.js';
+import { authorFlagsText } from './authorFlags.js';
 
 const NAMES_SHOWN = 10;
 
@@ -20,7 +22,11 @@ export class RevertOutput implements RevertListener {
   /** Undefined until the revert begins to write. */
   plan: Planned | undefined;
 
-  constructor(private readonly request: RevertRequest) {}
+  /** @param note that of the revert's own writes */
+  constructor(
+    private readonly request: RevertRequest,
+    private readonly note: string,
+  ) {}
 
   planned(plan: Planned): void {
     this.plan = plan;
@@ -30,7 +36,7 @@ export class RevertOutput implements RevertListener {
   }
 
   action(action: Action, name: string, reason?: string): void {
-    print(`${action} ${terminalText(name)}${reason === undefined ? '' : ` (${reason})`}`);
+    print(`${action} ${terminalText(name)}${reason === undefined ? '' : ` (${terminalText(reason)})`}`);
   }
 
   failure(name: string, reason: string): void {
@@ -48,8 +54,15 @@ export class RevertOutput implements RevertListener {
   end(report: Report, canUndo: boolean, commandWith: (flag: string) => string): void {
     const { of, isDryRun } = this.request;
     const { hasChanges, nowExpiring, failures, isPartial } = report;
+    // The undo of one author's revert must leave the others' work alone, too.
+    const own =
+      isFiltering(this.request) && cleanNote(this.note) !== ''
+        ? authorFlagsText({ byNote: cleanNote(this.note) })
+        : '';
     const undo =
-      hasChanges && canUndo ? `; to undo, run revert with --to ${this.plan?.from ?? 0} --delete-newer` : '';
+      hasChanges && canUndo
+        ? `; to undo, run revert with --to ${this.plan?.from ?? 0} --delete-newer${own}`
+        : '';
     print(
       isDryRun ? `dry run: ${report.summary(LABELS)}; nothing was changed` : report.summary(LABELS) + undo,
     );
@@ -65,7 +78,7 @@ export class RevertOutput implements RevertListener {
         `the revert is partial: ${counted(failures, 'name')} could not be reverted, and names that were removed before the history begins are unknown; revert --from-backup can restore the rest`,
       );
     if (failures > 0) throw new CommandError(`${counted(failures, 'name')} could not be reverted`);
-    if (!hasChanges && of === 'files' && process.stderr.isTTY)
+    if (!hasChanges && of === 'files' && !isFiltering(this.request) && process.stderr.isTTY)
       warn(
         'the store already has these versions; if files are missing only in a folder, run sync with --fetch-missing',
       );

@@ -1,3 +1,4 @@
+import { type Attribution, attributionOf } from '../../protocol/authors.js';
 import { bytesOfName, stepOnKey } from '../../protocol/binaryNames.js';
 import type { Moment } from '../../protocol/history.js';
 import { listRecords, versionsOf } from '../../protocol/pagedReads.js';
@@ -36,10 +37,10 @@ export interface WatchOptions {
   readonly everyChange?: boolean | undefined;
 }
 
-/** A write with the new entry, or a deletion. */
+/** A write with the new entry, or a deletion. `versions`, and `watch` with `everyChange`, add its {@link Attribution}. */
 export type Change<Entry> =
-  | (Entry & { readonly type: 'set' })
-  | { readonly type: 'delete'; readonly name: string; readonly revision: number };
+  | (Entry & { readonly type: 'set' } & Attribution)
+  | ({ readonly type: 'delete'; readonly name: string; readonly revision: number } & Attribution);
 
 /** Says that the changes so far add up to the state of the store at `revision`. */
 export interface Progress {
@@ -152,8 +153,8 @@ export abstract class Collection<Entry> {
   private changeOf(record: NamedRecord): Change<Entry> {
     const { name, revision } = record;
     return liveRecord(record) === undefined
-      ? { type: 'delete', name, revision }
-      : { type: 'set', ...this.entryOf(record) };
+      ? { type: 'delete', name, revision, ...attributionOf(record) }
+      : { type: 'set', ...this.entryOf(record), ...attributionOf(record) };
   }
 
   /** Hides the entries in which sync keeps permissions and times. */

@@ -2,7 +2,13 @@ import { isDate } from 'node:util/types';
 import type { Moment } from '../../protocol/history.js';
 import { type Step, type TransactionOutcome, type NameSpace, NOUNS } from '../../protocol/records.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
-import { NOT_REVERTIBLE, requestFor, REVERT_FLAGS, type RevertFlags } from '../../revert/request.js';
+import {
+  NOT_REVERTIBLE,
+  requestFor,
+  REVERT_FLAGS,
+  type RevertFlags,
+  revertNote,
+} from '../../revert/request.js';
 import { collectRevert, type RevertResult } from '../../revert/result.js';
 import { messageOf } from '../../util/errors.js';
 import { disposable } from './cancellation.js';
@@ -135,7 +141,8 @@ export class Client {
     )
       throw new TypeError("give a name, of and to, as in revert('app/port', { of: 'keys', to: 120 })");
     if (of === 'files' && isAttributesEntry(name)) throw new TypeError(NOT_REVERTIBLE);
-    const store = revertStore(withLimits(this.client, limits), this.blocks.with(limits));
+    const calls = new RecordCalls(this.client.connection, revertNote(to));
+    const store = revertStore(withLimits(calls, limits), this.blocks.with(limits));
     const request = requestFor({ of, name, isPrefix }, options);
     const { result, isPlanned, error } = await collectRevert(store, request, to);
     if (error === undefined) return result;

@@ -26,7 +26,11 @@ export class RecordCalls {
     this.writeIdempotent('/leases/renew-many', { ids }, options),
   );
 
-  constructor(readonly connection: Connection) {}
+  /** @param note of the transactions, unless the connection has one */
+  constructor(
+    readonly connection: Connection,
+    private readonly note?: string,
+  ) {}
 
   async read<Result>(path: Path, query: object, options: OperationOptions): Promise<Result> {
     return this.connection.records.read({ path, members: membersOf(query) }, options) as Promise<Result>;
@@ -87,7 +91,9 @@ export class RecordCalls {
     const caller = this.connection.records;
     // A null id would be sent as none, and a retry could then be applied twice.
     const request = options.request ?? undefined;
-    const callFor = transactionCall(steps, options.epoch);
+    const plainFor = transactionCall(steps, options.epoch);
+    const note = this.connection.note === undefined ? this.note : undefined;
+    const callFor: typeof plainFor = note === undefined ? plainFor : (id) => ({ ...plainFor(id), note });
     const outcome = await (request === undefined
       ? caller.write(callFor, options)
       : caller.writeNamed(callFor(request), options));

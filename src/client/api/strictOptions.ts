@@ -1,3 +1,4 @@
+import { AUTHOR_KINDS, cleanNote } from '../../protocol/authors.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { LIMITS } from '../cluster/ignoredArguments.js';
 import type { OperationOptions } from '../cluster/operation.js';
@@ -18,6 +19,19 @@ const TYPES: Readonly<Record<string, OptionType>> = {
   ...Object.fromEntries(
     ['prefix', 'deleteNewer', 'overwriteExpiring', 'partial'].map((name) => [name, FLAG]),
   ),
+  // An unset variable must not turn the revert of one author into that of everybody.
+  by: {
+    accepts: (value) => typeof value === 'string' && value !== '',
+    expected: 'the name of a token or certificate',
+  },
+  byKind: {
+    accepts: (value) => AUTHOR_KINDS.some((kind) => kind === value),
+    expected: `one of ${AUTHOR_KINDS.join(', ')}`,
+  },
+  byNote: {
+    accepts: (value) => typeof value === 'string' && cleanNote(value) !== '',
+    expected: 'the text of a note',
+  },
   ifRevision: {
     accepts: (value) => typeof value === 'number',
     expected: 'a revision, or 0 for a name that must not exist',

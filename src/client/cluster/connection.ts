@@ -1,3 +1,4 @@
+import { noteHeaders } from '../../protocol/authors.js';
 import { ClientSessions } from '../../protocol/clientSessions.js';
 import type { ParsedValue } from '../../wire/xmlrpc/index.js';
 import { Caller, type Protocol } from './caller.js';
@@ -38,6 +39,8 @@ export class Connection {
   readonly operations: Operations;
   readonly pool: ConnectionPool;
   readonly members: MemberTracker;
+  /** Undefined if the program has not chosen a note. */
+  readonly note: string | undefined;
   /** The locks and leases that are being renewed. */
   readonly held = new Set<{ end(reason: string): void }>();
   private readonly list: ServerList;
@@ -56,9 +59,11 @@ export class Connection {
     const credentials = credentialsOf(options);
     const list = (this.list = new ServerList(options, credentials));
     this.members = list.members;
+    this.note = typeof options.note === 'string' ? options.note : undefined;
+    const noted = noteHeaders(this.note);
     this.pool = new ConnectionPool({
       credentials,
-      headers: () => list.headers,
+      headers: () => (noted === undefined ? list.headers : { ...list.headers, ...noted }),
       ...(followsMembers && { onResponse: list.members.onResponse }),
     });
     const defaults = {

@@ -1,4 +1,5 @@
 // The calls that travel as JSON over HTTP: messages to the key/value service, and the routes that use revisions.
+import { noteHeaders } from '../../protocol/authors.js';
 import { HttpError } from '../../wire/http/client.js';
 import { lineOf } from '../../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../../wire/net/connections.js';
@@ -84,6 +85,8 @@ function textOf(message: KeyValueMessage, timeoutMs: number): string {
 
 /** A call of a path that every server answers, whether it leads or not. */
 export interface RecordCall {
+  /** The note of this call alone. */
+  readonly note?: string | undefined;
   readonly path: keyof typeof RESULT_MEMBERS;
   /** The members of the body as JSON, without the braces, so that every attempt sends the same values. */
   readonly members: string;
@@ -123,7 +126,7 @@ const RESULT_MEMBERS = {
 async function sendRecordCall(
   pool: ConnectionPool,
   server: ServerInfo,
-  { path, members, request, waitMs = 0 }: RecordCall,
+  { path, members, request, note, waitMs = 0 }: RecordCall,
   usual: AttemptLimits,
 ): Promise<Attempt<MessageAnswer>> {
   const limits = extendLimits(members.length, usual);
@@ -135,7 +138,13 @@ async function sendRecordCall(
   });
   const target = path === '/sessions' ? `${path}?timeout_ms=${timeoutMs}` : path;
   const text = members === '' ? others : `{${members},${others.slice(1)}`;
-  const page = await pool.postJson(server, target, text, { ...limits, headMs: limits.headMs + waitMs });
+  const page = await pool.postJson(
+    server,
+    target,
+    text,
+    { ...limits, headMs: limits.headMs + waitMs },
+    noteHeaders(note),
+  );
   if (page instanceof HttpError) return { failure: denialOf(page) ?? lostCall(page) };
   if (page.status === 404 && path in RETENTION_PATHS)
     return { failure: olderServer(server, path, LEVEL_OF.retention) };

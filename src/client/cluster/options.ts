@@ -29,6 +29,11 @@ export interface ClientSettings extends CredentialOptions {
    * @default `{ minMs: 50, maxMs: 1000, random: Math.random }`
    */
   readonly backoff?: Partial<BackoffOptions>;
+  /**
+   * A [note](../../../docs/reference/history.md#authors-and-notes) of up to 100 characters, which the history keeps with
+   * each change of this client. Without this option, only a revert sends one; an empty string means none at all.
+   */
+  readonly note?: string | undefined;
 }
 
 /** {@link ClientSettings} with the complete list of servers. The client needs no discovery. */
@@ -74,7 +79,7 @@ export interface ResolvedOptions extends SurfStoreClientOptions {
 const EXAMPLES =
   "'localhost:9001', 'a:9001,b:9001', 'https://HOST:PORT' or { host: 'localhost', port: 9001 }";
 
-const SETTINGS = ['token', 'ca', 'deadlineMs', 'attemptMs', 'backoff', 'forwarding'];
+const SETTINGS = ['token', 'ca', 'deadlineMs', 'attemptMs', 'backoff', 'forwarding', 'note'];
 const CONSTRUCTOR = "a client's constructor";
 
 /** @param args all arguments of a constructor @throws TypeError */
@@ -113,8 +118,8 @@ function hasIds(servers: unknown): servers is readonly unknown[] {
 }
 
 /** Not a spread, which would miss the getters and the inherited members of a configuration object. */
-function settingsIn({ token, ca, deadlineMs, attemptMs, backoff, forwarding }: Fields): Fields {
-  return { token, ca, deadlineMs, attemptMs, backoff, forwarding };
+function settingsIn({ token, ca, deadlineMs, attemptMs, backoff, forwarding, note }: Fields): Fields {
+  return { token, ca, deadlineMs, attemptMs, backoff, forwarding, note };
 }
 
 function endpointsOf(given: unknown): Endpoint[] {

@@ -85,6 +85,7 @@ export class ConnectionPool {
     path: string,
     text: string,
     { timeoutMs, headMs, signal }: AttemptLimits,
+    headers?: HttpRequest['headers'],
   ): Promise<Page | HttpError> {
     return new Promise((resolve) => {
       const onAbort = (): void => exchange.abort('the call was given up');
@@ -92,7 +93,7 @@ export class ConnectionPool {
         {
           ...server,
           path,
-          headers: { 'Content-Type': 'application/json' },
+          headers: { 'Content-Type': 'application/json', ...headers },
           body: [Buffer.from(text)],
           bodyBytesMax: () => RESPONSE_BYTES_MAX,
           timeoutMs: Number.isFinite(timeoutMs) ? timerMs(timeoutMs) : undefined,

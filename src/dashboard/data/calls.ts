@@ -1,3 +1,4 @@
+import { noteHeaders } from '../../protocol/authors.js';
 import type { NamedRecord, NameSpace, Records, Step, TransactionOutcome } from '../../protocol/records.js';
 import { request } from '../request.js';
 
@@ -22,8 +23,8 @@ export async function call(path: string, options?: RequestInit): Promise<Respons
   throw new CallError(reply.status, isText ? (await reply.text()).trim() : `HTTP status ${reply.status}`);
 }
 
-export async function postJson<Result>(path: string, body: object): Promise<Result> {
-  const headers = { 'Content-Type': 'application/json' };
+export async function postJson<Result>(path: string, body: object, note?: string): Promise<Result> {
+  const headers = { 'Content-Type': 'application/json', ...noteHeaders(note) };
   return (await (await call(path, { method: 'POST', headers, body: JSON.stringify(body) })).json()) as Result;
 }
 

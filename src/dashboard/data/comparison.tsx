@@ -2,7 +2,7 @@ import { structuredPatch } from 'diff';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { messageOf } from '../../util/errors.js';
-import { bytes } from '../format.js';
+import { bytes } from '../../util/format.js';
 import { readRecord } from './calls.js';
 import { listHashes, readText, TEXT_BYTES_MAX } from './fileContent.js';
 import { Problem } from './parts.js';

@@ -1,9 +1,10 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { type FileRecord, type NamedRecord, type NameSpace, NOUNS } from '../../protocol/records.js';
+import { sizeText } from '../../revert/previews.js';
 import { messageOf } from '../../util/errors.js';
-import { bytes } from '../format.js';
-import { listHashes, exists, readText, TEXT_BYTES_MAX, sizeText } from './fileContent.js';
+import { bytes } from '../../util/format.js';
+import { listHashes, exists, readText, TEXT_BYTES_MAX, readBlock } from './fileContent.js';
 import { Problem, TextBox } from './parts.js';
 
 /** The whole value of a key, or the text of a file. */
@@ -31,7 +32,11 @@ function FileContent({ record }: { readonly record: FileRecord }): JSX.Element {
   const [read, setRead] = useState<{ readonly text?: string | null; readonly problem?: string }>({});
   const [size, setSize] = useState<string>();
   useEffect(() => {
-    if (hashes !== null) sizeText(hashes).then(setSize, () => undefined);
+    if (hashes !== null)
+      sizeText(hashes.length, async (at) => (await readBlock(hashes, at)).length).then(
+        setSize,
+        () => undefined,
+      );
     if (hashes !== null)
       readText(hashes).then(
         (text) => setRead({ text }),

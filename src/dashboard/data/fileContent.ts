@@ -3,7 +3,7 @@ import type { HashList } from '../../protocol/command.js';
 import { contentIn, EMPTY_BLOCK, isTombstone } from '../../protocol/hashLists.js';
 import type { NamedRecord } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
-import { bytes } from '../format.js';
+import { bytes } from '../../util/format.js';
 import { pushAll } from '../../util/arrays.js';
 import { call, postJson } from './calls.js';
 import { sha256 } from './sha256.js';
@@ -59,14 +59,6 @@ export async function readText(hashes: readonly string[]): Promise<string | null
     }
   }
   return text;
-}
-
-/** The store records no sizes. Beyond two blocks, this assumes that all blocks but the last are as large as the first. */
-export async function sizeText(hashes: readonly string[]): Promise<string> {
-  const sizeAt = async (at: number): Promise<number> => (await readBlock(hashes, at)).length;
-  const full = hashes.length - 1;
-  const size = (full > 0 ? full * (await sizeAt(0)) : 0) + (full < 0 ? 0 : await sizeAt(full));
-  return full > 1 ? `about ${bytes(size)}` : bytes(size);
 }
 
 export async function readBlock(hashes: readonly string[], at: number): Promise<Uint8Array<ArrayBuffer>> {

@@ -1,5 +1,6 @@
 // Small components that several views of the data browser use.
 import type { JSX } from 'preact';
+import { type Attribution, authorText } from '../../protocol/authors.js';
 import { duration } from '../format.js';
 import { sample, health, ownSample, stream } from '../store.js';
 
@@ -23,6 +24,17 @@ export function Countdown({
   const leftMs = expiresInMs - (sample.value === null ? 0 : performance.now() - atMs);
   if (leftMs <= 0) return <>now</>;
   return <>{`in ${leftMs < 60_000 ? `${Math.ceil(leftMs / 1000)} s` : duration(leftMs)}`}</>;
+}
+
+export function AuthorLabel({ author, note }: Attribution): JSX.Element {
+  return (
+    <span class="author">
+      <bdi>{authorText(author)}</bdi>
+      {note !== undefined && (
+        <bdi class="muted" title="A note of the client, which is not verified">{` “${note}”`}</bdi>
+      )}
+    </span>
+  );
 }
 
 /** Text of any length, which the keyboard can scroll. */

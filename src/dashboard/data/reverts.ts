@@ -1,20 +1,23 @@
 // Connects the planner of reverts, which the command line uses too, to the HTTP API.
 import { hashListOf } from '../../protocol/hashLists.js';
 import type { TransactionOutcome } from '../../protocol/records.js';
+import { revertNote } from '../../revert/request.js';
 import { Reverter } from '../../revert/reverter.js';
 import { RevertError, type RevertStore } from '../../revert/store.js';
 import { CallError, postJson } from './calls.js';
 import { listHashes, readBlock, storeContent } from './fileContent.js';
 import type { Place } from './place.js';
 
-export const revertStore: RevertStore = {
+/** @param note of the writes */
+export const revertStore = (note?: string): RevertStore => ({
   client: {
-    getChanges: ({ binaryNames, ...query }) => postJson('../feed', { ...query, binary_names: binaryNames }),
+    getChanges: ({ binaryNames, everyChange, ...query }) =>
+      postJson('../feed', { ...query, binary_names: binaryNames, every_change: everyChange }),
     getVersions: (query) => postJson('../versions', query),
     getRecords: (names) => postJson('../records', names),
     getHistory: () => postJson('../history', {}),
     holdHistory: (query) => postJson('../history/hold', query),
-    transact: (steps, { epoch }) => postJson('../transactions', { steps, epoch }),
+    transact: (steps, { epoch }) => postJson('../transactions', { steps, epoch }, note),
   },
   async *read({ hashlist }) {
     const hashes = listHashes(hashlist);
@@ -27,7 +30,11 @@ export const revertStore: RevertStore = {
         ? { hashlist: hashListOf(null), epoch: undefined }
         : await storeContent(new Blob(blocks.map((block) => block.slice())), () => undefined);
     return (
-      await postJson<TransactionOutcome>('../transactions', { steps: [{ file, version, hashlist }], epoch })
+      await postJson<TransactionOutcome>(
+        '../transactions',
+        { steps: [{ file, version, hashlist }], epoch },
+        note,
+      )
     ).applied;
   },
   kindOf(error) {
@@ -38,7 +45,7 @@ export const revertStore: RevertStore = {
     if (error.status === 403) return 'denied';
     return error.status === 413 ? 'tooLarge' : undefined;
   },
-};
+});
 
 /**
  * Restores one name to a revision, or else to its last version before a deletion.
@@ -49,7 +56,7 @@ export async function restoreName({ of, path: name }: Place, to?: number, from =
   const failures: string[] = [];
   const ignore = (): void => undefined;
   const reverter = new Reverter(
-    revertStore,
+    revertStore(to === undefined ? 'undelete' : revertNote(to)),
     { of, name, isPrefix: false, deletesNewer: false, isDryRun: false, ...(from > 0 && { from }) },
     {
       planned: ignore,

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { attributionOf, isAttributed } from '../../protocol/authors.js';
 import { writeQuery } from '../../protocol/binaryNames.js';
 import type { KeyRecord, NamedRecord } from '../../protocol/records.js';
 import type { VersionEntry, VersionList } from '../../server/service/browseTypes.js';
@@ -7,7 +8,7 @@ import { readRecord } from './calls.js';
 import { Comparison } from './comparison.js';
 import { listHashes, exists, readContent, saveAs } from './fileContent.js';
 import { useAction, useLive } from './hooks.js';
-import { Problem } from './parts.js';
+import { AuthorLabel, Problem } from './parts.js';
 import { goTo, type Place } from './place.js';
 import { restoreName } from './reverts.js';
 
@@ -41,6 +42,7 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
     before === undefined && !exists(record) ? list.versions.find(({ isDeleted }) => !isDeleted) : undefined;
   // The record of a deleted key has no revision, but its last version has.
   const current = record.revision || (before === undefined ? (list.versions[0]?.revision ?? 0) : 0);
+  const hasAuthors = list.versions.some(isAttributed);
   const button = (verb: string, { revision }: VersionEntry, work: typeof restore): JSX.Element => (
     <button
       type="button"
@@ -59,13 +61,18 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
         <table class="versions" aria-labelledby="versions-title">
           <thead>
             <tr>
-              {['Revision', 'Time', of === 'files' ? 'Hash list' : 'Value', 'Compare', 'Actions'].map(
-                (title) => (
-                  <th key={title} scope="col">
-                    {title}
-                  </th>
-                ),
-              )}
+              {[
+                'Revision',
+                'Time',
+                ...(hasAuthors ? ['Author'] : []),
+                of === 'files' ? 'Hash list' : 'Value',
+                'Compare',
+                'Actions',
+              ].map((title) => (
+                <th key={title} scope="col">
+                  {title}
+                </th>
+              ))}
             </tr>
           </thead>
           <tbody>
@@ -73,6 +80,11 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
               <tr key={version.revision}>
                 <th scope="row">{version.revision}</th>
                 <td>{version.time === undefined ? '–' : new Date(version.time).toLocaleString()}</td>
+                {hasAuthors && (
+                  <td>
+                    <AuthorLabel {...attributionOf(version)} />
+                  </td>
+                )}
                 <td class="summary">{version.summary}</td>
                 <td>
                   {!version.isDeleted && (

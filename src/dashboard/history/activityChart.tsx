@@ -1,11 +1,12 @@
 import type { JSX } from 'preact';
 import { type Burst, burstText } from '../../protocol/activity.js';
+import type { Line } from '../../protocol/activityLines.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { duration, whole } from '../format.js';
 
 const COLUMNS = 48;
 
-export type Row = Burst & { readonly of: NameSpace };
+export type Row = Line & { readonly of: NameSpace };
 
 /**
  * The listed changes over time, as stacked columns; a burst is spread evenly over its duration. A click chooses a burst.
@@ -19,17 +20,20 @@ export function ActivityChart({
   readonly onChoose: (row: Row) => void;
 }): JSX.Element {
   const nowMs = Date.now();
-  const timesOf = (row: Row): number[] =>
-    [row.first_time, row.last_time].map((time) => (time === undefined ? nowMs : Date.parse(time)));
+  const timesOf = (burst: Burst): number[] =>
+    [burst.first_time, burst.last_time].map((time) => (time === undefined ? nowMs : Date.parse(time)));
   const times = rows.flatMap(timesOf);
   const endMs = Math.max(nowMs, ...times);
   const stepMs = 1_000 * Math.ceil((endMs - Math.min(...times) + 1) / COLUMNS / 1_000);
-  const columns = Array.from({ length: COLUMNS }, (): { row: Row; changes: number }[] => []);
-  for (const row of rows) {
-    const [first = 0, last = 0] = timesOf(row).map((ms) => COLUMNS - 1 - Math.floor((endMs - ms) / stepMs));
-    for (const column of columns.slice(first, last + 1))
-      column.push({ row, changes: row.changes / (last - first + 1) });
-  }
+  const columns = Array.from({ length: COLUMNS }, (): { row: Row; burst: Burst; changes: number }[] => []);
+  for (const row of rows)
+    for (const burst of row.parts) {
+      const [first = 0, last = 0] = timesOf(burst).map(
+        (ms) => COLUMNS - 1 - Math.floor((endMs - ms) / stepMs),
+      );
+      for (const column of columns.slice(first, last + 1))
+        column.push({ row, burst, changes: burst.changes / (last - first + 1) });
+    }
   const most = Math.max(...columns.map((parts) => parts.reduce((sum, { changes }) => sum + changes, 0)));
   const scale = `Changes per ${duration(stepMs)}; the highest column has ${whole(most)}`;
   return (
@@ -38,12 +42,12 @@ export function ActivityChart({
       <div class="columns" role="img" aria-label="Changes over time">
         {columns.map((parts, at) => (
           <div key={at}>
-            {parts.map(({ row, changes }, part) => (
+            {parts.map(({ row, burst, changes }, part) => (
               <span
                 key={part}
-                class={row.kind}
+                class={burst.kind}
                 style={{ height: `${(100 * changes) / most}%` }}
-                title={burstText(row.of, row)}
+                title={burstText(row.of, burst)}
                 onClick={() => onChoose(row)}
               />
             ))}

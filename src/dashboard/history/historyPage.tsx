@@ -1,13 +1,16 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { type Activity, BURSTS, BURSTS_MAX, burstText } from '../../protocol/activity.js';
+import { type Activity, BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
+import { linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
+import { attributionOf, isAttributed } from '../../protocol/authors.js';
 import { writeQuery } from '../../protocol/binaryNames.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { useLive } from '../data/hooks.js';
-import { FilterField, focusTitle, Problem, StaleWarning, Table } from '../data/parts.js';
-import { clockTime } from '../format.js';
+import { AuthorLabel, FilterField, focusTitle, Problem, StaleWarning, Table } from '../data/parts.js';
+import { periodOf } from '../format.js';
 import { ActivityChart, type Row } from './activityChart.js';
+import { AuthorTable } from './authorTable.js';
 import { RevertPanel, type Target } from './revertPanel.js';
 
 /** A summary may read the whole history. */
@@ -16,6 +19,7 @@ const REFRESH_MS = 2_000;
 /** The recent changes of files and keys. Choosing one replaces the list with the plan of its revert. */
 export function HistoryPage({ initialFilter }: { readonly initialFilter: string }): JSX.Element {
   const [prefix, setPrefix] = useState(initialFilter);
+  const [filter, setFilter] = useState({ by: '', by_note: '' });
   const [target, setTarget] = useState<Target | null>(null);
   const show = (next: Target | null): void => {
     setTarget(next);
@@ -32,8 +36,18 @@ export function HistoryPage({ initialFilter }: { readonly initialFilter: string 
         <>
           <div class="toolbar">
             <FilterField label="Filter by prefix" value={prefix} onInput={setPrefix} />
+            <FilterField
+              label="Filter by author's name"
+              value={filter.by}
+              onInput={(by) => setFilter({ ...filter, by })}
+            />
+            <FilterField
+              label="Filter by note"
+              value={filter.by_note}
+              onInput={(note) => setFilter({ ...filter, by_note: note })}
+            />
           </div>
-          <Changes prefix={prefix} onChoose={(row) => show(targetOf(row, prefix))} />
+          <Changes prefix={prefix} filter={filter} onChoose={(row) => show(targetOf(row, prefix))} />
         </>
       ) : (
         <RevertPanel key={target.to} target={target} show={show} />
@@ -44,20 +58,26 @@ export function HistoryPage({ initialFilter }: { readonly initialFilter: string 
 
 function Changes({
   prefix,
+  filter,
   onChoose,
 }: {
   readonly prefix: string;
+  readonly filter: Readonly<Record<'by' | 'by_note', string>>;
   readonly onChoose: (row: Row) => void;
 }): JSX.Element {
   const [limit, setLimit] = useState(BURSTS);
-  const pathOf = (of: NameSpace): string => `activity?${writeQuery({ of, prefix, limit: String(limit) })}`;
+  const query = { prefix, by: filter.by.trim() || undefined, by_note: filter.by_note.trim() || undefined };
+  // A row may join many bursts, and must not lack the first of them.
+  const pathOf = (of: NameSpace): string =>
+    `activity?${writeQuery({ of, ...query, limit: String(BURSTS_MAX) })}`;
   const spaces = [
     { of: 'files', ...useLive<Partial<Activity>>(pathOf('files'), REFRESH_MS) },
     { of: 'keys', ...useLive<Partial<Activity>>(pathOf('keys'), REFRESH_MS) },
   ] as const;
-  const rows = spaces
-    .flatMap(({ of, value }) => (value?.bursts ?? []).map((burst) => ({ of, ...burst })))
-    .sort((a, b) => b.before - a.before);
+  const all = spaces.map(({ of, value }) => linesOf(value?.bursts ?? []).map((line) => ({ of, ...line })));
+  const rows = all.flatMap((lines) => newestLines(lines, limit)).sort((a, b) => b.before - a.before);
+  const isCut = rows.length < all.flat().length;
+  const hasAuthors = rows.some(isAttributed);
   const isLoading = spaces.some(({ value, problem }) => (value ?? problem) === undefined);
   return (
     <>
@@ -65,23 +85,30 @@ function Changes({
         <Problem key={of} text={problem && `Cannot read the history of ${of}: ${problem}`} />
       ))}
       {rows.length > 0 && <ActivityChart rows={rows} onChoose={onChoose} />}
+      <AuthorTable rows={all.flat()} onChoose={onChoose} />
+      {hasAuthors && <h3>Changes</h3>}
       <Table
         label="Changes"
-        columns={['Change', 'Time', 'Revision before', 'Action']}
+        columns={['Change', ...(hasAuthors ? ['Author'] : []), 'Time', 'Revision before', 'Action']}
         empty={isLoading ? 'Loading…' : 'The history has no changes here.'}
       >
         {rows.map((row) => (
           <tr key={`${row.of} ${row.kind} ${row.before}`}>
             <th scope="row">
               <span class={`kind ${row.kind}`} />
-              <bdi>{burstText(row.of, row)}</bdi> <span class="badge">{row.of}</span>
+              <bdi>{lineText(row.of, row)}</bdi> <span class="badge">{row.of}</span>
             </th>
+            {hasAuthors && (
+              <td>
+                <AuthorLabel {...attributionOf(row)} />
+              </td>
+            )}
             <td>{periodOf(row)}</td>
             <td data-label="Revision before">{row.before}</td>
             <td>
               <button
                 type="button"
-                aria-label={`Plan a revert: ${burstText(row.of, row)}`}
+                aria-label={`Plan a revert: ${lineText(row.of, row)}`}
                 onClick={() => onChoose(row)}
               >
                 Plan a revert
@@ -90,10 +117,10 @@ function Changes({
           </tr>
         ))}
       </Table>
-      {spaces.some(({ value }) => value?.more) && (
+      {(isCut || spaces.some(({ value }) => value?.more)) && (
         <div class="toolbar">
-          {limit < BURSTS_MAX ? (
-            <button type="button" onClick={() => setLimit(Math.min(BURSTS_MAX, 4 * limit))}>
+          {isCut ? (
+            <button type="button" onClick={() => setLimit(4 * limit)}>
               Show older changes
             </button>
           ) : (
@@ -124,7 +151,7 @@ function HistoryEnd({
 
 /** The narrowest scope that covers the burst. */
 function targetOf(row: Row, filter: string): Target {
-  const { of, kind, names, folder, before } = row;
+  const { of, parts, names, folder, before, author, note } = row;
   const isPrefix = names.length > 1 || isAttributesEntry(names.join());
   const prefix = filter.startsWith(folder) ? filter : folder;
   return {
@@ -132,17 +159,13 @@ function targetOf(row: Row, filter: string): Target {
     name: isPrefix ? prefix : names.join(),
     isPrefix,
     isSuggested: true,
-    deletesNewer: kind === 'created',
+    deletesNewer:
+      parts.some(({ kind }) => kind === 'created') &&
+      parts.every(({ kind }) => kind === 'created' || kind === 'attributes'),
     to: before,
-    event: burstText(of, row),
+    event: lineText(of, row),
+    ...(isAttributed(row) && {
+      author: { by: author?.name || undefined, byKind: author?.kind, byNote: note },
+    }),
   };
-}
-
-function periodOf({ first_time: first, last_time: last }: Row): string {
-  if (first === undefined) return 'now';
-  const [from, to] = [new Date(first), last === undefined ? undefined : new Date(last)];
-  const whole = (date: Date): string => `${date.toLocaleDateString()} ${clockTime(date.getTime())}`;
-  if (to === undefined) return `${whole(from)} to now`;
-  if (last === first) return whole(from);
-  return `${whole(from)} to ${to.toDateString() === from.toDateString() ? clockTime(to.getTime()) : whole(to)}`;
 }

@@ -1,18 +1,24 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { type AuthorFilter, filterText, isFiltering } from '../../protocol/authors.js';
 import { escapedName } from '../../protocol/binaryNames.js';
 import { NOUNS } from '../../protocol/records.js';
 import type { Scope } from '../../revert/plan.js';
+import { revertNote } from '../../revert/request.js';
 import { useAction } from '../data/hooks.js';
 import { focusTitle, Problem, Table } from '../data/parts.js';
 import { whole } from '../format.js';
 import { writablePath } from '../permissions.js';
 import { type RevertRun, runRevert } from './revertRun.js';
 
+const EVERYBODY: AuthorFilter = { by: undefined, byKind: undefined, byNote: undefined };
+
 /** A scope, and the revision before an event. */
 export interface Target extends Scope {
   readonly to: number;
   readonly event: string;
+  /** Who has caused the event. The plan begins with only this author's changes. */
+  readonly author?: AuthorFilter | undefined;
 }
 
 /** The plan of a revert, the button that runs it, and then its result. */
@@ -23,13 +29,13 @@ export function RevertPanel({
   readonly target: Target;
   readonly show: (next: Target | null) => void;
 }): JSX.Element {
-  const [scope, setScope] = useState<Scope>(target);
+  const [scope, setScope] = useState<Scope>({ ...target, ...target.author });
   const [outcome, setOutcome] = useState<RevertRun>();
   const [share, setShare] = useState(0);
   const { isRunning, run } = useAction();
   useEffect(() => {
     let isCurrent = true;
-    void runRevert({ ...scope, isDryRun: true, allowsPartial: true }, target.to).then(
+    void runRevert({ ...scope, isDryRun: true, hasPreviews: true, allowsPartial: true }, target.to).then(
       (plan) => isCurrent && setOutcome(plan),
     );
     return () => void (isCurrent = false);
@@ -60,7 +66,7 @@ export function RevertPanel({
         {`Revert to revision ${target.to}, before: `}
         <bdi>{target.event}</bdi>
       </p>
-      <Options scope={scope} isLocked={isRunning || isDone} replan={replan} />
+      <Options scope={scope} author={target.author} isLocked={isRunning || isDone} replan={replan} />
       <p class={outcome?.isComplete === false ? 'warning' : 'notice'} role="status">
         {outcome === undefined
           ? 'Planning…'
@@ -86,10 +92,7 @@ export function RevertPanel({
           </button>
         )}
         {from !== undefined && hasChanges && isDone && (
-          <button
-            type="button"
-            onClick={() => show({ ...scope, deletesNewer: true, to: from, event: 'the revert' })}
-          >
+          <button type="button" onClick={() => show(undoOf(scope, target.to, from))}>
             Undo this revert
           </button>
         )}
@@ -110,7 +113,9 @@ export function RevertPanel({
             <th scope="row">
               <bdi class="name">{escapedName(name)}</bdi>
             </th>
-            <td>{reason === undefined ? action : `${action}: ${reason}`}</td>
+            <td>
+              <bdi>{reason === undefined ? action : `${action}: ${reason}`}</bdi>
+            </td>
           </tr>
         ))}
       </Table>
@@ -121,12 +126,21 @@ export function RevertPanel({
   );
 }
 
+/** The undo of one author's revert leaves the others' work alone, too. */
+function undoOf(scope: Scope, to: number, from: number): Target {
+  const author = { ...EVERYBODY, byNote: revertNote(to) };
+  const plain = { ...scope, ...EVERYBODY, deletesNewer: true, to: from, event: 'the revert' };
+  return { ...plain, author: isFiltering(scope) ? author : undefined };
+}
+
 function Options({
   scope,
+  author,
   isLocked,
   replan,
 }: {
   readonly scope: Scope;
+  readonly author: AuthorFilter | undefined;
   readonly isLocked: boolean;
   readonly replan: (changes: Partial<Scope>) => void;
 }): JSX.Element {
@@ -158,6 +172,17 @@ function Options({
           onChange={({ currentTarget }) => replan({ name: currentTarget.value })}
         />
       </label>
+      {author !== undefined && (
+        <label>
+          <input
+            type="checkbox"
+            checked={isFiltering(scope)}
+            disabled={isLocked}
+            onChange={({ currentTarget }) => replan(currentTarget.checked ? author : EVERYBODY)}
+          />
+          <bdi class="author">{`Only the changes of ${filterText(author)}`}</bdi>
+        </label>
+      )}
       {checkbox('isPrefix', 'Whole prefix')}
       {checkbox('deletesNewer', `Delete newer ${of}`)}
       {of === 'keys' && checkbox('overwritesExpiring', 'Overwrite keys that have become expiring')}

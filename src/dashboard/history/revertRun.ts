@@ -1,3 +1,4 @@
+import { revertNote } from '../../revert/request.js';
 import { collectRevert, type RevertResult } from '../../revert/result.js';
 import type { RevertRequest } from '../../revert/reverter.js';
 import { messageOf } from '../../util/errors.js';
@@ -43,7 +44,12 @@ export async function runRevert(
   to: number,
   progress?: (share: number) => void,
 ): Promise<RevertRun> {
-  const { result, report, isPlanned, error } = await collectRevert(revertStore, request, to, progress);
+  const { result, report, isPlanned, error } = await collectRevert(
+    revertStore(revertNote(to)),
+    request,
+    to,
+    progress,
+  );
   const { names, isComplete } = result;
   const { hasChanges, failures, isPartial } = report;
   const lines = ORDER.flatMap((each) => names.filter(({ action }) => action === each).slice(0, LINES_MAX));

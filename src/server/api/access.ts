@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
 import { isAtLeast, type AccessLevel, type Principal, type Tokens } from '../../config/tokensFile.js';
+import { ANONYMOUS } from '../../protocol/authors.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { type Right, isGrantedAnywhere } from '../../util/grants.js';
 import { HttpCall, type Caller } from '../../wire/http/httpCall.js';
@@ -19,6 +20,18 @@ const REALM = 'realm="surfstore"';
  */
 export type Needs = AccessLevel | `prefix ${Right}`;
 
+/** The audit log repeats at most this much of a path or of the arguments. */
+export const AUDITED_CHARS_MAX = 300;
+
+interface AuditedCall {
+  /** The method or request. */
+  readonly call: string;
+  readonly arguments?: string;
+  readonly note: string | undefined;
+  /** The client's address. */
+  readonly from: string | undefined;
+}
+
 export function levelOf(needs: Needs): AccessLevel {
   return needs === 'prefix read' ? 'read' : needs === 'prefix write' ? 'write' : needs;
 }
@@ -36,6 +49,7 @@ export class Access {
   constructor(
     private readonly tokens: { readonly current: Tokens },
     private readonly counted: (name: string) => void,
+    private readonly log?: { info(fields: object, message: string): void },
   ) {}
 
   get current(): Tokens {
@@ -61,6 +75,11 @@ export class Access {
       return refusalOf(principal, headers, levelOf(needs), what);
     if (isHttp && !call.isGone) this.follow(call, principal, levelOf(needs));
     return principal;
+  }
+
+  /** Logs a call of an operator that has been authorized, before it runs. */
+  audit({ author }: Principal, call: AuditedCall): void {
+    this.log?.info({ author: author ?? ANONYMOUS, ...call }, 'operator call');
   }
 
   /** The holder of the connection's client certificate, if that is valid and has a line. */

@@ -34,6 +34,7 @@ import {
 import type { RecordService } from '../service/recordService.js';
 import type { Services } from '../service/services.js';
 import type { Needs } from './access.js';
+import { noteOf } from './notes.js';
 
 export interface JsonOperation {
   /** The name of the XML-RPC method without its prefix, which is also the label in the metrics. */
@@ -72,6 +73,7 @@ export function runOperation(
     principal,
     caller,
     deadline,
+    note: noteOf(caller),
     request: request === undefined ? header : requestIdFrom(request),
   };
   if (members.includes('request')) return run(given, context);
@@ -187,9 +189,9 @@ function historyOperations(service: HistoryService): JsonOperation[] {
       parameter: 'query',
       path: '/history/activity',
       needs: 'prefix read',
-      members: ['of', 'prefix', 'since', 'limit'],
+      members: ['of', 'prefix', 'since', 'limit', 'by', 'by_kind', 'by_note'],
       example: '{"of": "files", "prefix": "photos/"}',
-      help: 'Takes {of, prefix, since, limit}, and gives {bursts, more, oldest, truncated}: a summary of the recent changes, newest first.',
+      help: 'Takes {of, prefix, since, limit, by, by_kind, by_note}, and gives {bursts, more, oldest, truncated}: a summary of the recent changes, newest first.',
       run: (given, context) => service.activity(checkActivityQuery(given), context),
     },
     {

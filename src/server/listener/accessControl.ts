@@ -19,7 +19,7 @@ export function openAccessControl(setup: ServerSetup, metrics: ServerMetrics): A
   };
   warnIfOpen();
   if (tokens === undefined) return undefined;
-  const access = new Access(tokens, metrics.requestsByToken());
+  const access = new Access(tokens, metrics.requestsByToken(), log);
   const warn = ({ warnings }: Tokens): void => warnings.forEach((warning) => log.warn(warning));
   warn(tokens.current);
   if (tls === undefined) log.warn('tokens travel in plain text, so the network can read them: add --tls');

@@ -138,7 +138,7 @@ export function buildReplica(
     cutLinks: peers.cutLinks,
     stateMachine: state,
     stateLimit: stored.stateLimit,
-    lacksRoomForSnapshot: () => lacksRoomBeside(state.bytes + state.historyBytes),
+    lacksRoomForSnapshot: () => lacksRoomBeside(state.bytesWithHistory),
     ticker: new GridTicker(options.tickMs),
     defer: systemDefer,
     endOfTurn: systemDefer,
@@ -150,7 +150,7 @@ export function buildReplica(
         return stored.snapshotBytes();
       },
       get chunkChars() {
-        return snapshotChunkChars(state.bytes + state.historyBytes);
+        return snapshotChunkChars(state.bytesWithHistory);
       },
     },
     generateId,
@@ -159,8 +159,11 @@ export function buildReplica(
     waitingCallsMax: options.waitingCallsMax,
     listener,
   };
-  const node = new LevelledNode(nodeOptions, levels, (level) =>
-    log.info(`the cluster is at feature level ${level}: older versions can no longer take part`),
+  const node = new LevelledNode(
+    nodeOptions,
+    levels,
+    (level) => log.info(`the cluster is at feature level ${level}: older versions can no longer take part`),
+    state,
   );
   peers.attach(node);
   const router = new LeaderRouter(node, peers.leaderCalls, systemClock, {
@@ -289,7 +292,7 @@ function raftConfig({ cluster, server, options }: ServerSetup, stored: StateAndS
     stickyTicks: Math.ceil((ticks(options.electionMinMs) * 5) / 6),
     electionMinTicks: ticks(options.electionMinMs),
     electionMaxTicks,
-    peerPauseTicks: () => Math.floor(ticks(collectionPauseMs(options, state.bytes + state.historyBytes))),
+    peerPauseTicks: () => Math.floor(ticks(collectionPauseMs(options, state.bytesWithHistory))),
     turnTicks: Math.max(1, ticks(TURN_MS)),
     voteDelayTicks: stored.isEmpty && cluster.servers.length > 1 ? electionMaxTicks : 0,
     checkQuorum: options.checkQuorum,

@@ -1,6 +1,13 @@
 // Summarizes the history as bursts, so that a user who knows neither a name nor a revision can find a mistake.
 import type { Caller } from '../../node/pendingRequests.js';
-import { type Activity, type Burst, type BurstKind, SiblingCheck } from '../../protocol/activity.js';
+import {
+  type Activity,
+  type Burst,
+  type BurstKind,
+  SiblingCheck,
+  PAUSE_MS,
+} from '../../protocol/activity.js';
+import { type Attribution, type AuthorFilter, matcherOf } from '../../protocol/authors.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import type { Moment } from '../../protocol/history.js';
 import type { NameSpace } from '../../protocol/records.js';
@@ -13,8 +20,6 @@ import { CHANGES_PER_SLICE, requireReadable } from '../stateMachine/pastReads.js
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { Reserve } from './keyView.js';
 
-/** A longer pause ends a burst. */
-const PAUSE_MS = 3_500;
 /** A name changes frequently if it has this many further changes within the time. A longer pause ends such a burst. */
 const FREQUENT = { changes: 4, withinMs: 60_000 };
 const NAMES_SHOWN = 5;
@@ -25,7 +30,7 @@ const CHANGE_BYTES = 32;
 /** Keeps the largest history below the limit of an answer. */
 const RESERVED_BYTES_MAX = 64 * 1024 * 1024;
 
-export interface ActivityQuery {
+export interface ActivityQuery extends AuthorFilter {
   readonly of: NameSpace;
   readonly prefix: string;
   /** Only the bursts that end after this moment. */
@@ -45,7 +50,7 @@ type Stored = Revised & { readonly hashList?: unknown; readonly lease?: unknown;
  */
 export function* activityOf(
   state: ServiceState,
-  { of, prefix, since = 0, limit }: ActivityQuery,
+  { of, prefix, since = 0, limit, ...filter }: ActivityQuery,
   prefixes: readonly string[],
   reserve: Reserve,
   { caller, warn }: { readonly caller: Caller; readonly warn?: ((text: string) => void) | undefined },
@@ -58,8 +63,10 @@ export function* activityOf(
   const [changes, nowMs, siblings] = [history.frozen(), Date.now(), new SiblingCheck(prefix)];
   const timeOf = (revision: number): number => history.timeOf(revision) ?? nowMs;
   const bursts: OpenBurst[] = [];
-  const open = new Map<BurstKind, OpenBurst>();
-  let [more, isComplete] = [false, false];
+  /** By kind and author. */
+  const open = new Map<string, OpenBurst>();
+  const matches = matcherOf(filter);
+  let [more, isComplete, lastMs] = [false, false, Number.NaN];
   // An attempt without memory is repeated, and its result is dropped.
   if (!reserve(Math.min(changes.length * CHANGE_BYTES, RESERVED_BYTES_MAX))) changes.length = 0;
   caller.onHangUp(() => (changes.length = 0));
@@ -69,20 +76,22 @@ export function* activityOf(
     // The links of a change that was compacted during a pause are gone.
     if (revision < history.retention.compactionRevision) break;
     const atMs = timeOf(revision);
-    for (const burst of open.values()) if (burst.beginsAfter(atMs)) open.delete(burst.kind);
+    if (atMs !== lastMs) for (const [key, burst] of open) if (burst.beginsAfter(atMs)) open.delete(key);
+    lastMs = atMs;
     isComplete = open.size === 0 && (more || revision <= after);
     if (isComplete) break;
-    if (!prefixes.some((each) => name.startsWith(each))) continue;
+    if (!prefixes.some((each) => name.startsWith(each)) || !matches(change.by?.attribution ?? {})) continue;
     siblings.add(name);
     const kind = kindOf(of, history, change, timeOf);
-    if (open.get(kind)?.extend(change, atMs) === true) continue;
-    open.delete(kind);
+    const key = kind + (change.by?.text ?? '');
+    if (open.get(key)?.extend(change, atMs) === true) continue;
+    open.delete(key);
     if (revision <= after) continue;
     more ||= bursts.length === limit;
     if (more) continue;
     const burst = new OpenBurst(kind, change, atMs);
     bursts.push(burst);
-    open.set(kind, burst);
+    open.set(key, burst);
   }
   if (siblings.warning !== undefined) warn?.(siblings.warning);
   const { compactionRevision: oldest, completeAfter } = history.retention;
@@ -138,16 +147,20 @@ class OpenBurst {
   private first: number;
   private folder: string;
   private changes = 1;
+  private replaced: number;
+  private readonly attribution: Attribution | undefined;
 
   constructor(
-    readonly kind: BurstKind,
-    { name, revision }: Change<Stored>,
+    private readonly kind: BurstKind,
+    { name, revision, earlier, by }: Change<Stored>,
     private firstMs: number,
   ) {
     this.isRoutine = kind === 'frequent' || kind === 'expiring';
     this.names = new Set([name]);
     this.first = this.last = revision;
     this.folder = folderOf(name);
+    this.replaced = earlier?.revision ?? 0;
+    this.attribution = by?.attribution;
   }
 
   beginsAfter(atMs: number): boolean {
@@ -155,17 +168,18 @@ class OpenBurst {
   }
 
   /** False for a second change of a name, because the version in between may be the last good one. */
-  extend({ name, revision }: Change<Stored>, atMs: number): boolean {
+  extend({ name, revision, earlier }: Change<Stored>, atMs: number): boolean {
     if (!this.isRoutine && this.names.has(name)) return false;
     if (this.names.size < (this.isRoutine ? NAMES_SHOWN : NAMES_MAX)) this.names.add(name);
     while (!name.startsWith(this.folder)) this.folder = folderOf(this.folder.slice(0, -1));
     [this.first, this.firstMs] = [revision, atMs];
     this.changes += 1;
+    this.replaced = Math.max(this.replaced, earlier?.revision ?? 0);
     return true;
   }
 
   summary(history: History<Stored>): Burst {
-    const { kind, first, last, changes, folder } = this;
+    const { kind, first, last, changes, folder, attribution, replaced } = this;
     const [firstMs, lastMs] = [history.timeOf(first), history.timeOf(last)];
     return {
       kind,
@@ -176,6 +190,10 @@ class OpenBurst {
       changes,
       folder,
       names: [...this.names].slice(-NAMES_SHOWN).reverse(),
+      ...(attribution !== undefined && {
+        ...attribution,
+        replaced: replaced < history.retention.compactionRevision ? 0 : replaced,
+      }),
     };
   }
 }

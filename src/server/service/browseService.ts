@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Activity } from '../../protocol/activity.js';
+import { attributionOf } from '../../protocol/authors.js';
 import { keysIn } from '../../protocol/blocks.js';
 import type { HashList, JsonValue } from '../../protocol/command.js';
 import type { NameSpace, NamedRecord } from '../../protocol/records.js';
@@ -146,6 +147,7 @@ export class BrowseService {
     const versions = page.versions.map((record) => ({
       revision: record.revision,
       ...(record.time !== undefined && { time: record.time }),
+      ...attributionOf(record),
       summary: summaryOf(record),
       isDeleted: 'hashlist' in record ? isTombstone(record.hashlist) : 'removed' in record,
     }));

@@ -1,4 +1,5 @@
 // The JSON that the data browser reads. The page imports this module, so nothing here may depend on Node.js.
+import type { Attribution } from '../../protocol/authors.js';
 import type { NamedRecord } from '../../protocol/records.js';
 import type { Grant } from '../../util/grants.js';
 
@@ -36,7 +37,7 @@ export interface StoredRecord {
   readonly expiresInMs?: number;
 }
 
-export interface VersionEntry {
+export interface VersionEntry extends Attribution {
   readonly revision: number;
   readonly time?: string;
   readonly summary: string;

@@ -2,7 +2,9 @@ import type { Deadline } from '../../node/deadline.js';
 import type { WhenElsewhere } from '../../node/leaderRouter.js';
 import type { Caller } from '../../node/pendingRequests.js';
 import type { Principal } from '../../config/tokensFile.js';
+import { ANONYMOUS } from '../../protocol/authors.js';
 import type { RequestId } from '../../protocol/command.js';
+import { type AuthorText, encodeAuthor } from '../stateMachine/authorText.js';
 
 /** How long, and for whom, a call waits for the log. */
 export interface WaitContext {
@@ -21,6 +23,8 @@ export interface RequestContext extends WaitContext {
   readonly principal: Principal;
   /** With a request id, a write takes effect once however often it is sent. */
   readonly request?: RequestId | undefined;
+  /** The client's claim, which the history keeps beside the author. */
+  readonly note?: string | undefined;
   /** Adds a warning to the answer of a read, if the transport can carry one. */
   readonly warn?: (text: string) => void;
 }
@@ -28,8 +32,14 @@ export interface RequestContext extends WaitContext {
 export const NEVER_HANGS_UP: Caller = { onHangUp: () => undefined };
 
 /** For the steps of a long call. They run to their end, and leave no listeners on the call's own caller. */
-export function detached({ principal }: RequestContext): RequestContext {
-  return { principal, caller: NEVER_HANGS_UP };
+export function detached({ principal, note }: RequestContext): RequestContext {
+  return { principal, note, caller: NEVER_HANGS_UP };
+}
+
+/** The author of a call's commands; undefined for an anonymous caller without a note, whose commands name none. */
+export function authorOf({ principal: { author }, note }: RequestContext): AuthorText | undefined {
+  if (note !== undefined) return encodeAuthor({ author: author ?? ANONYMOUS, note });
+  return author && encodeAuthor({ author });
 }
 
 /** For the transfer of contents, whose duration depends on their size and does not count towards the deadline. */

@@ -11,7 +11,7 @@ import type { KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf } from '../stateMachine/commandText.js';
 import type { FileList } from '../stateMachine/fileMetadata.js';
 import { requireKnown } from './commandResults.js';
-import type { RequestContext } from './context.js';
+import { type RequestContext, authorOf } from './context.js';
 import { forgetDeleted } from './forgetting.js';
 import { requireLevel, requireAnyPrefix, permits, requireName } from './permissions.js';
 import { NOT_FORWARDABLE } from './proposals.js';
@@ -61,7 +61,12 @@ export class FileService {
     const proposed =
       this.forwards(context) && context.request !== undefined
         ? this.forward(change, context)
-        : this.log.proposeAsLeader(commandOf(change, loggedRequest(context)), context.caller);
+        : this.log.proposeAsLeader(
+            commandOf(change, loggedRequest(context)),
+            context.caller,
+            undefined,
+            authorOf(context),
+          );
     return proposed.then((result) => requireKnown(result) === 'applied');
   }
 

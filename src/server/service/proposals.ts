@@ -6,6 +6,7 @@ import { inSlices } from '../../util/slices/inSlices.js';
 import { writeUnlessEscaped } from '../../util/slices/packedJson.js';
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { jsonPieces } from '../../util/slices/writeJson.js';
+import { authorIn, type AuthorText, UNKNOWN_AUTHOR, withAuthor } from '../stateMachine/authorText.js';
 import { definitionOf, type Command } from '../stateMachine/commandTable.js';
 import { commandOf, decodeLongCommand } from '../stateMachine/commandText.js';
 import { packCommand } from '../stateMachine/packedCommands.js';
@@ -14,7 +15,7 @@ import { bytesOnTheWire } from '../../wire/xml/text.js';
 import { checkClientId, checkKey, checkValue } from './argumentChecks.js';
 import { checkSteps } from './revisionInput.js';
 
-/** Room for the envelope of a message that carries a single entry. */
+/** Room for the envelope of a message that carries a single entry, and for the author of that entry. */
 const ENVELOPE_BYTES = 4096;
 
 /** No character takes more than this many bytes on the wire, so short text fits without being measured. */
@@ -48,26 +49,31 @@ export class Proposals {
     private readonly mayPack: (isTooLong: boolean) => boolean = () => false,
   ) {}
 
-  /** @throws TooLargeError for a command that could never be replicated, because no request to a peer could carry it */
-  textOf(command: Command): string | Promise<string> {
-    return inSlices(this.encode(command));
+  /**
+   * @param author does not count towards the limit, so that it never fails a write
+   * @throws TooLargeError for a command that could never be replicated, because no request to a peer could carry it
+   */
+  textOf(command: Command, author?: AuthorText): string | Promise<string> {
+    return inSlices(this.encode(command, author));
   }
 
   /**
    * Validates a command that another server has forwarded, and re-encodes it without unknown properties.
+   * @param isOlder whether that server is too old to name an author
    * @throws InputError
    */
-  forwarded(text: string): string | Promise<string> {
-    return inSlices(this.encodeAnew(text));
+  forwarded(text: string, isOlder = false): string | Promise<string> {
+    const author = isOlder ? UNKNOWN_AUTHOR : authorIn(text);
+    return inSlices(this.encodeAnew(text, author));
   }
 
-  private *encode(command: Command): Sliced<string> {
+  private *encode(command: Command, author: AuthorText | undefined): Sliced<string> {
     const room = this.bodyBytesMax - ENVELOPE_BYTES;
     const check = this.names === 'bmp' && command.type === 'updateFile' ? refuseBeyondBmp : undefined;
     const plain = (yield* writeUnlessEscaped(command)) ?? (yield* this.writeUnlessPackable(command, room));
     if (plain !== undefined && plain.length <= SLICE_CHARS && plain.length * GROWTH_MAX <= room) {
       check?.(plain);
-      return plain;
+      return withAuthor(plain, author);
     }
     if (check !== undefined)
       for (const part of plain === undefined ? jsonPieces(command) : partsOfText(plain)) {
@@ -85,6 +91,7 @@ export class Proposals {
     }
     if (bytes > room)
       throw new TooLargeError(`the command takes ${bytes} bytes in the log; at most ${room} are allowed`);
+    text = withAuthor(text, author);
     yield* this.state.decodeAhead(text);
     return text;
   }
@@ -101,7 +108,7 @@ export class Proposals {
     return text;
   }
 
-  private *encodeAnew(text: string): Sliced<string> {
+  private *encodeAnew(text: string, author: AuthorText | undefined): Sliced<string> {
     const command = yield* decodeLongCommand(text);
     const input = command && definitionOf(command).forwarded?.(command);
     if (command === undefined || input === undefined) throw new InputError(NOT_FORWARDABLE);
@@ -113,7 +120,7 @@ export class Proposals {
       checkFileName('filename', input.file.name);
       yield* checkHashList(input.file.hashList);
     }
-    return yield* this.encode(commandOf(command));
+    return yield* this.encode(commandOf(command), author);
   }
 }
 

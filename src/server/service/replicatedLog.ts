@@ -10,10 +10,11 @@ import { InputError } from '../../protocol/inputError.js';
 import type { ReplyAfter } from '../../raft/output.js';
 import type { NodeId } from '../../raft/types.js';
 import { whenReady } from '../../util/slices/inSlices.js';
+import type { AuthorText } from '../stateMachine/authorText.js';
 import type { Command, KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../stateMachine/commandText.js';
 import { requireKnown } from './commandResults.js';
-import type { RequestContext, WaitContext } from './context.js';
+import { type RequestContext, type WaitContext, authorOf } from './context.js';
 import type { LargeEntries } from './largeEntries.js';
 import type { Proposals } from './proposals.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';
@@ -29,6 +30,8 @@ interface LogParts {
   readonly lastApplied: () => number;
   /** Whether its own sessions must be opened by a separate entry, as older versions expect. @default never */
   readonly opensByEntry?: () => boolean;
+  /** Whether a peer runs a version below the cluster's feature level. @default never */
+  readonly isFenced?: (peer: NodeId) => boolean;
   /** For the ids of the sessions that clients open here: see `encodeOpenSession`. */
   readonly salt?: string;
 }
@@ -69,7 +72,7 @@ export class ReplicatedLog {
     let abandon = (): void => undefined;
     caller.onHangUp(() => abandon());
     const send = (id: RequestId, abandoned: () => void): Promise<RoutedCommand> | RoutedCommand =>
-      whenReady(this.parts.proposals.textOf(commandOf(change, id)), (text) => {
+      whenReady(this.parts.proposals.textOf(commandOf(change, id), authorOf(context)), (text) => {
         const { promise, cancel } = this.parts.router.propose(text, deadline, whenElsewhere);
         abandon = () => {
           cancel();
@@ -133,10 +136,15 @@ export class ReplicatedLog {
   }
 
   /** @throws TooLargeError */
-  proposeAsLeader(command: Command, caller: Caller, replyAfter?: ReplyAfter): Promise<CommandResult> {
+  proposeAsLeader(
+    command: Command,
+    caller: Caller,
+    replyAfter?: ReplyAfter,
+    author?: AuthorText,
+  ): Promise<CommandResult> {
     const { node, proposals } = this.parts;
     return Promise.resolve(
-      whenReady(proposals.textOf(command), (text) => waitFor(node.propose(text, replyAfter), caller)),
+      whenReady(proposals.textOf(command, author), (text) => waitFor(node.propose(text, replyAfter), caller)),
     );
   }
 
@@ -147,11 +155,12 @@ export class ReplicatedLog {
    */
   proposeForwarded(
     text: string,
+    from: NodeId,
     caller: Caller,
     deliver: (propose: () => Promise<CommandResult>) => Promise<CommandResult>,
   ): Promise<CommandResult> | CommandResult {
-    const { node, proposals } = this.parts;
-    return whenReady(proposals.forwarded(text), (checked) =>
+    const { node, proposals, isFenced } = this.parts;
+    return whenReady(proposals.forwarded(text, isFenced?.(from)), (checked) =>
       deliver(() => waitFor(node.propose(checked, 'commit'), caller)),
     );
   }

@@ -1,6 +1,7 @@
 // Validates the arguments of the calls on records, history and leases, in their JSON form.
 import type { ServerOptions } from '../../config/options.js';
 import { BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
+import { type Author, AUTHOR_KINDS } from '../../protocol/authors.js';
 import { type Moment, isLeaseId } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { STEPS_MAX, TTL_MS_MAX, TTL_MS_MIN, type Step, type NameSpace } from '../../protocol/records.js';
@@ -86,13 +87,30 @@ export function checkChangeQuery({
 }
 
 /** The query of `getactivity`; null counts as omitted. @throws InputError */
-export function checkActivityQuery({ of, prefix, since, limit }: Members): ActivityQuery {
+export function checkActivityQuery({
+  of,
+  prefix,
+  since,
+  limit,
+  by,
+  by_kind,
+  by_note,
+}: Members): ActivityQuery {
   return {
     of: checkSpace(of),
     prefix: checkBound('prefix', prefix ?? ''),
     since: optional(since, checkMoment),
     limit: checkRange('limit', limit ?? BURSTS, 1, BURSTS_MAX),
+    by: optional(by, (name) => checkBound('by', name)),
+    byKind: optional(by_kind, checkAuthorKind),
+    byNote: optional(by_note, (note) => checkBound('by_note', note)),
   };
+}
+
+function checkAuthorKind(given: unknown): Author['kind'] {
+  const kind = AUTHOR_KINDS.find((each) => each === given);
+  if (kind === undefined) throw new InputError(`by_kind must be one of ${AUTHOR_KINDS.join(', ')}`);
+  return kind;
 }
 
 function checkFlag(name: string, given: unknown): boolean {

@@ -67,6 +67,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     ownDigits: randomSessionDigits() + randomSessionDigits(),
     lastApplied: () => state.lastApplied,
     opensByEntry: () => levels.canDowngrade,
+    isFenced: (peer) => levels.fencedPeers.includes(peer),
     salt,
   });
   const keys = new KeyValueService(log, state.keys, node);

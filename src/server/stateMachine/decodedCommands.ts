@@ -1,6 +1,7 @@
 import { completed, partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { jsonPieces } from '../../util/slices/writeJson.js';
 import { OPENING_CHARS_MAX, withoutOpening, type RequestId } from '../../protocol/command.js';
+import { bodyOf, withoutAuthor } from './authorText.js';
 import { definitionOf, type Command } from './commandTable.js';
 import { decodeCommand, decodeLongCommand } from './commandText.js';
 import { isPacked } from './packedCommands.js';
@@ -25,7 +26,7 @@ const KEPT_ENTRIES = 20_000;
  * result.
  */
 export class DecodedCommands {
-  /** Keyed by command text, oldest first. */
+  /** Keyed by {@link bodyOf} the text, because a leader may remove the author. Oldest first. */
   private readonly kept = new Map<string, DecodedCommand & { readonly keptUntil: number }>();
   private keptChars = 0;
   /** The most recently applied long command. It stays cached, because a retry may have put it into the log twice. */
@@ -34,17 +35,20 @@ export class DecodedCommands {
   /** @param lastApplied the index of the last entry that is applied */
   *decodeAhead(text: string, lastApplied: number): Sliced<void> {
     if (text.length <= SLICE_CHARS) return;
-    const decoded = this.kept.get(text) ?? (yield* decodeInSlices(text));
-    this.forget(text);
-    this.kept.set(text, { ...decoded, keptUntil: lastApplied + KEPT_ENTRIES });
-    this.keptChars += text.length;
+    const body = bodyOf(text);
+    const decoded = this.kept.get(body) ?? (yield* decodeInSlices(text));
+    this.forget(body);
+    this.kept.set(body, { ...decoded, keptUntil: lastApplied + KEPT_ENTRIES });
+    this.keptChars += body.length;
     for (const oldest of this.kept.keys())
       if (this.keptChars > KEPT_CHARS_MAX && this.kept.size > 1) this.forget(oldest);
   }
 
   /** Decodes a command that is not being applied yet. */
   peek(text: string): Command | undefined {
-    return (text.length > SLICE_CHARS ? this.kept.get(text)?.command : undefined) ?? decodeCommand(text);
+    return (
+      (text.length > SLICE_CHARS ? this.kept.get(bodyOf(text))?.command : undefined) ?? decodeCommand(text)
+    );
   }
 
   /** Decodes the command of the entry at this index, which is being applied. */
@@ -54,14 +58,15 @@ export class DecodedCommands {
     const command = decodeCommand(text);
     if (command?.request === undefined) return { command, print: 0 };
     if (isPacked(text)) return { command, print: completed(fingerprintAsPlain(command, command.request)) };
-    return { command, print: fingerprint(comparable(text, command.request)) };
+    return { command, print: fingerprint(comparable(withoutAuthor(text), command.request)) };
   }
 
   private takeKept(text: string, index: number): DecodedCommand | undefined {
-    const known = text.length > SLICE_CHARS ? this.kept.get(text) : undefined;
+    const body = text.length > SLICE_CHARS ? bodyOf(text) : '';
+    const known = this.kept.get(body);
     if (known !== undefined) {
-      if (this.lastUsed !== undefined && this.lastUsed !== text) this.forget(this.lastUsed);
-      this.lastUsed = text;
+      if (this.lastUsed !== undefined && this.lastUsed !== body) this.forget(this.lastUsed);
+      this.lastUsed = body;
     }
     for (const [oldest, { keptUntil }] of this.kept) {
       if (keptUntil >= index) break;
@@ -70,9 +75,9 @@ export class DecodedCommands {
     return known;
   }
 
-  private forget(text: string): void {
-    if (this.kept.delete(text)) this.keptChars -= text.length;
-    if (this.lastUsed === text) this.lastUsed = undefined;
+  private forget(body: string): void {
+    if (this.kept.delete(body)) this.keptChars -= body.length;
+    if (this.lastUsed === body) this.lastUsed = undefined;
   }
 }
 
@@ -81,9 +86,10 @@ function* decodeInSlices(text: string): Sliced<DecodedCommand> {
   if (command !== undefined) yield* measure(definitionOf(command).longValue?.(command) ?? null);
   if (command?.request === undefined) return { command, print: 0 };
   if (isPacked(text)) return { command, print: yield* fingerprintAsPlain(command, command.request) };
-  const ending = text.slice(-OPENING_CHARS_MAX);
+  const body = bodyOf(text);
+  const ending = `${body.slice(-OPENING_CHARS_MAX)}}`;
   let print = OFFSET_BASIS;
-  for (const part of partsOfText(text.slice(0, -OPENING_CHARS_MAX))) {
+  for (const part of partsOfText(body.slice(0, -OPENING_CHARS_MAX))) {
     print = fingerprint(part, print);
     yield;
   }

@@ -1,7 +1,9 @@
 import type { ByteString } from '../../protocol/binaryNames.js';
 import type { NamedChange } from '../../protocol/records.js';
+import type { AuthorText } from './authorText.js';
 import type { Revised } from './changeIndex.js';
 import { estimatePadding, type Footprint } from './footprint.js';
+import { HistoryAuthors, type SharedAuthor } from './historyAuthors.js';
 import { type DateMark, revisionSurelyBefore } from './historyDates.js';
 import type { Revisions } from './revisions.js';
 import { bytesOfRecord } from './sizes.js';
@@ -27,6 +29,8 @@ export interface Change<Stored> extends NamedChange {
   readonly exists: boolean;
   /** The bytes of a removed name, if they are known. */
   readonly nameBytes: ByteString | undefined;
+  /** Undefined if no author was recorded. */
+  by: SharedAuthor | undefined;
   isLinked: boolean;
   /** The adjacent changes of the same name. */
   earlier: Change<Stored> | undefined;
@@ -88,6 +92,7 @@ export class History<Stored extends Revised> {
   private paddingBytes = 0;
   /** For each reader of a frozen copy: its last revision, and the size of its changes that were released since. */
   private readonly pins = new Set<{ readonly revision: number; bytes: number }>();
+  private readonly authors = new HistoryAuthors();
   private readonly removed = new SortedKeys();
   private readonly state: { -readonly [Name in keyof Retention]: Retention[Name] };
   /** The changes before `head` are compacted, and those before `freed` are also unlinked. */
@@ -130,14 +135,19 @@ export class History<Stored extends Revised> {
   }
 
   get bytes(): number {
-    return this.total;
+    return this.total + this.authors.bytes;
+  }
+
+  /** The part of {@link bytes} that belongs to no single change. */
+  get authorBytes(): number {
+    return this.authors.bytes;
   }
 
   /** Includes the changes that are compacted but still retained. */
   get footprint(): Footprint {
     let pinnedBytes = 0;
     for (const { bytes } of this.pins) pinnedBytes += bytes;
-    return { bytes: this.retainedBytes, pinnedBytes, paddingBytes: this.paddingBytes };
+    return { bytes: this.retainedBytes + this.authors.bytes, pinnedBytes, paddingBytes: this.paddingBytes };
   }
 
   get size(): number {
@@ -178,6 +188,7 @@ export class History<Stored extends Revised> {
       bytes,
       exists,
       nameBytes,
+      by: undefined,
       isLinked: false,
       earlier: undefined,
       later: undefined,
@@ -185,6 +196,16 @@ export class History<Stored extends Revised> {
     this.total += bytes;
     this.retainedBytes += bytes;
     this.paddingBytes += estimatePadding(bytes);
+  }
+
+  /** Gives the newest changes their author: those of this revision, but at most `most`. */
+  attribute(revision: number, author: AuthorText, most = Infinity): void {
+    const { queue } = this;
+    let count = 0;
+    while (count < most && queue[queue.length - 1 - count]?.revision === revision) count += 1;
+    const by = count === 0 ? undefined : this.authors.acquire(author, count);
+    for (let at = queue.length - count, each = queue[at]; each !== undefined; each = queue[(at += 1)])
+      each.by = by;
   }
 
   /** Adds the newest changes to the chains of their names. Whatever follows the chains completes this work first. */
@@ -221,10 +242,10 @@ export class History<Stored extends Revised> {
     const { state, queue } = this;
     const newest = queue.at(-1)?.revision;
     if (newest === revision) state.needsTimestamp = true;
-    while (this.total > state.bytesMax) {
+    while (this.bytes > state.bytesMax) {
       const oldest = queue[this.head]?.revision;
       if (oldest === undefined || oldest === newest) break;
-      if (state.hold !== null && oldest >= state.hold.revision && this.total <= 2 * state.bytesMax) break;
+      if (state.hold !== null && oldest >= state.hold.revision && this.bytes <= 2 * state.bytesMax) break;
       this.dropBefore(oldest + 1);
       state.compactedByBudget = true;
     }
@@ -457,6 +478,7 @@ export class History<Stored extends Revised> {
       each = queue[(this.head += 1)]
     ) {
       this.total -= each.bytes;
+      if (each.by !== undefined) this.authors.release(each.by);
       this.state.completeAfter = each.revision;
     }
     this.state.compactionRevision = revision;

@@ -1,7 +1,9 @@
 // A history in a snapshot: its retention, its dates and its changes, oldest first, after the current records.
 import type { NameSpace } from '../../protocol/records.js';
+import type { AuthorText } from './authorText.js';
 import type { Revised } from './changeIndex.js';
 import { History, type Versioned, type Retention } from './history.js';
+import type { SharedAuthor } from './historyAuthors.js';
 import type { DateMark } from './historyDates.js';
 import { isWholeNumber } from './revisions.js';
 import { SnapshotError } from './stateMachine.js';
@@ -17,7 +19,10 @@ interface StoredRetention extends Pick<Retention, 'bytesMax' | 'forMs' | 'hold' 
   readonly isChosen?: true;
 }
 
-/** A change has `name`, `changed` and the members of the record that it replaced. */
+/**
+ * A change has `name`, `changed` and the members of the record that it replaced. From feature level 5 on it may have `by`:
+ * the position of its author among the records with `author`, each of which precedes its first use.
+ */
 export type HistoryRecord = Fields & { readonly history: NameSpace };
 
 /** How the replaced records of files, or of keys, are stored. */
@@ -44,10 +49,20 @@ export function historyRecords<Stored extends Revised>(
   return (function* (): Generator<HistoryRecord, void, undefined> {
     yield { history: of, retention };
     for (const date of dates) yield { history: of, date };
-    for (const { name, revision, previous, isShared } of changes)
+    const positions = new Map<SharedAuthor | undefined, number>();
+    for (const { name, revision: changed, previous, isShared, by: author } of changes) {
+      if (author !== undefined && !positions.has(author)) {
+        positions.set(author, positions.size);
+        yield { history: of, author: author.text };
+      }
+      const by = positions.get(author);
       // A spread after other members takes V8 several times as long.
       for (const fields of previous === undefined ? [{}] : write(previous, isShared))
-        yield Object.assign({ history: of, name, changed: revision }, fields);
+        yield Object.assign(
+          by === undefined ? { history: of, name, changed } : { history: of, name, changed, by },
+          fields,
+        );
+    }
   })();
 }
 
@@ -55,6 +70,7 @@ export function historyRecords<Stored extends Revised>(
 export class HistoryLoader<Stored extends Revised> {
   history: History<Stored>;
   private readonly dates: DateMark[] = [];
+  private readonly authors: AuthorText[] = [];
   /** The revision of the last change; undefined before the record of the retention. */
   private revision: number | undefined;
 
@@ -68,16 +84,24 @@ export class HistoryLoader<Stored extends Revised> {
 
   /** @throws SnapshotError */
   add(record: HistoryRecord): void {
-    const { retention, date, name, changed } = record;
+    const { retention, date, name, changed, author, by } = record;
     const { table, revision } = this;
+    const text = typeof by === 'number' ? this.authors[by] : undefined;
     if (revision === undefined && isRetention(retention)) {
       this.history = new History(table, retentionOf(retention), this.dates);
       this.revision = retention.compacted;
     } else if (revision !== undefined && isDate(date)) this.dates.push(date);
-    else if (typeof name === 'string' && isWholeNumber(changed) && changed >= (revision ?? Infinity)) {
+    else if (revision !== undefined && typeof author === 'string') this.authors.push(author);
+    else if (
+      typeof name === 'string' &&
+      isWholeNumber(changed) &&
+      changed >= (revision ?? Infinity) &&
+      (by === undefined || text !== undefined)
+    ) {
       const previous = this.read(name, record);
       if ('part' in record) return;
       this.history.add(name, changed, previous, table.current(name) !== undefined, 'shared' in record);
+      if (text !== undefined) this.history.attribute(changed, text, 1);
       this.history.link();
       this.revision = changed;
     } else

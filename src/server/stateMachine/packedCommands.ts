@@ -2,19 +2,19 @@
 // the whole command. The type stays readable, for the limits that look only at the beginning of a command.
 import { packJson, unpackJson } from '../../util/slices/packedJson.js';
 import type { Sliced } from '../../util/slices/sliced.js';
+import { bodyOf } from './authorText.js';
 
 const HEAD = /^\{"type":"\w+","packed":"/;
-const TAIL = '"}';
 
 export function isPacked(text: string): boolean {
   return HEAD.test(text);
 }
 
 export function* packCommand(command: { readonly type: string }): Sliced<string> {
-  return `{"type":"${command.type}","packed":"${yield* packJson(command)}${TAIL}`;
+  return `{"type":"${command.type}","packed":"${yield* packJson(command)}"}`;
 }
 
 /** The members of a packed command, which are not validated yet. @throws SyntaxError */
 export function unpackCommand(text: string): Sliced<unknown> {
-  return unpackJson(text.slice(HEAD.exec(text)?.[0].length, -TAIL.length));
+  return unpackJson(bodyOf(text).slice(HEAD.exec(text)?.[0].length, -1));
 }

@@ -7,6 +7,7 @@ import type { NameSpace, NamedRecord, NamedChange, FileRecord } from '../../prot
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Revised } from './changeIndex.js';
 import type { History } from './history.js';
+import type { SharedAuthor } from './historyAuthors.js';
 import { revisionAt } from './historyDates.js';
 import type { Revisions } from './revisions.js';
 import type { ServiceState } from './serviceState.js';
@@ -109,15 +110,19 @@ function versionOf(
   name: string,
   stored: Revised | undefined,
   removedAt = 0,
+  by?: SharedAuthor,
 ): Version {
   const table = tableOf(state, of);
   return {
     exists: stored !== undefined,
-    bytes: table.history.bytesToReplace(name, stored),
+    bytes: table.history.bytesToReplace(name, stored) + (by?.text.length ?? 0),
     record: () =>
-      stored === undefined
-        ? { name, revision: removedAt, removed: true }
-        : table.named(name, stored, state.revisions.of(stored)),
+      Object.assign(
+        stored === undefined
+          ? { name, revision: removedAt, removed: true as const }
+          : table.named(name, stored, state.revisions.of(stored)),
+        by?.attribution,
+      ),
   };
 }
 
@@ -167,8 +172,12 @@ export function* everyChangeAfter(
 ): Generator<NamedChange & { readonly written: () => Version }, void, undefined> {
   const { history } = tableOf(state, of);
   for (const change of history.changesFrom(since + 1)) {
-    const { name, revision } = change;
-    yield { name, revision, written: () => versionOf(state, of, name, history.writtenBy(change), revision) };
+    const { name, revision, by } = change;
+    yield {
+      name,
+      revision,
+      written: () => versionOf(state, of, name, history.writtenBy(change), revision, by),
+    };
   }
 }
 
@@ -190,10 +199,10 @@ export function versionPage(state: ServiceState, { of, name, before, limit }: Ve
   const oldest = history.retention.compactionRevision;
   const versions: VersionPage['versions'][number][] = [];
   let bytes = 0;
-  for (const [revision, stored] of storedVersions(history, name, state.revisions)) {
+  for (const [revision, stored, by] of storedVersions(history, name, state.revisions)) {
     if (revision >= before) continue;
     if (versions.length === limit || bytes >= PAGE_BYTES) return { versions, more: true, oldest };
-    const [version, timeMs] = [versionOf(state, of, name, stored, revision), history.timeOf(revision)];
+    const [version, timeMs] = [versionOf(state, of, name, stored, revision, by), history.timeOf(revision)];
     versions.push({
       ...version.record(),
       ...(timeMs !== undefined && { time: new Date(timeMs).toISOString() }),
@@ -207,8 +216,8 @@ function* storedVersions(
   history: History<Revised>,
   name: string,
   revisions: Revisions,
-): Generator<readonly [number, Revised | undefined], void, undefined> {
-  for (const change of history.changesOf(name)) yield [change.revision, history.writtenBy(change)];
+): Generator<readonly [number, Revised | undefined, (SharedAuthor | undefined)?], void, undefined> {
+  for (const change of history.changesOf(name)) yield [change.revision, history.writtenBy(change), change.by];
   const first = history.at(name, 0);
   if (first !== undefined) yield [revisions.of(first), first];
 }
@@ -222,7 +231,7 @@ export function* bytesForRevert(
 ): Sliced<number> {
   const { history } = tableOf(state, of);
   const names = new Set<string>();
-  let bytes = 0;
+  let bytes = history.authorBytes;
   for (const [at, change] of history.frozen(revision).entries()) {
     const { name } = change;
     bytes += change.bytes;

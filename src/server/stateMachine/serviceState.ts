@@ -3,6 +3,7 @@ import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
 import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
+import { authorOfEntry } from './authorText.js';
 import type { HistoryRecord } from './historyRecords.js';
 import { Leases, type LeaseRecord } from './leases.js';
 import { ChunkReader, recordsOf, chained, NewerVersionError } from './stateMachine.js';
@@ -101,6 +102,14 @@ export class ServiceState implements StateMachine<CommandResult> {
     return this.files.history.bytes + this.keys.history.bytes;
   }
 
+  get bytesWithHistory(): number {
+    return this.bytes + this.historyBytes;
+  }
+
+  get recordsAuthors(): boolean {
+    return this.level.has('authors') && (this.files.history.isKept || this.keys.history.isKept);
+  }
+
   /** The lowest feature level whose backups can hold this state. */
   get backupLevel(): number {
     const { leases, keys } = this;
@@ -135,6 +144,11 @@ export class ServiceState implements StateMachine<CommandResult> {
     this.applied = entry.index;
     this.revisions.enterTerm(entry.term);
     const result = this.effectOf(entry);
+    if (this.recordsAuthors) {
+      const author = authorOfEntry(entry.command);
+      this.files.history.attribute(this.revisions.current, author);
+      this.keys.history.attribute(this.revisions.current, author);
+    }
     this.onApplied?.();
     if (this.level.has('history')) {
       this.files.history.settle(this.revisions.current);

@@ -7,12 +7,19 @@ import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
 import { openerOf, withoutOpening, type CommandResult } from '../../protocol/command.js';
 import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
 import { HISTORY_BYTES } from '../../protocol/history.js';
+import { authorIn, withoutAuthor, type AuthorText, withAuthor } from '../stateMachine/authorText.js';
 import { commandTable } from '../stateMachine/commandTable.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
 import { isPacked } from '../stateMachine/packedCommands.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { Levels } from './levels.js';
 
 const TYPE = /^\{"type":"(\w+)"/;
+
+/** The commands after which a cluster may begin to record authors. */
+const MAY_START_RECORDING = /^\{"type":"(?:raiseLevel|keepHistory|retainHistory|offerHistory)"/;
+/** The commands of `history keep`. */
+const KEEPS_HISTORY = /^\{"type":"(?:keep|retain)History"/;
 
 /** The feature level that the log must have reached before this command may enter it. */
 export function levelNeededBy(command: string): number {
@@ -27,12 +34,18 @@ export function levelNeededBy(command: string): number {
 export class LevelledNode extends RaftNode<CommandResult> {
   private isRaising = false;
   private readonly hasDirectory: boolean;
+  /** Settles when all of this leader's own entries that may start the recording of authors have been applied, or lost. */
+  private starting: Promise<unknown> | undefined;
 
-  /** @param raised called when an entry proposed by this server has raised the feature level */
+  /**
+   * @param raised called when an entry proposed by this server has raised the feature level
+   * @param state without it, no author enters the log
+   */
   constructor(
     options: RaftNodeOptions<CommandResult>,
     private readonly levels: Levels,
     private readonly raised: (level: number) => void = () => undefined,
+    private readonly state?: Pick<ServiceState, 'recordsAuthors' | 'revisions'>,
   ) {
     super({
       ...options,
@@ -56,17 +69,68 @@ export class LevelledNode extends RaftNode<CommandResult> {
    * request, and the server then opens a session with a separate entry. That does not work for a client that chose its
    * own name, so its request raises the feature level to 1 at once, unless a peer runs a level-0 version.
    */
-  override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
+  override propose(given: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
+    const author = this.state?.recordsAuthors === true ? undefined : authorIn(given);
+    const command = author === undefined ? given : withoutAuthor(given);
+    const append = (text: string): PendingCall<CommandResult> =>
+      author === undefined ? this.append(text, replyAfter) : this.appendWithAuthor(text, author, replyAfter);
     const { current } = this.levels;
-    const needed = current < LEVEL ? levelNeededBy(command) : 0;
+    const needed = current < LEVEL ? this.levelFor(command) : 0;
     if (needed >= LEVEL_OF.revisions && needed > current)
-      return this.proposeAtLevel(needed, command, replyAfter);
+      return this.proposeAtLevel(needed, () => append(command));
     const opener = this.levels.canDowngrade ? openerOf(command) : undefined;
-    if (opener === undefined) return super.propose(command, replyAfter);
+    if (opener === undefined) return append(command);
     if (opener === 'server' || this.levels.hasPeerBelow(LEVEL_OF.openingRequests))
-      return super.propose(withoutOpening(command), replyAfter);
+      return append(withoutOpening(command));
     this.raise(LEVEL_OF.openingRequests);
-    return super.propose(command, replyAfter);
+    return append(command);
+  }
+
+  /** In memory, `history keep` also raises the level to that of authors, if it can. */
+  private levelFor(command: string): number {
+    const { levels } = this;
+    const mayRise = hasFeature(levels.supported, 'authors') && levels.risesOnDemandTo(LEVEL_OF.authors);
+    return mayRise && KEEPS_HISTORY.test(command) ? LEVEL_OF.authors : levelNeededBy(command);
+  }
+
+  /**
+   * While no authors are recorded, none enters the log, because an older version would not recognize a retry. A change
+   * without its author would count as anonymous, so this leader first applies the entries that may start the recording.
+   */
+  private appendWithAuthor(
+    command: string,
+    author: AuthorText,
+    replyAfter?: ReplyAfter,
+  ): PendingCall<CommandResult> {
+    const { state } = this;
+    if (state?.recordsAuthors === true) return this.append(withAuthor(command, author), replyAfter);
+    const isBehind = this.isLeader && (state?.revisions.appliedTerm ?? Infinity) < this.status.core.term;
+    const read = isBehind ? this.read() : undefined;
+    const pending = read?.promise ?? this.starting;
+    if (pending === undefined) return this.append(command, replyAfter);
+    let isCanceled = false;
+    let cancel = (): void => {
+      isCanceled = true;
+      read?.cancel();
+    };
+    const promise = pending.then(() => {
+      if (isCanceled) return new Promise<never>(() => undefined);
+      const write = this.propose(withAuthor(command, author), replyAfter);
+      ({ cancel } = write);
+      return write.promise;
+    });
+    return { promise, cancel: () => cancel() };
+  }
+
+  private append(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
+    const call = super.propose(command, replyAfter);
+    if (!MAY_START_RECORDING.test(command)) return call;
+    const starting = Promise.allSettled([this.starting, call.promise]).then(() => {
+      if (this.starting === starting) this.starting = undefined;
+    });
+    this.starting = starting;
+    // A canceled call would never settle.
+    return { promise: call.promise, cancel: () => undefined };
   }
 
   /** In a durable cluster below the level of membership changes, raises the level first, or fails with `levelTooLow`. */
@@ -127,8 +191,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
   /** Decides only after a linearizable read, because a new leader may not have applied the level in its log yet. */
   private proposeAtLevel(
     needed: number,
-    command: string,
-    replyAfter?: ReplyAfter,
+    append: () => PendingCall<CommandResult>,
   ): PendingCall<CommandResult> {
     const { levels } = this;
     const read = this.read();
@@ -142,7 +205,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
         // Both proposals join the same group, so the command cannot enter the log without the level.
         this.raise(level);
       }
-      write = super.propose(command, replyAfter);
+      write = append();
       return write.promise;
     });
     return { promise, cancel: () => (write ?? read).cancel() };
@@ -164,8 +227,8 @@ export class LevelledNode extends RaftNode<CommandResult> {
       level,
       ...(keepsHistory && { historyBytes: HISTORY_BYTES }),
     });
-    return super
-      .propose(command, 'commit')
-      .promise.then((result) => (result === 'applied' ? this.raised(level) : undefined));
+    return this.append(command, 'commit').promise.then((result) =>
+      result === 'applied' ? this.raised(level) : undefined,
+    );
   }
 }

@@ -10,6 +10,7 @@ import type { Replica } from '../../replica/replica.js';
 import type { Services } from '../../service/services.js';
 import { type Access, levelOf } from '../access.js';
 import type { EtcdApi } from '../apis.js';
+import { noteIn } from '../notes.js';
 import { admit, certificateProblemOf, revocationOf } from './authentication.js';
 import { etcdError } from './errors.js';
 import type { EtcdMethod, EtcdParts } from './method.js';
@@ -146,6 +147,12 @@ export class EtcdServer implements EtcdApi {
       exchange.fail(verdict);
       return undefined;
     }
+    if (method.needs === 'operate')
+      this.access?.audit(verdict, {
+        call: method.name,
+        note: noteIn(exchange.metadata),
+        from: exchange.connection.remoteAddress,
+      });
     const isAnonymous = verdict === this.access?.current.everybody;
     if ('run' in method) return new UnaryCall(endpoint, exchange, verdict, isAnonymous);
     const stream = new StreamCall(endpoint, exchange, verdict, isAnonymous);

@@ -25,6 +25,7 @@ import { valueOfBytes } from '../../../protocol/valueInput.js';
 import type { Services } from '../../service/services.js';
 import { addHeaders } from '../addedHeaders.js';
 import type { Route } from '../apis.js';
+import { noteOf } from '../notes.js';
 import { conditionOf, entityTag } from './conditions.js';
 import {
   answerFailure,
@@ -206,6 +207,7 @@ function targetOf(call: HttpCall, principal: Principal, root: string, parameters
       caller: call,
       deadline: new Deadline(timeoutIn(query)),
       request: isRead ? undefined : requestIdOf(call),
+      note: noteOf(call),
       warn: (text) => addHeaders(call.reply, { 'SurfStore-Warning': text }),
     },
   };

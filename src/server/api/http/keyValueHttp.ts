@@ -6,6 +6,7 @@ import { inSlices } from '../../../util/slices/inSlices.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import type { KeyStep } from '../../../protocol/records.js';
 import type { RequestContext } from '../../service/context.js';
+import { noteOf } from '../notes.js';
 import { entityTag, conditionOf } from './conditions.js';
 import {
   answerFailure,
@@ -198,7 +199,13 @@ function splitOnce(text: string, separator: string): [string, string] {
 }
 
 function writeContextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {
-  return { principal, caller, deadline: new Deadline(timeoutIn(query)), request: requestIdOf(caller) };
+  return {
+    principal,
+    caller,
+    deadline: new Deadline(timeoutIn(query)),
+    request: requestIdOf(caller),
+    note: noteOf(caller),
+  };
 }
 
 function contextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {

@@ -27,6 +27,7 @@ import type { KeyValueService } from '../../service/keyValueService.js';
 import { SharedJson } from '../http/sharedJson.js';
 import type { Route } from '../apis.js';
 import { isObject } from '../../../util/objects.js';
+import { noteOf } from '../notes.js';
 
 /** The reply to a message (course assignment 001). In a `fail`, `error` and `outcome` are machine-readable. */
 type JsonReply =
@@ -167,7 +168,14 @@ export class JsonMessages implements Route {
     const subject = 'key' in message ? message.key : 'query' in message ? message.query : undefined;
     const whenElsewhere = whenElsewhereOf(caller);
     const request = 'request' in message ? message.request : undefined;
-    const context = { principal, caller, deadline: new Deadline(message.timeoutMs), request, whenElsewhere };
+    const context = {
+      principal,
+      caller,
+      deadline: new Deadline(message.timeoutMs),
+      request,
+      whenElsewhere,
+      note: noteOf(caller),
+    };
     if (whenElsewhere === 'redirect')
       await service.requireLeading('request' in message ? 'write' : 'read', subject, context);
     switch (message.type) {

@@ -11,8 +11,9 @@ const CHANGE_HELP =
 
 /** The methods that list and change the members of the cluster. */
 export function memberMethods(service: MemberService): Method[] {
-  const addressMethod = (kind: 'add' | 'move', help: string): Method =>
-    method(
+  const addressMethod = (kind: 'add' | 'move', help: string): Method => ({
+    changesMembers: true,
+    ...method(
       `surfstore.${kind}Member`,
       'peer',
       [wholeNumber('index'), serverId('id'), serverAddress('address')],
@@ -20,7 +21,8 @@ export function memberMethods(service: MemberService): Method[] {
       `${help} ${CHANGE_HELP}`,
       ([index, id, address], context) =>
         service.setAddress({ kind, id, address }, index, context).then(() => true),
-    );
+    ),
+  });
   return [
     method(
       'surfstore.members',

@@ -17,6 +17,7 @@ import {
 import type { Members } from '../../peers/members.js';
 import type { RequestContext } from '../../service/context.js';
 import type { Needs } from '../access.js';
+import { noteOf } from '../notes.js';
 
 /** The types of XML-RPC, by the names used in `system.methodSignature`. */
 export type TypeName = 'string' | 'int' | 'boolean' | 'base64' | 'array' | 'struct';
@@ -39,6 +40,8 @@ export interface Method {
   readonly name: string;
   /** The permission required to call it. */
   readonly needs: Needs;
+  /** The audit log has such calls, besides those that need `operate`. */
+  readonly changesMembers?: true;
   readonly parameters: readonly Parameter<unknown>[];
   readonly returns: TypeName;
   readonly help: string;
@@ -81,7 +84,7 @@ export function method<const P extends readonly Parameter<unknown>[]>(
       }
       const args = params.map((value, position) => parameters[position]?.check(value));
       const request = requestAt < 0 ? undefined : (args[requestAt] as RequestId | undefined);
-      return run(args as ArgumentsOf<P>, { principal, caller, request });
+      return run(args as ArgumentsOf<P>, { principal, caller, request, note: noteOf(caller) });
     },
   };
 }

@@ -100,7 +100,7 @@ function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Me
       'Only for the servers of this cluster: replicates a command that a client of the key/value service gave to one ' +
         'of them, and gives its result. On the leader only.',
       ([command, from], { caller }) =>
-        log.proposeForwarded(command, caller, (propose) => heard(from, propose)),
+        log.proposeForwarded(command, from, caller, (propose) => heard(from, propose)),
     ),
     method(
       'surfstore.readIndex',

@@ -23,6 +23,11 @@ function recordToXml(record: NamedRecord): XmlRpcValue {
   const { name, revision } = record;
   const members: Record<string, unknown> = { ...record, revision: String(revision) };
   members['name'] = nameToXml(name);
+  if (record.author !== undefined)
+    members['author'] = new Map([
+      ['kind', record.author.kind],
+      ['name', nameToXml(record.author.name)],
+    ]);
   if ('created' in record) members['created'] = String(record.created);
   if ('hashlist' in record) members['hashlist'] = hashesToXml(record.hashlist);
   if ('value' in record) members['value'] = valueToXml(record.value);

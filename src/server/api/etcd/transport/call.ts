@@ -9,6 +9,7 @@ import type { CallEvents, Caller } from '../../../../wire/http/httpCall.js';
 import { OpenReplies } from '../../../../wire/http/limits.js';
 import { UNCOUNTED_BYTES } from '../../../../wire/http/longReply.js';
 import { requestMemory } from '../../../../wire/http/requestMemory.js';
+import { noteIn } from '../../notes.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import type { EtcdContext, EtcdMethod } from '../method.js';
 import { decodeRequest } from './binaryMessages.js';
@@ -46,6 +47,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   deadline: Deadline | undefined;
   readonly requiresLeader: boolean;
   readonly isSecure: boolean;
+  readonly note: string | undefined;
   /** The outcome is decided, although the client may not have read it yet. */
   protected isSettled = false;
   protected unreadSince: number | undefined;
@@ -66,6 +68,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
     this.method = endpoint.method.name;
     this.requiresLeader = exchange.metadata['hasleader'] === 'true';
     this.isSecure = 'encrypted' in exchange.connection;
+    this.note = noteIn(exchange.metadata);
     this.clientDeadlineMs = deadlineOf(exchange);
     this.slot = endpoint.calls.add(this);
     endpoint.events.started(this);

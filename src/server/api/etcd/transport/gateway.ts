@@ -1,6 +1,7 @@
 import { type IncomingHttpHeaders, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Type } from 'protobufjs';
+import { NOTE_HEADER } from '../../../../protocol/authors.js';
 import type { Exchange, ExchangeListener } from '../../../../wire/grpc/exchange.js';
 import { messageTooLarge } from '../../../../wire/grpc/frames.js';
 import { GRPC, type GrpcError } from '../../../../wire/grpc/status.js';
@@ -44,6 +45,7 @@ export class GatewayExchange implements Exchange {
       authorization: headers.authorization,
       token: headers['grpc-metadata-token'],
       hasleader: headers['grpc-metadata-hasleader'],
+      [NOTE_HEADER]: headers[`grpc-metadata-${NOTE_HEADER}`] ?? headers[NOTE_HEADER],
       'grpc-timeout': headers['grpc-timeout'],
     };
   }

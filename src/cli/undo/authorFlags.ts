@@ -1,0 +1,55 @@
+// The flags that select an author, and the columns that show one.
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { shellWord } from '../../config/ownCommand.js';
+import {
+  type Attribution,
+  AUTHOR_KINDS,
+  type AuthorFilter,
+  authorText,
+  cleanNote,
+  isAttributed,
+} from '../../protocol/authors.js';
+import { terminalText } from '../shared/command.js';
+import { table } from '../shared/table.js';
+
+export function addAuthorFlags(command: Command): Command {
+  return command
+    .option('--by <name>', 'only the changes made with the token or certificate of this name', requireText)
+    .addOption(
+      new Option('--by-kind <kind>', 'only the changes of this kind of author').choices(AUTHOR_KINDS),
+    )
+    .option(
+      '--by-note <text>',
+      'only the changes with this note, such as the host name that sync gives',
+      requireText,
+    );
+}
+
+/** An unset variable must not select everybody, or nobody. */
+function requireText(text: string): string {
+  if (cleanNote(text) === '')
+    throw new InvalidArgumentError('It cannot be empty; log shows the authors and notes.');
+  return text;
+}
+
+/** The flags as words for a shell, each after a space. */
+export function authorFlagsText({ by, byKind, byNote }: AuthorFilter): string {
+  const flags = Object.entries({ '--by': by, '--by-kind': byKind, '--by-note': byNote });
+  return flags.map(([flag, text]) => (text === undefined ? '' : ` ${flag} ${shellWord(text)}`)).join('');
+}
+
+/** A table with columns for authors and notes, unless they would say nothing. */
+export function tableWithAuthors(
+  heading: readonly string[],
+  rows: readonly (readonly [Attribution, ...string[]])[],
+): string {
+  const hasNotes = rows.some(([{ note }]) => note !== undefined);
+  const added = hasNotes ? 2 : Number(rows.some(([change]) => isAttributed(change)));
+  return table(
+    [...heading, ...['AUTHOR', 'NOTE'].slice(0, added)],
+    rows.map(([{ author, note = '' }, ...cells]) => [
+      ...cells,
+      ...[authorText(author), note].slice(0, added).map((text) => terminalText(text, true)),
+    ]),
+  );
+}

@@ -1,0 +1,83 @@
+// Who has made a change. The dashboard imports this module too.
+
+export const AUTHOR_KINDS = ['token', 'certificate', 'unnamed-token', 'anonymous', 'expiry'] as const;
+
+/** The credential with which a change was made. A client cannot choose it. */
+// eslint-disable-next-line @typescript-eslint/consistent-type-definitions -- a copy of a record stays a JsonValue
+export type Author = {
+  readonly kind: 'token' | 'certificate' | 'unnamed-token' | 'anonymous' | 'expiry';
+  /** The name of the token or certificate; `line N` for an unnamed token; empty for the other kinds. */
+  readonly name: string;
+};
+
+/** What the history knows of the origin of a change. Only reads of the history have these members. */
+export interface Attribution {
+  /** Absent for a change from before feature level 5, and for a version that is older than the history. */
+  readonly author?: Author;
+  /** A claim of the client, such as the name of its host. Nothing verifies it. */
+  readonly note?: string;
+}
+
+/** Selects the changes that match all of the given members. A change without an author never matches. */
+export interface AuthorFilter {
+  /** The name of a token or certificate. */
+  readonly by?: string | undefined;
+  readonly byKind?: Author['kind'] | undefined;
+  /** The whole text of a note. */
+  readonly byNote?: string | undefined;
+}
+
+export const ANONYMOUS: Author = { kind: 'anonymous', name: '' };
+
+/** The request header, and the metadata of gRPC, that carries a note as percent-encoded UTF-8. */
+export const NOTE_HEADER = 'surfstore-note';
+export const NOTE_CHARS_MAX = 100;
+
+/** A note as the history keeps it. A note must never fail a write, so it is corrected instead of refused. */
+export function cleanNote(text: string): string {
+  const line = text.replace(/[\p{Cc}\p{Zl}\p{Zp}\ufffe\uffff]/gu, ' ').trim();
+  return line.slice(0, NOTE_CHARS_MAX).toWellFormed().trimEnd();
+}
+
+/** The headers that send this note; none for an empty note. */
+export function noteHeaders(note = ''): Readonly<Record<string, string>> | undefined {
+  const text = cleanNote(note);
+  return text === '' ? undefined : { [NOTE_HEADER]: encodeURIComponent(text) };
+}
+
+/** The two members of a record or burst, as far as it has them. */
+export function attributionOf({ author, note }: Attribution): Attribution {
+  return { ...(author !== undefined && { author }), ...(note !== undefined && { note }) };
+}
+
+/** Whether the change can be told from those of clients that have neither a credential nor a note. */
+export function isAttributed({ author = ANONYMOUS, note }: Attribution): boolean {
+  return author.kind !== 'anonymous' || note !== undefined;
+}
+
+export function isFiltering({ by, byKind, byNote }: AuthorFilter): boolean {
+  return (by ?? byKind ?? byNote) !== undefined;
+}
+
+/** An empty filter matches everything. */
+export function matcherOf(filter: AuthorFilter): (change: Attribution) => boolean {
+  if (!isFiltering(filter)) return () => true;
+  // The tokens file normalizes its names.
+  const [name, note] = [filter.by?.normalize(), filter.byNote && cleanNote(filter.byNote)];
+  return ({ author, note: own = '' }) =>
+    author !== undefined &&
+    (name === undefined || name === author.name.normalize()) &&
+    (filter.byKind ?? author.kind) === author.kind &&
+    (note ?? own) === own;
+}
+
+/** Such as `token ci`. The kind comes first, so that no name can pass for another kind. */
+export function authorText(author: Author | undefined): string {
+  return author === undefined ? 'unknown' : `${author.kind} ${author.name}`.trimEnd();
+}
+
+/** Such as `token ci with the note "build 7"`. */
+export function filterText({ by, byKind, byNote }: AuthorFilter): string {
+  const who = [byKind, by].filter((word) => word !== undefined).join(' ') || 'anybody';
+  return byNote === undefined ? who : `${who} with the note ${JSON.stringify(byNote)}`;
+}

@@ -1,0 +1,62 @@
+// From feature level 5 on, the text of a command may end with `,"by":[KIND,NAME,NOTE]}`. That member is not part of the
+// command: a leader can remove it, and a retry is recognized without it. A client's command that lacks it is anonymous
+// and has no note, so such clients cause the same entries with and without a history.
+import { ANONYMOUS, type Attribution, type Author, AUTHOR_KINDS } from '../../protocol/authors.js';
+
+const MEMBER = ',"by":';
+/** Longer than the member with the longest name and note. */
+const MEMBER_CHARS_MAX = 1_000;
+const LIST_OF_TEXTS = /^\[(?:"(?:[^"\\]|\\.)*",?)*\]$/;
+
+/** The JSON of the member `by`. */
+export type AuthorText = string;
+
+export const UNKNOWN_AUTHOR: AuthorText = '[]';
+export const ANONYMOUS_AUTHOR = encodeAuthor({ author: ANONYMOUS });
+export const EXPIRY_AUTHOR = encodeAuthor({ author: { kind: 'expiry', name: '' } });
+
+export function encodeAuthor({ author, note }: Attribution): AuthorText {
+  if (author === undefined) return UNKNOWN_AUTHOR;
+  return JSON.stringify(note === undefined ? [author.kind, author.name] : [author.kind, author.name, note]);
+}
+
+/** Empty for a text that names no author. */
+export function decodeAuthor(text: AuthorText): Attribution {
+  try {
+    const [kind, name, note] = JSON.parse(text) as readonly unknown[];
+    if (!AUTHOR_KINDS.includes(kind as Author['kind']) || typeof name !== 'string') return {};
+    return { author: { kind: kind as Author['kind'], name }, ...(typeof note === 'string' && { note }) };
+  } catch {
+    return {};
+  }
+}
+
+/** The member `by` of a command, if it has one. */
+export function authorIn(command: string): AuthorText | undefined {
+  if (!command.endsWith(']}')) return undefined;
+  const ending = command.slice(-MEMBER_CHARS_MAX, -1);
+  const at = ending.lastIndexOf(MEMBER);
+  const text = at < 0 ? '' : ending.slice(at + MEMBER.length);
+  // A member of that name inside a value is followed by more than one flat list.
+  return LIST_OF_TEXTS.test(text) ? text : undefined;
+}
+
+/** The author of the changes that this entry makes. */
+export function authorOfEntry(command: string): AuthorText {
+  return authorIn(command) ?? (command.startsWith('{"type":"expire') ? EXPIRY_AUTHOR : ANONYMOUS_AUTHOR);
+}
+
+/** The text before the member `by` and the final brace. It shares the memory of the command. */
+export function bodyOf(command: string): string {
+  const author = authorIn(command);
+  return command.slice(0, author === undefined ? -1 : -(MEMBER.length + author.length + 1));
+}
+
+/** @param command has no author yet */
+export function withAuthor(command: string, author: AuthorText | undefined): string {
+  return author === undefined ? command : `${command.slice(0, -1)}${MEMBER}${author}}`;
+}
+
+export function withoutAuthor(command: string): string {
+  return authorIn(command) === undefined ? command : `${bodyOf(command)}}`;
+}

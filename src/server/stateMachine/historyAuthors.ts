@@ -1,0 +1,57 @@
+import type { Attribution } from '../../protocol/authors.js';
+import {
+  ANONYMOUS_AUTHOR,
+  type AuthorText,
+  decodeAuthor,
+  encodeAuthor,
+  EXPIRY_AUTHOR,
+} from './authorText.js';
+
+/** The memory of an entry of the table, besides its texts. Replicated, like the sizes of `sizes.ts`. */
+const ENTRY_BYTES = 256;
+/** Each character is held twice, in up to two bytes. */
+const BYTES_PER_CHAR = 4;
+
+/** An author with a note, which all of their changes share. */
+export interface SharedAuthor {
+  readonly text: AuthorText;
+  readonly attribution: Attribution;
+  changes: number;
+}
+
+/** The authors and notes of the changes in one history. Each pair counts once towards the budget. */
+export class HistoryAuthors {
+  bytes = 0;
+  private readonly shared = new Map<AuthorText, SharedAuthor>();
+
+  /** Counts further changes of an author. Undefined for a text that names none. */
+  acquire(text: AuthorText, changes: number): SharedAuthor | undefined {
+    const known = this.shared.get(text) ?? this.add(decodeAuthor(text));
+    if (known !== undefined) known.changes += changes;
+    return known;
+  }
+
+  /** Called for each change that is compacted. */
+  release(author: SharedAuthor): void {
+    if ((author.changes -= 1) > 0) return;
+    this.shared.delete(author.text);
+    this.bytes -= bytesOfAuthor(author.text);
+  }
+
+  private add(attribution: Attribution): SharedAuthor | undefined {
+    if (attribution.author === undefined) return undefined;
+    // The given text is a slice, which would keep its whole command in memory.
+    const text = encodeAuthor(attribution);
+    const known = this.shared.get(text);
+    if (known !== undefined) return known;
+    const added = { text, attribution, changes: 0 };
+    this.shared.set(text, added);
+    this.bytes += bytesOfAuthor(text);
+    return added;
+  }
+}
+
+/** The two authors that no client can vary are free, so a cluster without tokens and notes loses no room. */
+export function bytesOfAuthor(text: AuthorText): number {
+  return text === ANONYMOUS_AUTHOR || text === EXPIRY_AUTHOR ? 0 : ENTRY_BYTES + BYTES_PER_CHAR * text.length;
+}
