@@ -127,6 +127,7 @@ paths:
         empty counts as an empty list. Only `PUT` may be conditional; its answer then has the new `ETag`.
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/Note'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
       requestBody:
@@ -170,6 +171,7 @@ paths:
       summary: Removes a key and its value, of any kind
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/Note'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
       responses:
@@ -292,6 +294,7 @@ paths:
         All conditions are checked before the first action. A failed condition is not an error: the status is 200.
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/Note'
       requestBody:
         required: true
         content:
@@ -331,7 +334,9 @@ paths:
       tags: [revisions]
       operationId: deletePrefix
       summary: Atomically deletes the keys with a prefix
-      parameters: [{ $ref: '#/components/parameters/IdempotencyKey' }]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/Note'
       requestBody:
         required: true
         content:
@@ -416,7 +421,9 @@ paths:
       tags: [revisions]
       operationId: keepHistory
       summary: Changes the given budgets, or the retention time of files
-      parameters: [{ $ref: '#/components/parameters/IdempotencyKey' }]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/Note'
       requestBody:
         required: true
         content:
@@ -531,7 +538,9 @@ paths:
       tags: [revisions]
       operationId: grantLease
       summary: Grants a lease
-      parameters: [{ $ref: '#/components/parameters/IdempotencyKey' }]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/Note'
       requestBody:
         required: true
         content:
@@ -618,7 +627,9 @@ paths:
       tags: [revisions]
       operationId: revokeLease
       summary: Removes a lease with its keys
-      parameters: [{ $ref: '#/components/parameters/IdempotencyKey' }]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/Note'
       requestBody:
         required: true
         content:
@@ -675,6 +686,7 @@ paths:
       summary: Stores the body, of any content type, as the value of a key
       parameters:
         - { $ref: '#/components/parameters/IdempotencyKey' }
+        - { $ref: '#/components/parameters/Note' }
         - { $ref: '#/components/parameters/IfMatch' }
         - { $ref: '#/components/parameters/IfNoneMatch' }
         - { name: lease, in: query, schema: { $ref: '#/components/schemas/LeaseId' } }
@@ -700,6 +712,7 @@ paths:
       summary: Deletes a key
       parameters:
         - { $ref: '#/components/parameters/IdempotencyKey' }
+        - { $ref: '#/components/parameters/Note' }
         - { $ref: '#/components/parameters/IfMatch' }
         - { $ref: '#/components/parameters/IfNoneMatch' }
       responses:
@@ -739,6 +752,7 @@ paths:
       summary: Stores the body, of any content type, as the content of a file
       parameters:
         - { $ref: '#/components/parameters/IdempotencyKey' }
+        - { $ref: '#/components/parameters/Note' }
         - { $ref: '#/components/parameters/IfMatch' }
         - { $ref: '#/components/parameters/IfNoneMatch' }
       requestBody:
@@ -762,6 +776,7 @@ paths:
       summary: Deletes a file
       parameters:
         - { $ref: '#/components/parameters/IdempotencyKey' }
+        - { $ref: '#/components/parameters/Note' }
         - { $ref: '#/components/parameters/IfMatch' }
         - { $ref: '#/components/parameters/IfNoneMatch' }
       responses:
@@ -779,6 +794,7 @@ paths:
       summary: One JSON message, one reply
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/Note'
         - name: Surfstore-Forward
           in: header
           description: A follower forwards the message to the leader instead of replying with a redirect.
@@ -1364,6 +1380,12 @@ components:
         be a number of more than ten digits. A client has one request under way at a time.
       schema:
         type: string
+    Note:
+      name: SurfStore-Note
+      in: header
+      description: A note that the history keeps with the change, as percent-encoded UTF-8. It is cut to 100 characters.
+      schema:
+        type: string
     IfMatch:
       name: If-Match
       in: header
@@ -1528,6 +1550,14 @@ components:
         lease: { $ref: '#/components/schemas/LeaseId' }
         encoding: { type: string, enum: [base64], description: The value is the Base64 of bytes. }
         time: { type: string, description: Only at `/versions`. }
+        author:
+          description: Only at `/versions`, and in a feed of every change.
+          type: object
+          required: [kind, name]
+          properties:
+            kind: { type: string, enum: [token, certificate, unnamed-token, anonymous, expiry] }
+            name: { type: string }
+        note: { type: string, description: What the client has sent as the header `SurfStore-Note`. }
         removed:
           type: boolean
           enum: [true]

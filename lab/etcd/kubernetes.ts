@@ -132,6 +132,7 @@ async function undoneDeletion(): Promise<void> {
   await api.expect(200, 'DELETE', 'configmaps');
   const log = await store.surfstore('kv', 'log', '/registry/', '--prefix');
   const [, before = '', prefix = ''] = /(\d+) .* 2 keys deleted under (\S+)/.exec(log) ?? assert.fail(log);
+  assert.match(log, /2 keys deleted under .* certificate kube /);
   // Each compaction goes up to the revision of the previous one, so the second passes the deletion.
   await whileRunning(watcher, 'two compactions', async () => {
     await sleep(POLL_MS);

@@ -21,8 +21,9 @@ export function newTokens(): Tokens {
   return { peer: newToken(), write: newToken() };
 }
 
+/** Each token has the name of its role. */
 export function linesOf({ peer, write }: Tokens): string[] {
-  return [`peer ${peer}`, `write ${write}`];
+  return [`peer ${peer} peer`, `write ${write} write`];
 }
 
 interface RequestOptions {

@@ -74,6 +74,15 @@ export const scenarios = {
     about: 'reverts and reads of the past, while clocks jump, servers fail and blocks are collected',
     run: { workloads: ['undo'], faults: ['clock-jump', 'kill', 'collection', 'pause'], rounds: 2 },
   },
+  authors: {
+    about: 'every server knows who sent each change, after retries, restarts and snapshots',
+    run: { workloads: ['authors'], faults: ['kill', 'snapshot', 'partition', 'transfer'], secure: true },
+  },
+  'authors-upgrade': {
+    about: 'the same from the moment at which an upgrade from the last release raises the feature level',
+    run: { workloads: ['authors'], faults: ['upgrade', 'kill'], secure: true, flags: ['--level-after', '0'] },
+    isLong: true,
+  },
   mutexes: {
     about: "fair locks exclude etcdctl, Go's mutex and plain locks, while servers fail",
     run: { workloads: ['mutexes'], faults: ['kill', 'pause', 'partition'] },

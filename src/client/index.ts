@@ -67,6 +67,7 @@ export type {
   Addresses,
   ClusterLocation,
   ClientSettings,
+  ConnectOptions,
   SurfStoreClientOptions,
 } from './cluster/options.js';
 export {

@@ -1,5 +1,3 @@
-import type { Burst } from '../protocol/activity.js';
-
 /** `12,345`. */
 export function whole(value: number): string {
   return Math.round(value).toLocaleString('en-US');
@@ -39,14 +37,4 @@ export function seconds(ms: number, digits = 2): string {
 /** A lease id as etcdctl prints it. */
 export function hexLease(id: string): string {
   return BigInt(id).toString(16).padStart(16, '0');
-}
-
-/** The time of a burst of changes. */
-export function periodOf({ first_time: first, last_time: last }: Burst): string {
-  if (first === undefined) return 'now';
-  const [from, to] = [new Date(first), last === undefined ? undefined : new Date(last)];
-  const dated = (date: Date): string => `${date.toLocaleDateString()} ${clockTime(date.getTime())}`;
-  if (to === undefined) return `${dated(from)} to now`;
-  if (last === first) return dated(from);
-  return `${dated(from)} to ${to.toDateString() === from.toDateString() ? clockTime(to.getTime()) : dated(to)}`;
 }

@@ -3,14 +3,13 @@
 export const AUTHOR_KINDS = ['token', 'certificate', 'unnamed-token', 'anonymous', 'expiry'] as const;
 
 /** The credential with which a change was made. A client cannot choose it. */
-// eslint-disable-next-line @typescript-eslint/consistent-type-definitions -- a copy of a record stays a JsonValue
-export type Author = {
+export interface Author {
   readonly kind: 'token' | 'certificate' | 'unnamed-token' | 'anonymous' | 'expiry';
   /** The name of the token or certificate; `line N` for an unnamed token; empty for the other kinds. */
   readonly name: string;
-};
+}
 
-/** What the history knows of the origin of a change. Only reads of the history have these members. */
+/** The origin of a change. The records of `versions`, and of a feed of every change, have these members too. */
 export interface Attribution {
   /** Absent for a change from before feature level 5, and for a version that is older than the history. */
   readonly author?: Author;

@@ -1,4 +1,5 @@
 // Reads that take several pages.
+import type { Attribution } from './authors.js';
 import type { Moment, VersionsAndRenames } from './history.js';
 import type { ChangePage, NamedRecord, NameSpace, RecordOf } from './records.js';
 
@@ -53,19 +54,14 @@ export async function listRecords<Of extends NameSpace>(
 }
 
 /** In pages: the records at the moment `at`, and then every later change up to the revision `until`. */
-export async function* changesSince<Of extends NameSpace>(
+export async function* changesSince(
   client: RecordReader,
-  query: ListingQuery<Of>,
+  query: ListingQuery<NameSpace>,
   until: number,
-): AsyncGenerator<readonly RecordOf<Of>[], void> {
+): AsyncGenerator<readonly Version[], void> {
+  const feed = { ...query, everyChange: true, binaryNames: true, limit: PAGE_RECORDS };
   for (let cursor: string | undefined; ;) {
-    const page = await client.getChanges({
-      ...query,
-      everyChange: true,
-      binaryNames: true,
-      cursor,
-      limit: PAGE_RECORDS,
-    });
+    const page = await client.getChanges({ ...feed, cursor });
     yield page.records.filter(({ revision }) => revision <= until);
     // The pages of the listing have the revision of `at`, and the last of them has no `more`.
     if (page.revision > until || (page.revision === until && !page.more)) return;
@@ -73,7 +69,7 @@ export async function* changesSince<Of extends NameSpace>(
   }
 }
 
-export type Version = NamedRecord & { readonly time?: string; readonly renamed_from?: string };
+export type Version = NamedRecord & Attribution & { readonly time?: string; readonly renamed_from?: string };
 
 /** The versions of a name, newest first. */
 export async function* versionsOf(

@@ -1,5 +1,4 @@
 // The arguments and results of `getrecords`, `getchanges` and `transact`, in their JSON form.
-import type { Attribution } from './authors.js';
 import type { HashList, JsonValue } from './command.js';
 import { isTombstone } from './hashLists.js';
 
@@ -21,13 +20,13 @@ export interface NamedChange {
 }
 
 /** A file. A deleted file is a tombstone, whose hash list is `["0"]` unless the deleting client chose another form. */
-export interface FileRecord extends NamedChange, Attribution {
+export interface FileRecord extends NamedChange {
   readonly version: number;
   readonly hashlist: HashList;
 }
 
 /** A key and its value. */
-export interface KeyRecord extends NamedChange, Attribution {
+export interface KeyRecord extends NamedChange {
   readonly value: JsonValue;
   /** The time to live that the key was written with, not the time that is left. */
   readonly ttl_ms?: number;
@@ -47,7 +46,7 @@ export function plainTextOf(value: JsonValue): string {
 }
 
 /** A name that does not exist. Its revision is 0 in a read by name, and that of its removal in a change feed. */
-export interface RemovedRecord extends NamedChange, Attribution {
+export interface RemovedRecord extends NamedChange {
   readonly removed: true;
 }
 

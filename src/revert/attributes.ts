@@ -12,7 +12,7 @@ import {
   TEXT_BYTES_MAX,
 } from '../protocol/attributeLines.js';
 import { matcherOf } from '../protocol/authors.js';
-import { versionsOf } from '../protocol/pagedReads.js';
+import { versionsOf, type Version } from '../protocol/pagedReads.js';
 import { liveRecord, type NamedRecord, versionOf } from '../protocol/records.js';
 import { attributesEntryOf, directoryOf, isAttributesEntry } from '../protocol/treeNames.js';
 import { forEachOf } from '../util/concurrency.js';
@@ -67,7 +67,9 @@ export class AttributeRevert {
   async plan(): Promise<void> {
     const { comparison, pastPaths } = this;
     for (const name of [comparison.name, ...namesIn(comparison)]) {
-      const existed = liveRecord(comparison.past.records.get(name)) !== undefined;
+      // The revert of one author lists the present entries, which do not show that a folder has existed.
+      const isListed = comparison.past.authored === undefined || !isAttributesEntry(name);
+      const existed = isListed && liveRecord(comparison.past.records.get(name)) !== undefined;
       for (let path = name; path !== '/'; path = `${directoryOf(path)}/`) {
         const paths = pastPaths.get(directoryOf(path)) ?? new Set();
         pastPaths.set(directoryOf(path), existed && !isAttributesEntry(path) ? paths.add(path) : paths);
@@ -144,9 +146,8 @@ export class AttributeRevert {
   private async linesWithoutAuthor(directory: string, newest: number): Promise<AttributeLines | undefined> {
     const { past } = this.comparison;
     const matches = matcherOf(this.comparison);
-    const isByAuthor = (version: NamedRecord): boolean =>
-      version.revision > past.revision && matches(version);
-    const versions: NamedRecord[] = [];
+    const isByAuthor = (version: Version): boolean => version.revision > past.revision && matches(version);
+    const versions: Version[] = [];
     for await (const version of versionsOf(this.store.client, 'files', attributesEntryOf(directory))) {
       if (version.revision <= newest) versions.push(version);
       if (version.revision <= past.revision) break;

@@ -1,6 +1,7 @@
 // Shows in a plan what each step would change.
 import { contentIn, EMPTY_BLOCK } from '../protocol/hashLists.js';
-import { type FileRecord, type KeyRecord, liveRecord } from '../protocol/records.js';
+import type { Listing } from '../protocol/pagedReads.js';
+import { type FileRecord, liveRecord } from '../protocol/records.js';
 import { forEachOf } from '../util/concurrency.js';
 import { bytes, counted } from '../util/format.js';
 import type { Comparison, Plan } from './plan.js';
@@ -12,7 +13,6 @@ const CONTEXT_CHARS = 12;
 /** A size costs up to two blocks, so further files are shown with their number of blocks. */
 const SIZED_FILES_MAX = 200;
 const FILES_AT_ONCE = 4;
-const MISSING = '(none)';
 
 /** For each step, such as `8080 → 5432` or `(none) → 12 KiB`: the present first. */
 export async function previewsOf(
@@ -22,28 +22,21 @@ export async function previewsOf(
 ): Promise<Map<string, string>> {
   const previews = new Map<string, string>();
   await forEachOf([...steps.keys()].entries(), FILES_AT_ONCE, async ([at, name]) => {
-    const [now, then] = [present, past].map(({ records }) => liveRecord(records.get(name)));
-    const isSized = at < SIZED_FILES_MAX;
-    const describe = async (record: typeof now, source: Pick<Past, 'read'>): Promise<string> => {
-      if (record === undefined) return MISSING;
-      return 'hashlist' in record ? fileText(record, isSized ? source : undefined) : valueText(record);
+    const describe = async (listing: Listing, source: Pick<Past, 'read'>): Promise<string> => {
+      const record = liveRecord(listing.records.get(name));
+      if (record === undefined) return '(none)';
+      if ('hashlist' in record) return fileText(record, at < SIZED_FILES_MAX ? source : undefined);
+      const { value, encoding } = record;
+      return encoding ? `(binary, ${bytes(atob(value as string).length)})` : JSON.stringify(value);
     };
-    const texts = [await describe(now, store), await describe(then, past)] as const;
-    previews.set(name, shortened(...texts).join(' → '));
+    previews.set(name, shortened(await describe(present, store), await describe(past, past)).join(' → '));
   });
   return previews;
 }
 
-function valueText({ value, encoding }: KeyRecord): string {
-  return encoding === undefined
-    ? JSON.stringify(value)
-    : `(binary, ${counted(atob(value as string).length, 'byte')})`;
-}
-
 async function fileText(file: FileRecord, source: Pick<Past, 'read'> | undefined): Promise<string> {
   const content = contentIn(file.hashlist) ?? [];
-  if ('reason' in content)
-    return counted(Array.isArray(file.hashlist) ? file.hashlist.length : 1, 'hash', 'hashes');
+  if ('reason' in content) return '(no content)';
   const hashes = content.filter((hash) => hash !== EMPTY_BLOCK);
   const blocks = counted(hashes.length, 'block');
   if (source === undefined) return blocks;

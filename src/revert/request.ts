@@ -3,7 +3,7 @@ import type { Moment } from '../protocol/history.js';
 import type { RevertRequest } from './reverter.js';
 
 /** The flags of `surfstore revert` that the library has too. */
-export interface RevertFlags extends AuthorFilter {
+export interface RevertFlags {
   /** Also deletes the names that did not exist then. */
   readonly deleteNewer?: boolean;
   /** Also restores permanent keys that have since got a lease or a time to live. */
@@ -33,7 +33,7 @@ export function revertNote(target: Moment): string {
 
 export function requestFor(
   names: Pick<RevertRequest, 'of' | 'name' | 'isPrefix'>,
-  flags: RevertFlags,
+  flags: RevertFlags & AuthorFilter,
 ): RevertRequest {
   return {
     ...names,

@@ -141,10 +141,12 @@ export class Reverter {
     const { store, request, history } = this;
     const compare = async (start: Moment, to?: number): Promise<Comparison> => {
       const from = await (request.isDryRun ? history.revisionOf(start) : history.hold(start));
-      const present = await this.listPresent();
-      const { warning, ...past } = await authorPast(store, request, present, { to: to ?? from, from });
-      if (warning !== undefined) this.report.listener.warning(warning);
-      return { ...request, present, past: history.pastOf(past) };
+      const scope = { ...request, present: await this.listPresent() };
+      const warn = (text: string): void => this.report.listener.warning(text);
+      return {
+        ...scope,
+        past: history.pastOf(await authorPast(store, scope, { to: to ?? from, from }, warn)),
+      };
     };
     return compare(moment).catch((error: unknown) => {
       if (store.kindOf(error) !== 'compacted') throw error;

@@ -1,27 +1,17 @@
 import { expect } from 'chai';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { rollingReleases } from '../../lab/robustness/faults/upgrade.js';
-import { runPlan } from '../../lab/robustness/run.js';
-import { scenarios } from '../../lab/robustness/scenarios.js';
 import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 import { surfstore } from '../../lab/cluster/program.js';
+import { isLastRelease, itUpgradesFrom } from './rollingUpgrade.js';
 
 describe('a cluster of an earlier release', function () {
   this.timeout(600_000);
   afterEach(stopEverything);
 
-  for (const older of rollingReleases())
-    it(`goes from ${basename(dirname(older))} to this version and back, until the level rises`, async () => {
-      const { faults, workloads } = await runPlan({
-        ...scenarios['feature-level'].run,
-        from: older,
-        clients: 2,
-      });
-      expect(faults).to.deep.equal({ 'feature-level': 1 });
-      expect(workloads['appends']?.['acknowledged']).to.be.above(0);
-    });
+  itUpgradesFrom(rollingReleases().filter(isLastRelease));
 
   it('has its leader named by a new follower, which cannot forward an update to that leader', async () => {
     const main = join(import.meta.dirname, '617f28c', 'surfstore.mjs');

@@ -452,8 +452,40 @@ describe('the data browser of the dashboard', function () {
     expect(await tab.locator('main').innerHTML()).not.to.match(/hidden\/|<img/);
     await button('Undo this revert', tab).click();
     await button('Revert', tab).click();
-    await sees('Result: 0 restored, 3 deleted', tab);
+    await sees('Result: 0 restored, 2 deleted', tab);
+    expect(await stored('keys', 'app-a/<b>db/c')).to.include({ value: 2 });
     await tab.context().close();
+  });
+
+  it('undoes the latest work of one author in three clicks, and shows notes as text', async () => {
+    const asApp = (key: string, value: string) =>
+      fetch(`${origin}/transactions`, {
+        method: 'POST',
+        headers: {
+          Authorization: `Bearer ${LIMITED}`,
+          'Content-Type': 'application/json',
+          'SurfStore-Note': MARKUP,
+        },
+        body: JSON.stringify({ steps: [{ key: `app-a/mixed/${key}`, value }] }),
+      });
+    await write(...['a', 'b', 'c'].map((key) => ({ key: `app-a/mixed/${key}`, value: 'good' })));
+    for (const key of ['a', 'b', 'a']) await asApp(key, 'bad');
+    await write({ key: 'app-a/mixed/c', value: 'better' });
+    await open('history?filter=app-a/mixed/');
+    await sees(MARKUP);
+    await page.getByLabel('Filter by author').fill('editor');
+    await until('the list is filtered', async () => (await page.getByText('token app-a').count()) === 0);
+    await page.getByLabel('Filter by author').fill('');
+    await button(/^Plan a revert of token app-a/).click();
+    await sees('restore: "bad" → "good"');
+    expect(await axeProblems(page)).to.deep.equal([]);
+    await button('Revert').click();
+    await sees('Result: 2 restored.');
+    for (const [key, value] of Object.entries({ a: 'good', b: 'good', c: 'better' }))
+      expect(await stored('keys', `app-a/mixed/${key}`)).to.include({ value });
+    await open('keys?name=app-a/mixed/a');
+    await sees('token editor “revert to');
+    expect(await page.locator('main').innerHTML()).not.to.include('<img');
   });
 
   it('does not remove an ignore rule, although its file is the only name of a burst', async () => {

@@ -20,9 +20,9 @@ export const featureLevel: Fault = {
     const { faults, during, secure, servers, workloads, from } = bed.plan;
     if (faults.length + during.length > 1 || secure || servers < 3)
       return 'it needs three or more plain servers, and no other fault';
-    const supported = ['files', 'appends', ...(from === undefined ? ['undo'] : [])];
+    const supported = ['files', 'appends', ...(from === undefined ? ['undo', 'authors'] : [])];
     if (workloads.some((name) => !supported.includes(name)))
-      return 'only the workloads files and appends run on all releases, and undo on the last';
+      return 'only the workloads files and appends run on all releases, and undo and authors on the last';
     bed.flags.push(...slowElections);
     beginWithOlderRelease(bed);
     return undefined;

@@ -14,6 +14,7 @@ const UNSUITABLE: Readonly<Record<string, string>> = {
   etcd: "etcd's clients do not retry a refused write",
   mutexes: "etcd's clients do not retry a refused write",
   undo: 'it needs its whole history',
+  authors: 'it needs the history',
   upgrade: 'older releases do not survive a full store',
   'feature-level': 'older releases do not survive a full store',
 };

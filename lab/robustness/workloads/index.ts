@@ -1,4 +1,5 @@
 import { appends } from './appends.js';
+import { authors } from './authors.js';
 import { blocks } from './blocks.js';
 import { etcd } from './etcd.js';
 import { files } from './files.js';
@@ -21,5 +22,6 @@ export const workloads: Readonly<Record<string, Workload>> = {
   locks,
   sync,
   undo,
+  authors,
   writes,
 };

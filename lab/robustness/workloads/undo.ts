@@ -61,7 +61,7 @@ export const undo: Workload = {
   },
 };
 
-function hasOlderRelease({ plan }: Testbed): boolean {
+export function hasOlderRelease({ plan }: Testbed): boolean {
   return (
     plan.faults.some((name) => name === 'upgrade' || name === 'feature-level') || plan.main !== undefined
   );

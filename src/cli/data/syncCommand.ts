@@ -32,7 +32,7 @@ import type { SyncOptions, SyncResult } from '../../sync/syncOptions.js';
 import { RELEASE, type Release } from '../../sync/folder/uncoveredPaths.js';
 import { SyncSchedule, WATCH_TIMES, watchStore } from '../../sync/watch/watch.js';
 import { CLUSTER_HELP, notACluster, readCluster } from '../shared/clusterArgument.js';
-import { EXIT, CommandError, parseDuration, warn, noteOption } from '../shared/command.js';
+import { EXIT, CommandError, parseDuration, warn, NOTE_HELP, parseNote } from '../shared/command.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
 
 /** Exit codes of a sync, besides those of all commands. The contract lists these names; `brake` is a safety check. */
@@ -117,7 +117,7 @@ export function syncCommand(program: Command): void {
     .option('--trash-days <days>', 'keep replaced and deleted files for this many days', parseDays, 30)
     .option('--tree', 'sync subfolders, too: their files get names with / in the store')
     .option('--prefix <subfolder>', 'sync only this subfolder of the store, such as photos/', parsePrefix)
-    .addOption(noteOption('the name of this host'))
+    .option('--note <text>', `${NOTE_HELP} (default: the name of this host)`, parseNote)
     .option('--json', 'print the report as lines of JSON')
     .option('-v, --verbose', 'print a line for every file')
     .addOption(

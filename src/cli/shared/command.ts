@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { Connection } from '../../client/cluster/connection.js';
 import type { ClusterConfig } from '../../config/clusterFile.js';
 import { escaped, TERMINAL_CONTROLS, terminalLines } from '../../config/savedText.js';
-import { NOTE_CHARS_MAX } from '../../protocol/authors.js';
+import { NOTE_CHARS_MAX, cleanNote } from '../../protocol/authors.js';
 import { escapedName } from '../../protocol/binaryNames.js';
 import { TTL_MS_MAX, TTL_MS_MIN } from '../../protocol/records.js';
 import { CLUSTER_HELP, findCluster, findMembers } from './clusterArgument.js';
@@ -55,24 +55,15 @@ export interface ClientFlags {
 }
 
 /** A {@link clientCommand} that changes files or keys. */
-export function writeCommand(
-  program: Command,
-  name: string,
-  description: string,
-  defaultNote?: string,
-): Command {
-  return clientCommand(program, name, description).addOption(noteOption(defaultNote));
+export function writeCommand(program: Command, name: string, description: string): Command {
+  return clientCommand(program, name, description).option('--note <text>', NOTE_HELP, parseNote);
 }
 
-export function noteOption(byDefault?: string): Option {
-  const more = byDefault === undefined ? '' : `; '' for none (default: ${byDefault})`;
-  return new Option('--note <text>', `a note that the history keeps with the changes${more}`).argParser(
-    (text) => {
-      if (text.trim().length > NOTE_CHARS_MAX)
-        warn(`warning: the note is cut to ${NOTE_CHARS_MAX} characters`);
-      return text;
-    },
-  );
+export const NOTE_HELP = "a note that the history keeps with the changes; '' sends none";
+
+export function parseNote(text: string): string {
+  if (text.trim().length > NOTE_CHARS_MAX) warn(`warning: the note is cut to ${NOTE_CHARS_MAX} characters`);
+  return cleanNote(text);
 }
 
 /** Adds `--output`, and `--json` as its short form. @param plain the name of the format for people */

@@ -27,7 +27,8 @@ export async function printActivity(
   const { output, since, by, byKind, byNote } = flags;
   const limit = Math.min(BURSTS_MAX, flags.limit ?? (since === undefined ? BURSTS : BURSTS_MAX));
   // A line of the table may join several bursts, and must not lack the first of them.
-  const query = { of, prefix, since, by, byKind, byNote, limit: output === 'json' ? limit : BURSTS_MAX };
+  const asked = output === 'json' ? limit : BURSTS_MAX;
+  const query = { of, prefix, since, by, by_kind: byKind, by_note: byNote, limit: asked };
   const { bursts, more, oldest, truncated } = await client.getActivity(query);
   const all = output === 'json' ? [] : linesOf(bursts);
   const lines = newestLines(all, limit);
@@ -47,17 +48,11 @@ export async function printActivity(
     );
     print(tableWithAuthors(['BEFORE', 'LOCAL TIME', 'CHANGE'], rows));
     const command = `surfstore revert ${shellWord(config)} ${shellWord(prefix)} --prefix${of === 'keys' ? ' --keys' : ''}`;
-    if (isFiltering(flags))
-      print(
-        terminalText(
-          `to undo a line and this author's later changes: ${command}${authorFlagsText(flags)} --to BEFORE`,
-        ),
-      );
-    else {
-      if (lines.some(isAttributed))
-        print('to undo only the changes of one author, add --by NAME or --by-note NOTE to the next command');
-      print(terminalText(`to undo a line and all later changes: ${command} --to BEFORE`));
-    }
+    const whose = isFiltering(flags) ? "this author's" : 'all';
+    if (!isFiltering(flags) && lines.some(isAttributed))
+      print('to undo only the changes of one author, add --by NAME or --by-note NOTE to the next command');
+    const full = `${command}${authorFlagsText(flags)} --to BEFORE`;
+    print(terminalText(`to undo a line and ${whose} later changes: ${full}`));
   }
   if (more || lines.length < all.length)
     warn(

@@ -6,7 +6,6 @@ import {
   AUTHOR_KINDS,
   type AuthorFilter,
   authorText,
-  cleanNote,
   isAttributed,
 } from '../../protocol/authors.js';
 import { terminalText } from '../shared/command.js';
@@ -15,20 +14,13 @@ import { table } from '../shared/table.js';
 export function addAuthorFlags(command: Command): Command {
   return command
     .option('--by <name>', 'only the changes made with the token or certificate of this name', requireText)
-    .addOption(
-      new Option('--by-kind <kind>', 'only the changes of this kind of author').choices(AUTHOR_KINDS),
-    )
-    .option(
-      '--by-note <text>',
-      'only the changes with this note, such as the host name that sync gives',
-      requireText,
-    );
+    .addOption(new Option('--by-kind <kind>', 'only the changes of such authors').choices(AUTHOR_KINDS))
+    .option('--by-note <text>', 'only the changes with this note; sync gives its host name', requireText);
 }
 
 /** An unset variable must not select everybody, or nobody. */
 function requireText(text: string): string {
-  if (cleanNote(text) === '')
-    throw new InvalidArgumentError('It cannot be empty; log shows the authors and notes.');
+  if (text.trim() === '') throw new InvalidArgumentError('It cannot be empty; log shows authors and notes.');
   return text;
 }
 

@@ -28,15 +28,8 @@ const HASH_CHARS = 8;
 /** Adds `log` for files, or `kv log` for keys. */
 export function logCommand(parent: Command, of: NameSpace): void {
   const noun = NOUNS[of];
-  addAuthorFlags(
-    addOutputFlags(
-      clientCommand(
-        parent,
-        'log',
-        `list the versions of a ${noun}, or the recent changes under a prefix, newest first`,
-      ),
-    ),
-  )
+  const description = `list the versions of a ${noun}, or the recent changes under a prefix, newest first`;
+  addAuthorFlags(addOutputFlags(clientCommand(parent, 'log', description)))
     .argument(
       of === 'files' ? '<name>' : '<key>',
       `name of the ${noun}; with --prefix, a prefix such as app/, or '' for all ${of}`,
@@ -76,11 +69,8 @@ async function printVersions(
     if (typeof since === 'string' && time !== undefined && time <= since) continue;
     if (!matches(version)) continue;
     if (output === 'json') await printJsonLines([version]);
-    if (
-      rows.push([attributionOf(version), String(revision), time ?? '-', terminalText(changeOf(version))]) ===
-      limit
-    )
-      break;
+    rows.push([attributionOf(version), String(revision), time ?? '-', terminalText(changeOf(version))]);
+    if (rows.length === limit) break;
   }
   if (!isFound) {
     const hint = await otherSpaceHint(

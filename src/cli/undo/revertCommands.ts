@@ -8,7 +8,7 @@ import { withLimits } from '../../client/api/collection.js';
 import { MetadataClient, type Moment } from '../../client/index.js';
 import { revertStore } from '../../client/api/revertStore.js';
 import { shellWord } from '../../config/ownCommand.js';
-import { isFiltering } from '../../protocol/authors.js';
+import { isFiltering, type AuthorFilter } from '../../protocol/authors.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, type RevertFlags, revertNote } from '../../revert/request.js';
 import { NothingFoundError, Reverter, type RevertRequest } from '../../revert/reverter.js';
@@ -22,7 +22,7 @@ import { MOMENT_HELP, parseMoment, timeText } from '../shared/moment.js';
 import { addAuthorFlags, authorFlagsText } from './authorFlags.js';
 import { RevertOutput } from './revertOutput.js';
 
-interface Flags extends RevertFlags, ClientFlags {
+interface Flags extends RevertFlags, AuthorFilter, ClientFlags {
   /** Required by `revert`, except with a backup. */
   readonly to?: Moment;
   readonly fromBackup?: string;
@@ -31,7 +31,7 @@ interface Flags extends RevertFlags, ClientFlags {
 }
 
 export function revertCommands(program: Command): void {
-  writeCommand(program, 'undelete', 'restore the last version of a deleted file or key', 'undelete')
+  writeCommand(program, 'undelete', 'restore the last version of a deleted file or key')
     .argument('<name>', 'name of a file or key', fileName)
     .option('--keys', 'restore a key instead of a file')
     .option('--dry-run', 'only show the plan')
@@ -41,14 +41,8 @@ export function revertCommands(program: Command): void {
   const to = new Option('--to <when>', `${MOMENT_HELP}; log --prefix finds the revision`).argParser(
     parseMoment,
   );
-  addAuthorFlags(
-    writeCommand(
-      program,
-      'revert',
-      'restore files or keys to a past moment, by writing new versions',
-      'revert to WHEN',
-    ),
-  )
+  const description = 'restore files or keys to a past moment, by writing new versions';
+  addAuthorFlags(writeCommand(program, 'revert', description))
     .argument('<name>', "name of a file or key; with --prefix, a prefix such as photos/, or '' for all names")
     .addOption(to.makeOptionMandatory())
     .on('option:from-backup', () => to.makeOptionMandatory(false))
@@ -77,10 +71,7 @@ async function revert(config: string, name: string, flags: Flags): Promise<void>
   const { to, fromBackup } = flags;
   const request = requestOf(name, flags);
   if (fromBackup !== undefined && isFiltering(flags))
-    throw new CommandError(
-      'a backup has no authors: --from-backup excludes --by, --by-kind and --by-note',
-      EXIT.usage,
-    );
+    throw new CommandError('a backup has no authors: omit --by and --by-note, or --from-backup', EXIT.usage);
   if (typeof to === 'string') warn(`--to means ${timeText(to)}`);
   if (fromBackup !== undefined) await revertToBackup(config, request, flags, fromBackup);
   else if (to !== undefined) await withReverter(config, request, flags, (reverter) => reverter.revert(to));
@@ -123,10 +114,8 @@ function requestOf(name: string, flags: Flags): RevertRequest {
   if (!keys && overwriteExpiring)
     throw new CommandError('only keys expire: --overwrite-expiring needs --keys', EXIT.usage);
   // Scripts read the lines of a plan, so only a terminal gets more.
-  return {
-    ...requestFor({ of: keys ? 'keys' : 'files', name, isPrefix: prefix }, flags),
-    hasPreviews: process.stdout.isTTY,
-  };
+  const hasPreviews = process.stdout.isTTY;
+  return { ...requestFor({ of: keys ? 'keys' : 'files', name, isPrefix: prefix }, flags), hasPreviews };
 }
 
 function withReverter(

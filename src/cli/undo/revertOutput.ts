@@ -1,4 +1,4 @@
-import { cleanNote, isFiltering } from '../../protocol/authors.js';
+import { isFiltering } from '../../protocol/authors.js';
 import type { Action, Report, RevertListener } from '../../revert/report.js';
 import type { RevertRequest } from '../../revert/reverter.js';
 import { counted, listed } from '../../util/format.js';
@@ -55,14 +55,9 @@ export class RevertOutput implements RevertListener {
     const { of, isDryRun } = this.request;
     const { hasChanges, nowExpiring, failures, isPartial } = report;
     // The undo of one author's revert must leave the others' work alone, too.
-    const own =
-      isFiltering(this.request) && cleanNote(this.note) !== ''
-        ? authorFlagsText({ byNote: cleanNote(this.note) })
-        : '';
-    const undo =
-      hasChanges && canUndo
-        ? `; to undo, run revert with --to ${this.plan?.from ?? 0} --delete-newer${own}`
-        : '';
+    const own = isFiltering(this.request) ? authorFlagsText({ byNote: this.note || undefined }) : '';
+    const flags = `--to ${this.plan?.from ?? 0} --delete-newer${own}`;
+    const undo = hasChanges && canUndo ? `; to undo, run revert with ${flags}` : '';
     print(
       isDryRun ? `dry run: ${report.summary(LABELS)}; nothing was changed` : report.summary(LABELS) + undo,
     );

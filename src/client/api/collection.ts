@@ -33,14 +33,19 @@ export interface WatchOptions {
   readonly signal?: AbortSignal | undefined;
   /** Watches only this name, and not the longer names that begin with it. */
   readonly exact?: boolean | undefined;
-  /** Skips no intermediate state. The watch then fails if it falls behind the history; see {@link isCompacted}. */
+  /** Skips no intermediate state, and adds authors and notes. The watch then fails if it falls behind the history; see {@link isCompacted}. */
   readonly everyChange?: boolean | undefined;
 }
 
-/** A write with the new entry, or a deletion. `versions`, and `watch` with `everyChange`, add its {@link Attribution}. */
+/** A write with the new entry, or a deletion. */
 export type Change<Entry> =
-  | (Entry & { readonly type: 'set' } & Attribution)
-  | ({ readonly type: 'delete'; readonly name: string; readonly revision: number } & Attribution);
+  | (Entry & { readonly type: 'set' })
+  | { readonly type: 'delete'; readonly name: string; readonly revision: number };
+
+/** @inline */
+interface Timed {
+  readonly time: string | undefined;
+}
 
 /** Says that the changes so far add up to the state of the store at `revision`. */
 export interface Progress {
@@ -86,6 +91,8 @@ export abstract class Collection<Entry> {
    * Yields the current entries under a prefix, and then their changes. The watch waits through outages, and may repeat
    * entries afterwards. The iteration ends on `break`, when `signal` is aborted, and when the client is closed.
    */
+  watch(prefix: string, options?: WatchOptions): AsyncIterableIterator<Change<Entry> & Attribution>;
+  /** @hidden The released signature. */
   watch(prefix: string, options?: WatchOptions): AsyncIterableIterator<Change<Entry>>;
   /** With `progress`, also marks the end of the current entries, and of each later group of whole transactions. */
   watch(
@@ -104,10 +111,16 @@ export abstract class Collection<Entry> {
   }
 
   /** Yields the versions of a name that the history has, newest first. `time` is absent for about a second after a write. */
+  versions(
+    name: string,
+    options?: OperationOptions,
+  ): AsyncIterableIterator<Change<Entry> & Attribution & Timed>;
+  /** @hidden The released signature. */
+  versions(name: string, options?: OperationOptions): AsyncIterableIterator<Change<Entry> & Timed>;
   async *versions(
     name: string,
     options: OperationOptions = {},
-  ): AsyncIterableIterator<Change<Entry> & { readonly time: string | undefined }> {
+  ): AsyncIterableIterator<Change<Entry> & Timed> {
     const client = withLimits(this.client, requireOptions(options));
     for await (const version of versionsOf(client, this.of, requireName(name, this.of))) {
       if (options.signal?.aborted === true) throw abortError(options.signal, 'notDone');
@@ -150,7 +163,7 @@ export abstract class Collection<Entry> {
     }
   }
 
-  private changeOf(record: NamedRecord): Change<Entry> {
+  private changeOf(record: NamedRecord & Attribution): Change<Entry> {
     const { name, revision } = record;
     return liveRecord(record) === undefined
       ? { type: 'delete', name, revision, ...attributionOf(record) }

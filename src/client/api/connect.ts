@@ -1,4 +1,5 @@
 import { isDate } from 'node:util/types';
+import type { AuthorFilter } from '../../protocol/authors.js';
 import type { Moment } from '../../protocol/history.js';
 import { type Step, type TransactionOutcome, type NameSpace, NOUNS } from '../../protocol/records.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
@@ -11,6 +12,7 @@ import {
 } from '../../revert/request.js';
 import { collectRevert, type RevertResult } from '../../revert/result.js';
 import { messageOf } from '../../util/errors.js';
+import type { ConnectOptions, ClientSettings, ClusterLocation } from '../cluster/options.js';
 import { disposable } from './cancellation.js';
 import { ClientBlocks } from './clientBlocks.js';
 import { transactUnder, type WriteOptions, withLimits } from './collection.js';
@@ -25,7 +27,6 @@ import type { TransactionOptions } from './queries.js';
 import { RecordCalls } from './recordCalls.js';
 import type { Disposal } from './nodeTypes.js';
 import type { OperationOptions } from '../cluster/operation.js';
-import type { ClientSettings, ClusterLocation } from '../cluster/options.js';
 import { revertStore } from './revertStore.js';
 import { requireOptions } from './strictOptions.js';
 
@@ -39,6 +40,9 @@ export interface RevertOptions extends RevertFlags, OperationOptions {
   readonly prefix?: boolean;
 }
 
+/** @inline */
+type DatedRevertOptions = Omit<RevertOptions, 'to'> & { readonly to: Moment | Date };
+
 /**
  * Returns a client of the cluster at these addresses. The client connects at its first call, and
  * `await using` closes it.
@@ -47,6 +51,9 @@ export interface RevertOptions extends RevertFlags, OperationOptions {
  * @throws TypeError for a malformed address
  * @group The client
  */
+export function connect(addresses: ClusterLocation, options?: ConnectOptions): Client & Disposal;
+/** @hidden The released signature. */
+// eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
 export function connect(addresses: ClusterLocation, options?: ClientSettings): Client & Disposal;
 /** @hidden The released signature. */
 export function connect(addresses: ClusterLocation, options?: ClientSettings): Client;
@@ -118,18 +125,16 @@ export class Client {
   /**
    * [Reverts](../../../docs/teams/undo.md) files or keys to a past moment, by writing new versions. A revert is
    * not atomic: check `isComplete`, and repeat a revert that has failed. `deadlineMs` applies to each request.
+   * With `by`, `byKind` or `byNote`, only the changes of that author are undone.
    */
-  revert(
-    name: string,
-    options: Omit<RevertOptions, 'to'> & { readonly to: Moment | Date },
-  ): Promise<RevertResult>;
+  revert(name: string, options: DatedRevertOptions & AuthorFilter): Promise<RevertResult>;
+  /** @hidden The released signature. */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  revert(name: string, options: DatedRevertOptions): Promise<RevertResult>;
   /** @hidden The released signature. */
   // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
   revert(name: string, options: RevertOptions): Promise<RevertResult>;
-  async revert(
-    name: string,
-    options: Omit<RevertOptions, 'to'> & { readonly to: Moment | Date },
-  ): Promise<RevertResult> {
+  async revert(name: string, options: DatedRevertOptions & AuthorFilter): Promise<RevertResult> {
     const limits = requireOptions(options, ['of', 'to', 'prefix', ...REVERT_FLAGS]);
     const { of, prefix: isPrefix = false } = options;
     // An invalid Date becomes null.

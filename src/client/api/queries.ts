@@ -39,14 +39,6 @@ export interface Names {
   readonly keys?: readonly string[] | undefined;
 }
 
-/** @inline */
-export interface ActivityQuery {
-  readonly of: NameSpace;
-  readonly prefix?: string | undefined;
-  readonly since?: Moment | undefined;
-  readonly limit?: number | undefined;
-}
-
 /** The options of a listing or a watch that concern the history. Repeat these members with each cursor. */
 export interface HistoryQuery {
   /** Lists the names as they were at this moment. No changes follow that listing, except with `everyChange`. */

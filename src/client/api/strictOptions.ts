@@ -1,4 +1,4 @@
-import { AUTHOR_KINDS, cleanNote } from '../../protocol/authors.js';
+import { AUTHOR_KINDS } from '../../protocol/authors.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { LIMITS } from '../cluster/ignoredArguments.js';
 import type { OperationOptions } from '../cluster/operation.js';
@@ -14,24 +14,20 @@ const FLAG: OptionType = {
   expected: 'true or false',
 };
 
+/** An unset variable must not turn the revert of one author into that of everybody. */
+const TEXT: OptionType = {
+  accepts: (value) => typeof value === 'string' && value.trim() !== '',
+  expected: 'text',
+};
+
 /** The options whose type no later step checks. As a flag, the text `'false'` would widen a revert. */
 const TYPES: Readonly<Record<string, OptionType>> = {
   ...Object.fromEntries(
     ['prefix', 'deleteNewer', 'overwriteExpiring', 'partial'].map((name) => [name, FLAG]),
   ),
-  // An unset variable must not turn the revert of one author into that of everybody.
-  by: {
-    accepts: (value) => typeof value === 'string' && value !== '',
-    expected: 'the name of a token or certificate',
-  },
-  byKind: {
-    accepts: (value) => AUTHOR_KINDS.some((kind) => kind === value),
-    expected: `one of ${AUTHOR_KINDS.join(', ')}`,
-  },
-  byNote: {
-    accepts: (value) => typeof value === 'string' && cleanNote(value) !== '',
-    expected: 'the text of a note',
-  },
+  by: TEXT,
+  byNote: TEXT,
+  byKind: { accepts: (value) => AUTHOR_KINDS.includes(value as never), expected: AUTHOR_KINDS.join(' or ') },
   ifRevision: {
     accepts: (value) => typeof value === 'number',
     expected: 'a revision, or 0 for a name that must not exist',

@@ -29,6 +29,10 @@ export interface ClientSettings extends CredentialOptions {
    * @default `{ minMs: 50, maxMs: 1000, random: Math.random }`
    */
   readonly backoff?: Partial<BackoffOptions>;
+}
+
+/** The options of {@link connect}. */
+export interface ConnectOptions extends ClientSettings {
   /**
    * A [note](../../../docs/reference/history.md#authors-and-notes) of up to 100 characters, which the history keeps with
    * each change of this client. Without this option, only a revert sends one; an empty string means none at all.
@@ -71,7 +75,7 @@ export type ClusterLocation =
   Addresses | (ClientSettings & HostAndPort) | (ClientSettings & { readonly servers: Addresses });
 
 /** The arguments of a constructor, in one form. */
-export interface ResolvedOptions extends SurfStoreClientOptions {
+export interface ResolvedOptions extends SurfStoreClientOptions, ConnectOptions {
   /** The ids of `servers` are provisional, and servers may be missing. */
   readonly needsDiscovery?: boolean;
 }

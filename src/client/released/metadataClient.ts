@@ -1,5 +1,4 @@
 import type { Activity } from '../../protocol/activity.js';
-import type { AuthorFilter } from '../../protocol/authors.js';
 import type {
   GrantedLease,
   HistorySettings,
@@ -35,7 +34,6 @@ import type {
   OneName,
   TransactionOptions,
   WatchQuery,
-  ActivityQuery,
 } from '../api/queries.js';
 import { RecordCalls, requireObject, watchRecords } from '../api/recordCalls.js';
 import { Connection } from '../cluster/connection.js';
@@ -244,13 +242,16 @@ export class MetadataClient {
   }
 
   /** Summarizes the recent changes under a prefix, including deletions. `limit` is from 1 to 1,000 bursts, by default 30. */
-  getActivity(query: ActivityQuery, options?: OperationOptions): Promise<Activity>;
-  /** With a filter, summarizes only the changes of one author or note. */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-  getActivity(query: ActivityQuery & AuthorFilter, options?: OperationOptions): Promise<Activity>;
-  async getActivity(query: ActivityQuery & AuthorFilter, options: OperationOptions = {}): Promise<Activity> {
-    const { byKind, byNote, ...others } = requireObject(query, "{ of: 'keys' }");
-    return this[RECORDS].read('/history/activity', { ...others, by_kind: byKind, by_note: byNote }, options);
+  async getActivity(
+    query: {
+      readonly of: NameSpace;
+      readonly prefix?: string | undefined;
+      readonly since?: Moment | undefined;
+      readonly limit?: number | undefined;
+    },
+    options: OperationOptions = {},
+  ): Promise<Activity> {
+    return this[RECORDS].read('/history/activity', requireObject(query, "{ of: 'keys' }"), options);
   }
 
   /** Counts the old versions that {@link SurfStoreClient.forgetDeleted} would discard. Needs the permission `operate`. */

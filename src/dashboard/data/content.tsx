@@ -32,11 +32,8 @@ function FileContent({ record }: { readonly record: FileRecord }): JSX.Element {
   const [read, setRead] = useState<{ readonly text?: string | null; readonly problem?: string }>({});
   const [size, setSize] = useState<string>();
   useEffect(() => {
-    if (hashes !== null)
-      sizeText(hashes.length, async (at) => (await readBlock(hashes, at)).length).then(
-        setSize,
-        () => undefined,
-      );
+    const sizeAt = async (at: number): Promise<number> => (await readBlock(hashes ?? [], at)).length;
+    if (hashes !== null) sizeText(hashes.length, sizeAt).then(setSize, () => undefined);
     if (hashes !== null)
       readText(hashes).then(
         (text) => setRead({ text }),

@@ -26,14 +26,14 @@ export function Countdown({
   return <>{`in ${leftMs < 60_000 ? `${Math.ceil(leftMs / 1000)} s` : duration(leftMs)}`}</>;
 }
 
-export function AuthorLabel({ author, note }: Attribution): JSX.Element {
+export function AuthorCell({ author, note }: Attribution): JSX.Element {
   return (
-    <span class="author">
+    <td class="author">
       <bdi>{authorText(author)}</bdi>
       {note !== undefined && (
         <bdi class="muted" title="A note of the client, which is not verified">{` “${note}”`}</bdi>
       )}
-    </span>
+    </td>
   );
 }
 

@@ -108,9 +108,8 @@ function Actions({
     const { applied } = await transact({ ...named, ifRevision, delete: true }).finally(stopAsking);
     if (!applied)
       throw new Error(`another client has changed this ${NOUNS[of]}. Review it before you delete it`);
-    const history = await revertStore()
-      .client.getHistory()
-      .catch(() => undefined);
+    const { client } = revertStore();
+    const history = await client.getHistory().catch(() => undefined);
     const canUndo = history?.[of].bytes_max !== 0 && !('lease' in record || 'ttl_ms' in record);
     goTo(
       { of, view: 'folder', path: folderOf(name) },

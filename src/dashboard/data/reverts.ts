@@ -29,13 +29,8 @@ export const revertStore = (note?: string): RevertStore => ({
       blocks.length === 0
         ? { hashlist: hashListOf(null), epoch: undefined }
         : await storeContent(new Blob(blocks.map((block) => block.slice())), () => undefined);
-    return (
-      await postJson<TransactionOutcome>(
-        '../transactions',
-        { steps: [{ file, version, hashlist }], epoch },
-        note,
-      )
-    ).applied;
+    const steps = [{ file, version, hashlist }];
+    return (await postJson<TransactionOutcome>('../transactions', { steps, epoch }, note)).applied;
   },
   kindOf(error) {
     if (error instanceof Error && error.cause instanceof CallError && error.cause.status === 404)

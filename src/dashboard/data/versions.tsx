@@ -1,6 +1,5 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { attributionOf, isAttributed } from '../../protocol/authors.js';
 import { writeQuery } from '../../protocol/binaryNames.js';
 import type { KeyRecord, NamedRecord } from '../../protocol/records.js';
 import type { VersionEntry, VersionList } from '../../server/service/browseTypes.js';
@@ -8,7 +7,7 @@ import { readRecord } from './calls.js';
 import { Comparison } from './comparison.js';
 import { listHashes, exists, readContent, saveAs } from './fileContent.js';
 import { useAction, useLive } from './hooks.js';
-import { AuthorLabel, Problem } from './parts.js';
+import { AuthorCell, Problem } from './parts.js';
 import { goTo, type Place } from './place.js';
 import { restoreName } from './reverts.js';
 
@@ -42,7 +41,6 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
     before === undefined && !exists(record) ? list.versions.find(({ isDeleted }) => !isDeleted) : undefined;
   // The record of a deleted key has no revision, but its last version has.
   const current = record.revision || (before === undefined ? (list.versions[0]?.revision ?? 0) : 0);
-  const hasAuthors = list.versions.some(isAttributed);
   const button = (verb: string, { revision }: VersionEntry, work: typeof restore): JSX.Element => (
     <button
       type="button"
@@ -64,7 +62,7 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
               {[
                 'Revision',
                 'Time',
-                ...(hasAuthors ? ['Author'] : []),
+                'Author',
                 of === 'files' ? 'Hash list' : 'Value',
                 'Compare',
                 'Actions',
@@ -80,11 +78,7 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
               <tr key={version.revision}>
                 <th scope="row">{version.revision}</th>
                 <td>{version.time === undefined ? '–' : new Date(version.time).toLocaleString()}</td>
-                {hasAuthors && (
-                  <td>
-                    <AuthorLabel {...attributionOf(version)} />
-                  </td>
-                )}
+                <AuthorCell {...version} />
                 <td class="summary">{version.summary}</td>
                 <td>
                   {!version.isDeleted && (

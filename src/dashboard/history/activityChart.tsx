@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { type Burst, burstText } from '../../protocol/activity.js';
+import { burstText } from '../../protocol/activity.js';
 import type { Line } from '../../protocol/activityLines.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { duration, whole } from '../format.js';
@@ -20,20 +20,17 @@ export function ActivityChart({
   readonly onChoose: (row: Row) => void;
 }): JSX.Element {
   const nowMs = Date.now();
-  const timesOf = (burst: Burst): number[] =>
-    [burst.first_time, burst.last_time].map((time) => (time === undefined ? nowMs : Date.parse(time)));
+  const timesOf = (row: Row): number[] =>
+    [row.first_time, row.last_time].map((time) => (time === undefined ? nowMs : Date.parse(time)));
   const times = rows.flatMap(timesOf);
   const endMs = Math.max(nowMs, ...times);
   const stepMs = 1_000 * Math.ceil((endMs - Math.min(...times) + 1) / COLUMNS / 1_000);
-  const columns = Array.from({ length: COLUMNS }, (): { row: Row; burst: Burst; changes: number }[] => []);
-  for (const row of rows)
-    for (const burst of row.parts) {
-      const [first = 0, last = 0] = timesOf(burst).map(
-        (ms) => COLUMNS - 1 - Math.floor((endMs - ms) / stepMs),
-      );
-      for (const column of columns.slice(first, last + 1))
-        column.push({ row, burst, changes: burst.changes / (last - first + 1) });
-    }
+  const columns = Array.from({ length: COLUMNS }, (): { row: Row; changes: number }[] => []);
+  for (const row of rows) {
+    const [first = 0, last = 0] = timesOf(row).map((ms) => COLUMNS - 1 - Math.floor((endMs - ms) / stepMs));
+    for (const column of columns.slice(first, last + 1))
+      column.push({ row, changes: row.changes / (last - first + 1) });
+  }
   const most = Math.max(...columns.map((parts) => parts.reduce((sum, { changes }) => sum + changes, 0)));
   const scale = `Changes per ${duration(stepMs)}; the highest column has ${whole(most)}`;
   return (
@@ -42,12 +39,12 @@ export function ActivityChart({
       <div class="columns" role="img" aria-label="Changes over time">
         {columns.map((parts, at) => (
           <div key={at}>
-            {parts.map(({ row, burst, changes }, part) => (
+            {parts.map(({ row, changes }, part) => (
               <span
                 key={part}
-                class={burst.kind}
+                class={row.kind}
                 style={{ height: `${(100 * changes) / most}%` }}
-                title={burstText(row.of, burst)}
+                title={burstText(row.of, row)}
                 onClick={() => onChoose(row)}
               />
             ))}

@@ -2,15 +2,14 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { type Activity, BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
-import { attributionOf, isAttributed } from '../../protocol/authors.js';
+import { isAttributed } from '../../protocol/authors.js';
 import { writeQuery } from '../../protocol/binaryNames.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { useLive } from '../data/hooks.js';
-import { AuthorLabel, FilterField, focusTitle, Problem, StaleWarning, Table } from '../data/parts.js';
-import { periodOf } from '../format.js';
+import { FilterField, focusTitle, Problem, StaleWarning } from '../data/parts.js';
 import { ActivityChart, type Row } from './activityChart.js';
-import { AuthorTable } from './authorTable.js';
+import { ChangeTable, latestWork } from './changeTable.js';
 import { RevertPanel, type Target } from './revertPanel.js';
 
 /** A summary may read the whole history. */
@@ -37,7 +36,7 @@ export function HistoryPage({ initialFilter }: { readonly initialFilter: string 
           <div class="toolbar">
             <FilterField label="Filter by prefix" value={prefix} onInput={setPrefix} />
             <FilterField
-              label="Filter by author's name"
+              label="Filter by author"
               value={filter.by}
               onInput={(by) => setFilter({ ...filter, by })}
             />
@@ -77,46 +76,19 @@ function Changes({
   const all = spaces.map(({ of, value }) => linesOf(value?.bursts ?? []).map((line) => ({ of, ...line })));
   const rows = all.flatMap((lines) => newestLines(lines, limit)).sort((a, b) => b.before - a.before);
   const isCut = rows.length < all.flat().length;
-  const hasAuthors = rows.some(isAttributed);
+  const burstsOf = ({ of, parts }: Row): Row[] => parts.map((part) => ({ of, ...part, parts: [part] }));
   const isLoading = spaces.some(({ value, problem }) => (value ?? problem) === undefined);
   return (
     <>
       {spaces.map(({ of, problem }) => (
         <Problem key={of} text={problem && `Cannot read the history of ${of}: ${problem}`} />
       ))}
-      {rows.length > 0 && <ActivityChart rows={rows} onChoose={onChoose} />}
-      <AuthorTable rows={all.flat()} onChoose={onChoose} />
-      {hasAuthors && <h3>Changes</h3>}
-      <Table
-        label="Changes"
-        columns={['Change', ...(hasAuthors ? ['Author'] : []), 'Time', 'Revision before', 'Action']}
-        empty={isLoading ? 'Loading…' : 'The history has no changes here.'}
-      >
-        {rows.map((row) => (
-          <tr key={`${row.of} ${row.kind} ${row.before}`}>
-            <th scope="row">
-              <span class={`kind ${row.kind}`} />
-              <bdi>{lineText(row.of, row)}</bdi> <span class="badge">{row.of}</span>
-            </th>
-            {hasAuthors && (
-              <td>
-                <AuthorLabel {...attributionOf(row)} />
-              </td>
-            )}
-            <td>{periodOf(row)}</td>
-            <td data-label="Revision before">{row.before}</td>
-            <td>
-              <button
-                type="button"
-                aria-label={`Plan a revert: ${lineText(row.of, row)}`}
-                onClick={() => onChoose(row)}
-              >
-                Plan a revert
-              </button>
-            </td>
-          </tr>
-        ))}
-      </Table>
+      {rows.length > 0 && <ActivityChart rows={rows.flatMap(burstsOf)} onChoose={onChoose} />}
+      <ChangeTable label="Latest work of each author" rows={latestWork(all.flat())} onChoose={onChoose} />
+      <ChangeTable label="Changes" rows={rows} onChoose={onChoose} />
+      {rows.length === 0 && (
+        <p class="muted">{isLoading ? 'Loading…' : 'The history has no changes here.'}</p>
+      )}
       {(isCut || spaces.some(({ value }) => value?.more)) && (
         <div class="toolbar">
           {isCut ? (
@@ -152,6 +124,7 @@ function HistoryEnd({
 /** The narrowest scope that covers the burst. */
 function targetOf(row: Row, filter: string): Target {
   const { of, parts, names, folder, before, author, note } = row;
+  const kinds = new Set(parts.map(({ kind }) => kind).filter((kind) => kind !== 'attributes'));
   const isPrefix = names.length > 1 || isAttributesEntry(names.join());
   const prefix = filter.startsWith(folder) ? filter : folder;
   return {
@@ -159,13 +132,11 @@ function targetOf(row: Row, filter: string): Target {
     name: isPrefix ? prefix : names.join(),
     isPrefix,
     isSuggested: true,
-    deletesNewer:
-      parts.some(({ kind }) => kind === 'created') &&
-      parts.every(({ kind }) => kind === 'created' || kind === 'attributes'),
+    deletesNewer: kinds.size === 1 && kinds.has('created'),
     to: before,
     event: lineText(of, row),
-    ...(isAttributed(row) && {
-      author: { by: author?.name || undefined, byKind: author?.kind, byNote: note },
-    }),
+    author: isAttributed(row)
+      ? { by: author?.name || undefined, byKind: author?.kind, byNote: note }
+      : undefined,
   };
 }

@@ -6,12 +6,14 @@ import { ServiceError } from '../../protocol/errors.js';
 import { type Right, isGrantedAnywhere } from '../../util/grants.js';
 import { HttpCall, type Caller } from '../../wire/http/httpCall.js';
 import { certifiedNameOf } from '../../wire/net/clientCertificate.js';
+import type { Connection } from '../../wire/xmlrpc/index.js';
 import { permits, levelText, PermissionError } from '../service/permissions.js';
 import { addHeaders } from './addedHeaders.js';
 
 /** The name under which requests with a token that is not in the file are counted. */
 const WRONG = '(wrong)';
 const HOW = 'send it as the password of Basic, or as Bearer';
+const AUDITED_CHARS_MAX = 300;
 const REALM = 'realm="surfstore"';
 
 /**
@@ -19,18 +21,6 @@ const REALM = 'realm="surfstore"';
  * tokens are refused by default. `prefix read` and `prefix write` admit them too; the service then checks each name.
  */
 export type Needs = AccessLevel | `prefix ${Right}`;
-
-/** The audit log repeats at most this much of a path or of the arguments. */
-export const AUDITED_CHARS_MAX = 300;
-
-interface AuditedCall {
-  /** The method or request. */
-  readonly call: string;
-  readonly arguments?: string;
-  readonly note: string | undefined;
-  /** The client's address. */
-  readonly from: string | undefined;
-}
 
 export function levelOf(needs: Needs): AccessLevel {
   return needs === 'prefix read' ? 'read' : needs === 'prefix write' ? 'write' : needs;
@@ -78,8 +68,14 @@ export class Access {
   }
 
   /** Logs a call of an operator that has been authorized, before it runs. */
-  audit({ author }: Principal, call: AuditedCall): void {
-    this.log?.info({ author: author ?? ANONYMOUS, ...call }, 'operator call');
+  audit(
+    { author }: Principal,
+    call: string,
+    note: string | undefined,
+    { remoteAddress: from }: Connection,
+  ): void {
+    const fields = { author: author ?? ANONYMOUS, note, from, call: call.slice(0, AUDITED_CHARS_MAX) };
+    this.log?.info(fields, 'operator call');
   }
 
   /** The holder of the connection's client certificate, if that is valid and has a line. */

@@ -2,7 +2,7 @@ import type { Principal } from '../../config/tokensFile.js';
 import { errorTable, ServiceError } from '../../protocol/errors.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { serializeFault, XmlRpcFault, type XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
-import { type Access, refuse, markRefused, meets, type Needs, AUDITED_CHARS_MAX } from '../api/access.js';
+import { type Access, refuse, markRefused, meets, type Needs } from '../api/access.js';
 import { noteOf } from '../api/notes.js';
 import { isShortCall } from './beyondLimit.js';
 import type { RequestLevels, Route } from '../api/apis.js';
@@ -40,11 +40,7 @@ export class Authorization {
       return undefined;
     }
     if (found?.needs === 'operate')
-      this.access.audit(verdict, {
-        call: `${found.method} ${path.slice(0, AUDITED_CHARS_MAX)}`,
-        note: noteOf(call),
-        from: call.connection.remoteAddress,
-      });
+      this.access.audit(verdict, `${found.method} ${path}`, noteOf(call), call.connection);
     if (found !== undefined || target === undefined || this.access.allows(request.headers, 'peer'))
       return verdict;
     // Do not call the route: it might handle a request for which no permission is declared.

@@ -3,6 +3,7 @@ import type { Activity } from '../../protocol/activity.js';
 import { attributionOf } from '../../protocol/authors.js';
 import { keysIn } from '../../protocol/blocks.js';
 import type { HashList, JsonValue } from '../../protocol/command.js';
+import type { Version } from '../../protocol/pagedReads.js';
 import type { NameSpace, NamedRecord } from '../../protocol/records.js';
 import { counted } from '../../util/format.js';
 import { inSlices } from '../../util/slices/inSlices.js';
@@ -144,7 +145,7 @@ export class BrowseService {
     const { state } = this;
     if (!state[query.of].history.isKept) return { isKept: false, versions: [], more: false };
     const page = versionPage(state, { ...query, limit: VERSIONS_PER_PAGE });
-    const versions = page.versions.map((record) => ({
+    const versions = page.versions.map((record: Version) => ({
       revision: record.revision,
       ...(record.time !== undefined && { time: record.time }),
       ...attributionOf(record),

@@ -11,7 +11,7 @@ import type { KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf } from '../stateMachine/commandText.js';
 import type { FileList } from '../stateMachine/fileMetadata.js';
 import { requireKnown } from './commandResults.js';
-import { type RequestContext, authorOf } from './context.js';
+import type { RequestContext } from './context.js';
 import { forgetDeleted } from './forgetting.js';
 import { requireLevel, requireAnyPrefix, permits, requireName } from './permissions.js';
 import { NOT_FORWARDABLE } from './proposals.js';
@@ -61,12 +61,7 @@ export class FileService {
     const proposed =
       this.forwards(context) && context.request !== undefined
         ? this.forward(change, context)
-        : this.log.proposeAsLeader(
-            commandOf(change, loggedRequest(context)),
-            context.caller,
-            undefined,
-            authorOf(context),
-          );
+        : this.log.proposeAsLeader(commandOf(change, loggedRequest(context)), context);
     return proposed.then((result) => requireKnown(result) === 'applied');
   }
 
@@ -75,7 +70,7 @@ export class FileService {
     requireAnyPrefix(context, 'write');
     if (this.forwards(context)) return this.log.openSession(context);
     const { command, idIn } = sessionOpening(context, this.replica.salt);
-    return this.log.proposeAsLeader(command, context.caller, 'commit').then(idIn);
+    return this.log.proposeAsLeader(command, context, 'commit').then(idIn);
   }
 
   /** The version that this server has applied. Any server answers, even a crashed one. */
@@ -87,7 +82,7 @@ export class FileService {
   /** Purges ("forgets") the tombstones of at least this age, and returns their number. */
   forgetDeleted(ageMs: number, isDryRun: boolean, context: RequestContext): Promise<number> {
     requireLevel(context, 'operate');
-    return forgetDeleted(this.replica, this.log, ageMs, isDryRun, context.caller);
+    return forgetDeleted(this.replica, this.log, ageMs, isDryRun, context);
   }
 
   /** How many tombstones this cluster has ever purged, and the highest version among them. */

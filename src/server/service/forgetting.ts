@@ -1,9 +1,9 @@
-import type { Caller } from '../../node/pendingRequests.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import type { FileMetadata } from '../stateMachine/fileMetadata.js';
+import type { RequestContext } from './context.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import { LEVEL_OF } from '../../protocol/levels.js';
 
@@ -20,11 +20,11 @@ export async function forgetDeleted(
   log: ReplicatedLog,
   ageMs: number,
   isDryRun: boolean,
-  caller: Caller,
+  context: RequestContext,
 ): Promise<number> {
   const { files } = state;
-  const propose = (command: Command): Promise<unknown> => log.proposeAsLeader(command, caller);
-  await log.readAsLeader(caller);
+  const propose = (command: Command): Promise<unknown> => log.proposeAsLeader(command, context);
+  await log.readAsLeader(context.caller);
   if (!state.level.has('purging')) throw levels.tooLow('forgetting deleted files', LEVEL_OF.purging);
   const atMs = Date.now();
   const deletedByMs = atMs - ageMs;

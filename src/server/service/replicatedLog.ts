@@ -10,7 +10,6 @@ import { InputError } from '../../protocol/inputError.js';
 import type { ReplyAfter } from '../../raft/output.js';
 import type { NodeId } from '../../raft/types.js';
 import { whenReady } from '../../util/slices/inSlices.js';
-import type { AuthorText } from '../stateMachine/authorText.js';
 import type { Command, KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../stateMachine/commandText.js';
 import { requireKnown } from './commandResults.js';
@@ -138,13 +137,13 @@ export class ReplicatedLog {
   /** @throws TooLargeError */
   proposeAsLeader(
     command: Command,
-    caller: Caller,
+    context: RequestContext,
     replyAfter?: ReplyAfter,
-    author?: AuthorText,
   ): Promise<CommandResult> {
     const { node, proposals } = this.parts;
+    const encoded = proposals.textOf(command, authorOf(context));
     return Promise.resolve(
-      whenReady(proposals.textOf(command, author), (text) => waitFor(node.propose(text, replyAfter), caller)),
+      whenReady(encoded, (text) => waitFor(node.propose(text, replyAfter), context.caller)),
     );
   }
 

@@ -87,15 +87,8 @@ export function checkChangeQuery({
 }
 
 /** The query of `getactivity`; null counts as omitted. @throws InputError */
-export function checkActivityQuery({
-  of,
-  prefix,
-  since,
-  limit,
-  by,
-  by_kind,
-  by_note,
-}: Members): ActivityQuery {
+export function checkActivityQuery(given: Members): ActivityQuery {
+  const { of, prefix, since, limit, by, by_kind, by_note } = given;
   return {
     of: checkSpace(of),
     prefix: checkBound('prefix', prefix ?? ''),

@@ -1,11 +1,5 @@
 import type { Attribution } from '../../protocol/authors.js';
-import {
-  ANONYMOUS_AUTHOR,
-  type AuthorText,
-  decodeAuthor,
-  encodeAuthor,
-  EXPIRY_AUTHOR,
-} from './authorText.js';
+import { ANONYMOUS_AUTHOR, type AuthorText, decodeAuthor, EXPIRY_AUTHOR } from './authorText.js';
 
 /** The memory of an entry of the table, besides its texts. Replicated, like the sizes of `sizes.ts`. */
 const ENTRY_BYTES = 256;
@@ -25,10 +19,18 @@ export class HistoryAuthors {
   private readonly shared = new Map<AuthorText, SharedAuthor>();
 
   /** Counts further changes of an author. Undefined for a text that names none. */
-  acquire(text: AuthorText, changes: number): SharedAuthor | undefined {
-    const known = this.shared.get(text) ?? this.add(decodeAuthor(text));
-    if (known !== undefined) known.changes += changes;
-    return known;
+  acquire(given: AuthorText, changes: number): SharedAuthor | undefined {
+    const known = this.shared.get(given);
+    const attribution = known?.attribution ?? decodeAuthor(given);
+    if (attribution.author === undefined) return undefined;
+    // The given text is a slice, which would keep its whole command in memory.
+    const author = known ?? { text: JSON.parse(JSON.stringify(given)) as string, attribution, changes: 0 };
+    if (known === undefined) {
+      this.shared.set(author.text, author);
+      this.bytes += bytesOfAuthor(author.text);
+    }
+    author.changes += changes;
+    return author;
   }
 
   /** Called for each change that is compacted. */
@@ -36,18 +38,6 @@ export class HistoryAuthors {
     if ((author.changes -= 1) > 0) return;
     this.shared.delete(author.text);
     this.bytes -= bytesOfAuthor(author.text);
-  }
-
-  private add(attribution: Attribution): SharedAuthor | undefined {
-    if (attribution.author === undefined) return undefined;
-    // The given text is a slice, which would keep its whole command in memory.
-    const text = encodeAuthor(attribution);
-    const known = this.shared.get(text);
-    if (known !== undefined) return known;
-    const added = { text, attribution, changes: 0 };
-    this.shared.set(text, added);
-    this.bytes += bytesOfAuthor(text);
-    return added;
   }
 }
 

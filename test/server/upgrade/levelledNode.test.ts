@@ -6,8 +6,9 @@ import { HISTORY_BYTES } from '../../../src/protocol/history.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { RequestedChange } from '../../../src/raft/membership/configuration.js';
 import type { Sender } from '../../../src/raft/types.js';
-import { generateId } from '../../../src/server/storage/dataDirectory.js';
+import { authorIn, withAuthor } from '../../../src/server/stateMachine/authorText.js';
 import { encodeCommand, encodePut, entryLabel } from '../../../src/server/stateMachine/commandText.js';
+import { generateId } from '../../../src/server/storage/dataDirectory.js';
 import { packCommand } from '../../../src/server/stateMachine/packedCommands.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
@@ -98,6 +99,8 @@ class Leader {
         listener: { roleChanged: () => failsEarly === true || this.node.raiseIfBootstrapping() },
       },
       new Levels({ raft, level: state.level, supported, afterMs, silenceMs: 2_000, nowMs: () => 0 }),
+      undefined,
+      state,
     );
   }
 
@@ -374,5 +377,59 @@ describe('a request that opens its own session', () => {
         'applied',
         ['found', 'no-op', 'level 1', 'k=1'],
       ]);
+    });
+});
+
+describe('the author of a command', () => {
+  const CI = '["token","ci"]';
+  const put = withAuthor(encodePut('k', 1), CI);
+  const keep = encodeCommand({ type: 'keepHistory', keys_bytes: 10_000 });
+  /** The author in the log's last entry and in the history, and the level. Stops the server. */
+  const outcome = ({ node, state }: Leader) => {
+    node.stop();
+    const [change] = state.keys.history.changesOf('k');
+    return [authorIn(node.logTail.entries.at(-1)?.command ?? ''), change?.by?.text, state.level.current];
+  };
+
+  it('stays out of the log, and raises no level, while no history is kept', async () => {
+    const leader = await Leader.elected({ peers: [LEVEL, LEVEL] });
+    await leader.node.propose(put).promise;
+    expect(outcome(leader)).to.deep.equal([undefined, undefined, 0]);
+  });
+
+  it('stays out of the log beside an older version, where history keep raises the level only to 3', async () => {
+    const leader = await Leader.elected({ peers: [LEVEL, 4] });
+    await leader.node.propose(keep).promise;
+    await leader.node.propose(put).promise;
+    expect(outcome(leader)).to.deep.equal([undefined, undefined, 3]);
+  });
+
+  it('is recorded after history keep in memory', async () => {
+    const leader = await Leader.elected({ peers: [LEVEL, LEVEL] });
+    await leader.node.propose(keep).promise;
+    await leader.node.propose(put).promise;
+    expect(outcome(leader)).to.deep.equal([CI, CI, LEVEL]);
+  });
+
+  it('is recorded directly behind the entry that turns the history on, even if its caller has gone', async () => {
+    const leader = await Leader.elected({ peers: [LEVEL, LEVEL] });
+    await leader.node.propose(encodeCommand({ type: 'keepHistory', keys_bytes: 0 })).promise;
+    leader.node.propose(keep).cancel();
+    await leader.node.propose(put).promise;
+    expect(outcome(leader)).to.deep.equal([CI, CI, LEVEL]);
+  });
+
+  for (const isRestart of [false, true])
+    it(`is recorded before the leader has applied ${isRestart ? 'its log after a restart' : 'the first level'}`, async () => {
+      const peers = [LEVEL, LEVEL];
+      const storage = isRestart ? await Leader.diskOf({ peers }) : new MemoryStorage();
+      let commit = (): void => undefined;
+      const appendsWaitFor = new Promise<void>((resolve) => (commit = resolve));
+      const leader = await Leader.elected({ peers, hasDirectory: true, storage, appendsWaitFor });
+      const { promise } = leader.node.propose(put);
+      expect(leader.state.recordsAuthors).to.equal(false);
+      commit();
+      await promise;
+      expect(outcome(leader)).to.deep.equal([CI, CI, LEVEL]);
     });
 });

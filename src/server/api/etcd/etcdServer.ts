@@ -148,11 +148,7 @@ export class EtcdServer implements EtcdApi {
       return undefined;
     }
     if (method.needs === 'operate')
-      this.access?.audit(verdict, {
-        call: method.name,
-        note: noteIn(exchange.metadata),
-        from: exchange.connection.remoteAddress,
-      });
+      this.access?.audit(verdict, method.name, noteIn(exchange.metadata), exchange.connection);
     const isAnonymous = verdict === this.access?.current.everybody;
     if ('run' in method) return new UnaryCall(endpoint, exchange, verdict, isAnonymous);
     const stream = new StreamCall(endpoint, exchange, verdict, isAnonymous);

@@ -199,13 +199,7 @@ function splitOnce(text: string, separator: string): [string, string] {
 }
 
 function writeContextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {
-  return {
-    principal,
-    caller,
-    deadline: new Deadline(timeoutIn(query)),
-    request: requestIdOf(caller),
-    note: noteOf(caller),
-  };
+  return { ...contextOf(caller, principal, query), request: requestIdOf(caller), note: noteOf(caller) };
 }
 
 function contextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {

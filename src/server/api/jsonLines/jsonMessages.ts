@@ -168,14 +168,8 @@ export class JsonMessages implements Route {
     const subject = 'key' in message ? message.key : 'query' in message ? message.query : undefined;
     const whenElsewhere = whenElsewhereOf(caller);
     const request = 'request' in message ? message.request : undefined;
-    const context = {
-      principal,
-      caller,
-      deadline: new Deadline(message.timeoutMs),
-      request,
-      whenElsewhere,
-      note: noteOf(caller),
-    };
+    const deadline = new Deadline(message.timeoutMs);
+    const context = { principal, caller, deadline, request, whenElsewhere, note: noteOf(caller) };
     if (whenElsewhere === 'redirect')
       await service.requireLeading('request' in message ? 'write' : 'read', subject, context);
     switch (message.type) {

@@ -1,4 +1,5 @@
 // The records of `getrecords` and `getchanges` in XML-RPC.
+import type { Attribution } from '../../../protocol/authors.js';
 import { bytesOfName } from '../../../protocol/binaryNames.js';
 import type { HashList, JsonValue } from '../../../protocol/command.js';
 import type { NamedRecord } from '../../../protocol/records.js';
@@ -19,15 +20,11 @@ export function recordsToXml(records: readonly NamedRecord[]): XmlRpcValue {
   return arrayOf(records, recordToXml);
 }
 
-function recordToXml(record: NamedRecord): XmlRpcValue {
-  const { name, revision } = record;
+function recordToXml(record: NamedRecord & Attribution): XmlRpcValue {
+  const { name, revision, author } = record;
   const members: Record<string, unknown> = { ...record, revision: String(revision) };
   members['name'] = nameToXml(name);
-  if (record.author !== undefined)
-    members['author'] = new Map([
-      ['kind', record.author.kind],
-      ['name', nameToXml(record.author.name)],
-    ]);
+  if (author) members['author'] = new Map(Object.entries({ ...author, name: nameToXml(author.name) }));
   if ('created' in record) members['created'] = String(record.created);
   if ('hashlist' in record) members['hashlist'] = hashesToXml(record.hashlist);
   if ('value' in record) members['value'] = valueToXml(record.value);

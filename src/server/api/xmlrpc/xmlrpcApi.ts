@@ -14,7 +14,7 @@ import {
   XmlRpcFault,
   type XmlRpcValue,
 } from '../../../wire/xmlrpc/index.js';
-import { type Access, levelOf, AUDITED_CHARS_MAX } from '../access.js';
+import { type Access, levelOf } from '../access.js';
 import { noteOf } from '../notes.js';
 import { type FaultTranslator, type Method, invalidParams, method, requiredOf, usage } from './method.js';
 import { anyArray, text } from './validate.js';
@@ -89,13 +89,12 @@ export class XmlRpcApi implements MethodDirectory {
     };
     const verdict = this.access?.check(call, method.needs, method.name) ?? UNRESTRICTED;
     if (verdict instanceof ServiceError) return translate(verdict);
-    if (method.needs === 'operate' || method.changesMembers === true)
-      this.access?.audit(verdict, {
-        call: method.name,
-        arguments: argumentsText(params),
-        note: noteOf(call),
-        from: call.connection.remoteAddress,
-      });
+    if (method.needs === 'operate' || method.changesMembers === true) {
+      const shown = params
+        .slice(0, method.parameters.length)
+        .map((each) => (typeof each === 'object' ? '...' : each));
+      this.access?.audit(verdict, `${method.name}(${shown.join(', ')})`, noteOf(call), call.connection);
+    }
     try {
       const result = method.invoke(params, call, verdict);
       return result instanceof Promise ? result.catch(translate) : result;
@@ -110,13 +109,6 @@ export class XmlRpcApi implements MethodDirectory {
       ? fault
       : new XmlRpcFault(FAULT_CODES.INTERNAL_ERROR, 'internal error');
   }
-}
-
-/** The arguments are not validated yet, so only the first few that are numbers, flags or text are shown. */
-function argumentsText(params: readonly ParsedValue[]): string {
-  const textOf = (value: ParsedValue): string =>
-    typeof value === 'object' ? '...' : String(value).slice(0, AUDITED_CHARS_MAX);
-  return params.slice(0, 4).map(textOf).join(', ').slice(0, AUDITED_CHARS_MAX);
 }
 
 function keyOf(name: string): string {

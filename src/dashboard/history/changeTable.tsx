@@ -1,0 +1,82 @@
+import type { JSX } from 'preact';
+import { joined, lineText, pauseMs } from '../../protocol/activityLines.js';
+import { authorText, isAttributed } from '../../protocol/authors.js';
+import { AuthorCell, Table } from '../data/parts.js';
+import { clockTime } from '../format.js';
+import type { Row } from './activityChart.js';
+
+/** A longer pause separates an author's latest work from that author's earlier changes. */
+const PAUSE_MS = 60_000;
+const AUTHORS_MAX = 10;
+
+interface Props {
+  readonly label: string;
+  readonly rows: readonly Row[];
+  readonly onChoose: (row: Row) => void;
+}
+
+export function ChangeTable({ label, rows, onChoose }: Props): JSX.Element | null {
+  const action =
+    label === 'Changes' ? () => 'Plan a revert' : (row: Row) => `Plan a revert of ${authorText(row.author)}`;
+  return rows.length === 0 ? null : (
+    <>
+      <h3>{label}</h3>
+      <Table
+        label={label}
+        columns={['Change', 'Author', 'Time', 'Revision before', 'Action']}
+        empty={undefined}
+      >
+        {rows.map((row) => (
+          <tr key={`${row.of} ${row.kind} ${row.before}`}>
+            <th scope="row">
+              <span class={`kind ${row.kind}`} />
+              <bdi>{lineText(row.of, row)}</bdi> <span class="badge">{row.of}</span>
+            </th>
+            <AuthorCell {...row} />
+            <td>{periodOf(row)}</td>
+            <td data-label="Revision before">{row.before}</td>
+            <td>
+              <button
+                type="button"
+                aria-label={`${action(row)}: ${lineText(row.of, row)}`}
+                onClick={() => onChoose(row)}
+              >
+                Plan a revert
+              </button>
+            </td>
+          </tr>
+        ))}
+      </Table>
+    </>
+  );
+}
+
+/** One row for the latest changes of each author, so that they can be reverted together. */
+export function latestWork(rows: readonly Row[]): Row[] {
+  const latest = new Map<string, Row>();
+  for (const row of rows.filter(isAttributed).sort((a, b) => a.before - b.before)) {
+    const { of, author, note, ...line } = row;
+    if (author === undefined || author.kind === 'expiry') continue;
+    // Without a credential, only the note tells clients apart.
+    const who = author.kind === 'anonymous' && note !== undefined ? { of, author, note } : { of, author };
+    const known = latest.get(JSON.stringify(who));
+    const continues = known !== undefined && pauseMs(known, row) <= PAUSE_MS;
+    latest.set(JSON.stringify(who), { ...(continues ? row.parts.reduce(joined, known) : line), ...who });
+  }
+  // A row that joins nothing is in the table of changes already.
+  const isNew = (work: Row): boolean =>
+    !rows.some((row) => row.before === work.before && row.changes === work.changes);
+  return [...latest.values()]
+    .filter(isNew)
+    .sort((a, b) => b.revision - a.revision)
+    .slice(0, AUTHORS_MAX);
+}
+
+function periodOf({ first_time: first, last_time: last }: Row): string {
+  if (first === undefined) return 'now';
+  const [from, to] = [new Date(first), last === undefined ? undefined : new Date(last)];
+  const dated = (date: Date): string => `${date.toLocaleDateString()} ${clockTime(date.getTime())}`;
+  if (to === undefined) return `${dated(from)} to now`;
+  if (last === first) return dated(from);
+  return `${dated(from)} to ${to.toDateString() === from.toDateString() ? clockTime(to.getTime()) : dated(to)}`;
+}
