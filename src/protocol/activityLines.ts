@@ -79,5 +79,11 @@ export function lineText(of: NameSpace, { parts }: Line): string {
     kinds.set(part.kind, known === undefined ? { ...part, parts: [] } : joined(known, part));
   }
   if (kinds.size > 1) kinds.delete('attributes');
-  return [...kinds.values()].map((each) => burstText(of, each)).join('; ');
+  // A name may have changed in several bursts of its kind.
+  const textOf = (each: Line): string =>
+    burstText(of, each).replace(
+      /^(?=[\d,]+ (?:files|keys) )/,
+      each.parts.length > 0 && each.names.length > 1 ? 'up to ' : '',
+    );
+  return [...kinds.values()].map(textOf).join('; ');
 }

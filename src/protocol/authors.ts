@@ -11,7 +11,7 @@ export interface Author {
 
 /** The origin of a change. The records of `versions`, and of a feed of every change, have these members too. */
 export interface Attribution {
-  /** Absent for a change from before feature level 5, and for a version that is older than the history. */
+  /** Absent if the cluster did not record authors yet, and for a version that is older than the history. */
   readonly author?: Author;
   /** A claim of the client, such as the name of its host. Nothing verifies it. */
   readonly note?: string;
@@ -79,4 +79,11 @@ export function authorText(author: Author | undefined): string {
 export function filterText({ by, byKind, byNote }: AuthorFilter): string {
   const who = [byKind, by].filter((word) => word !== undefined).join(' ') || 'anybody';
   return byNote === undefined ? who : `${who} with the note ${JSON.stringify(byNote)}`;
+}
+
+export const REVERT_NOTE = 'revert to ';
+
+/** The note of a revert's writes, unless the user has chosen another. */
+export function revertNote(target: number | string, filter: AuthorFilter = {}): string {
+  return cleanNote(`${REVERT_NOTE}${target}${isFiltering(filter) ? `, only ${filterText(filter)}` : ''}`);
 }

@@ -66,10 +66,12 @@ export class AttributeRevert {
 
   async plan(): Promise<void> {
     const { comparison, pastPaths } = this;
+    const { authored } = comparison.past;
     for (const name of [comparison.name, ...namesIn(comparison)]) {
-      // The revert of one author lists the present entries, which do not show that a folder has existed.
-      const isListed = comparison.past.authored === undefined || !isAttributesEntry(name);
-      const existed = isListed && liveRecord(comparison.past.records.get(name)) !== undefined;
+      // An entry that one author has written last does not show that its folder would exist without that author.
+      const isAuthors =
+        isAttributesEntry(name) && authored?.has(name) === true && authored.get(name) === undefined;
+      const existed = !isAuthors && liveRecord(comparison.past.records.get(name)) !== undefined;
       for (let path = name; path !== '/'; path = `${directoryOf(path)}/`) {
         const paths = pastPaths.get(directoryOf(path)) ?? new Set();
         pastPaths.set(directoryOf(path), existed && !isAttributesEntry(path) ? paths.add(path) : paths);

@@ -1,6 +1,6 @@
 // The past of `revert --by`: each name as it was before the author's latest unbroken run of changes to it.
-import { authorText, filterText, matcherOf } from '../protocol/authors.js';
-import { changesSince } from '../protocol/pagedReads.js';
+import { authorText, matcherOf, REVERT_NOTE } from '../protocol/authors.js';
+import { changesSince, type Version } from '../protocol/pagedReads.js';
 import { liveRecord, type NamedRecord } from '../protocol/records.js';
 import { isAttributesEntry } from '../protocol/treeNames.js';
 import { type Comparison, contentOf } from './plan.js';
@@ -10,8 +10,8 @@ import { type Past, RevertError, type RevertStore } from './store.js';
 interface Run {
   /** The version before the run; undefined if the name had none. */
   readonly before: NamedRecord | undefined;
-  /** The author of the first change after the run. */
-  endedBy?: string;
+  /** The first change after the run. */
+  next?: Version;
 }
 
 /**
@@ -36,24 +36,28 @@ export async function authorPast(
       const run = runs.get(name);
       if (matches(record)) {
         kinds.add(author?.kind);
-        if (run === undefined || run.endedBy !== undefined) runs.set(name, { before: latest.get(name) });
-      } else if (run !== undefined) run.endedBy ??= authorText(author);
+        if (run === undefined || run.next !== undefined) runs.set(name, { before: latest.get(name) });
+      } else if (run !== undefined) run.next ??= record;
       if (revision > from && author === undefined) unrecorded += 1;
       latest.set(name, record);
     }
   if (filter.by !== undefined && kinds.size > 1)
     throw new RevertError(`several authors have this name; add --by-kind ${[...kinds].sort().join(' or ')}`);
   if (unrecorded > 0) warn(`${unrecorded} of the changes since then have no recorded author, and stay`);
-  if (runs.size === 0) warn(`no change since revision ${from} is by ${filterText(filter)}; see log --prefix`);
 
   const records = new Map(present.records);
   const authored = new Map<string, string | undefined>();
   const unknown = new Set<string>();
-  for (const [name, { before, endedBy }] of runs) {
+  for (const [name, { before, next }] of runs) {
     const isDone = contentOf(liveRecord(before)) === contentOf(liveRecord(present.records.get(name)));
-    const isLeft = endedBy !== undefined && !isDone;
-    authored.set(name, isLeft ? `somebody else has changed it afterwards (${endedBy})` : undefined);
-    if (isLeft || (of === 'files' && isAttributesEntry(name))) continue;
+    const isLeft = next !== undefined && !isDone;
+    authored.set(
+      name,
+      isLeft ? `somebody else has changed it afterwards (${authorText(next.author)})` : undefined,
+    );
+    // A file that an interrupted revert has restored still needs its permissions and time.
+    const isResumed = isDone && of === 'files' && next?.note?.startsWith(REVERT_NOTE) === true;
+    if ((next !== undefined && !isResumed) || (of === 'files' && isAttributesEntry(name))) continue;
     if (before === undefined || 'removed' in before) records.delete(name);
     else records.set(name, before);
     // The run may have begun in the part of the history that is lost.

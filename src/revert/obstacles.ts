@@ -15,10 +15,16 @@ export async function obstaclesToSync(
   folders: ReadonlySet<string>,
 ): Promise<Map<string, string>> {
   const { past, present } = comparison;
-  const existed = (name: string): boolean => liveRecord(past.records.get(name)) !== undefined;
+  // The past of one author's revert has the others' newer files too, so only the files that return count as old.
+  const existed = (name: string): boolean =>
+    liveRecord(past.records.get(name)) !== undefined &&
+    (past.authored === undefined || liveRecord(present.records.get(name)) === undefined);
   const names = namesIn(comparison).filter((name) => !isAttributesEntry(name));
   const newer = names.filter(
-    (name) => !existed(name) && !steps.has(name) && liveRecord(present.records.get(name)) !== undefined,
+    (name) =>
+      !existed(name) &&
+      steps.get(name)?.delete !== true &&
+      liveRecord(present.records.get(name)) !== undefined,
   );
   for (const folder of foldersOf(`${comparison.name}x`))
     if (liveRecord(await fileIfPermitted(store, folder)) && !liveRecord(await past.file(folder)))

@@ -1,5 +1,4 @@
 import type { AuthorFilter } from '../protocol/authors.js';
-import type { Moment } from '../protocol/history.js';
 import type { RevertRequest } from './reverter.js';
 
 /** The flags of `surfstore revert` that the library has too. */
@@ -25,11 +24,6 @@ export const REVERT_FLAGS = [
 ] as const;
 
 export const NOT_REVERTIBLE = 'sync keeps attributes in this entry; revert the files or their folder instead';
-
-/** The note of a revert's writes, unless the user has chosen another. */
-export function revertNote(target: Moment): string {
-  return `revert to ${target}`;
-}
 
 export function requestFor(
   names: Pick<RevertRequest, 'of' | 'name' | 'isPrefix'>,

@@ -177,6 +177,8 @@ export class Reverter {
       !past.authored?.size
     )
       throw nothingFound(comparison);
+    if (past.authored?.size === 0 && !attributes.hasEdits)
+      plan.warnings.push(`no change since ${past.title} is by ${filterText(comparison)}; see log --prefix`);
     const obstacles = attributes.isSynced
       ? await obstaclesToSync(store, comparison, plan, attributes.folders)
       : [];
@@ -213,7 +215,7 @@ export class Reverter {
     for (const [name, other] of obstacles)
       report.fail(
         name,
-        `synced folders cannot get it while the newer ${JSON.stringify(other)} is in the way; move that away, or add --delete-newer`,
+        `synced folders cannot get it while the newer ${JSON.stringify(other)} is in the way; move that away${past.authored === undefined ? ', or add --delete-newer' : ''}`,
       );
     for (const warning of plan.warnings) report.listener.warning(warning);
   }

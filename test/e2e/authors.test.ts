@@ -155,7 +155,7 @@ describe('authors and notes', function () {
     expect(await authorsOf('keys', 'lib')).to.deep.equal([
       'token ann: ci',
       'token ann: ci',
-      `token ci: revert to ${to}`,
+      `token ci: revert to ${to}, only anybody with the note "ci"`,
       'token ci',
     ]);
   });
@@ -178,7 +178,9 @@ describe('authors and notes', function () {
     const plan = await run(`${revert} --dry-run`, undefined, true);
     expect(plan.stdout).to.match(/restore cfg\/a \(…x{12}bad\\u001bx+… → …x{12}goodx+…\)/);
     const { status, stdout, stderr } = await run(revert);
-    expect(stdout).to.include('restore cfg/a\n').and.include(`--delete-newer --by-note 'revert to ${to}'`);
+    expect(stdout)
+      .to.include('restore cfg/a\n')
+      .and.include(`--delete-newer --by-note 'revert to ${to}, only ci'`);
     expect(stderr).to.include(
       '"cfg/b" was not reverted: somebody else has changed it afterwards (token ann)',
     );
@@ -215,6 +217,26 @@ describe('authors and notes', function () {
       (await run(`ci put - docs/over <<<longer; ann revert docs/over --to ${to} --dry-run`, cwd, true))
         .stdout,
     ).to.include('restore docs/over (7 B → 5 B)');
+  });
+
+  it("keep the times and folders that others have made since, and name only the obstacles to the author's files", async () => {
+    const cwd = temporaryFolder();
+    const sync = (who: string) => `${who} sync ${who} --tree --prefix own/ --allow mass-deletion >/dev/null`;
+    await run(
+      `mkdir ann ci; echo same > ann/f; echo k > ann/k; touch -d 2020-01-01 ann/f; ${sync('ann')}; ${sync('ci')}`,
+      cwd,
+    );
+    const revert = `ann revert own/ --prefix --to ${await revision()} --delete-newer`;
+    const { stdout, stderr } = await run(
+      `rm ci/f ci/k; mkdir -m 700 ci/n; echo x > ci/n/x; ${sync('ci')}; ${sync('ann')}
+       echo same > ann/f; echo K > ann/K; mkdir ann/n/empty; ${sync('ann')}
+       ${revert} --by nobody; ${revert} --by ci --note mine`,
+      cwd,
+    );
+    expect(stdout).to.match(/\n0 restored\n.*\nrestore own\/k\ndelete own\/n\/x\n1 restored, 1 deleted\n$/);
+    expect(stderr).to.include(
+      '"own/k" was not reverted: synced folders cannot get it while the newer "own/K"',
+    );
   });
 
   it('undo with --partial only the runs whose beginning the history has', async () => {

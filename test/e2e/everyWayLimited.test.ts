@@ -56,7 +56,7 @@ describe('a token that is limited to app-a/', function () {
 
   before(async () => {
     const limited = ['app-a', 'app-b'].map(
-      (app) => `write:keys=${app}/,write:files=${app}/ ${tokenOf(app)} ${app}`,
+      (app) => `write:keys=${app}/,write:files=${app}/ ${tokenOf(app)} token of ${app}`,
     );
     const tokens = temporaryFile('tokens', [...ALL_TOKENS, ...limited].join('\n'));
     cluster = await Cluster.start(3, {

@@ -25,8 +25,9 @@ function model(versions: readonly Version[], to: number, by: string, deleteNewer
   let first = last;
   while (isBy(versions[first - 1])) first -= 1;
   const [target, now] = [versions[first - 1], versions.at(-1)];
-  const isLeft = last < versions.length - 1 && target?.content !== now?.content;
-  if (now?.lease !== undefined || (!isLeft && target?.lease !== undefined)) return { action: 'skip' };
+  const isEnded = last < versions.length - 1;
+  const isLeft = isEnded && target?.content !== now?.content;
+  if (now?.lease !== undefined || (!isEnded && target?.lease !== undefined)) return { action: 'skip' };
   if (isLeft) return { action: 'failed' };
   if (target?.content === now?.content) return {};
   if (target?.content !== undefined) return { action: 'restore', content: target.content };

@@ -81,6 +81,30 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     '(page.until < this.seen ? this.due : idle)',
     'idle',
   ],
+  [
+    'a retry with another note is taken for another command',
+    'src/server/stateMachine/decodedCommands.ts',
+    'comparable(withoutAuthor(text),',
+    'comparable(text,',
+  ],
+  [
+    'a compacted change keeps its author in the budget',
+    history,
+    'if (each.by !== undefined) this.authors.release(each.by);',
+    '',
+  ],
+  [
+    'a new leader drops authors before it has applied its log',
+    'src/server/upgrade/levelledNode.ts',
+    'isBehind ? this.read() : undefined',
+    'undefined as PendingCall<void> | undefined',
+  ],
+  [
+    'a write behind the start of the history loses its author',
+    'src/server/upgrade/levelledNode.ts',
+    'read?.promise ?? this.starting',
+    'read?.promise',
+  ],
 ];
 
 /** Bugs in history and leases. */

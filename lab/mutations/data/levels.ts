@@ -51,8 +51,8 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'an older program gets requests that open their own session',
     node,
-    'super.propose(withoutOpening(command), replyAfter)',
-    'super.propose(command, replyAfter)',
+    'append(withoutOpening(command))',
+    'append(command)',
   ],
   [
     'a client that names its session leaves a downgrade possible',

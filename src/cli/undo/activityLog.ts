@@ -1,10 +1,11 @@
 // The output of `log --prefix` and `kv log --prefix`.
+import { kindOf } from '../../client/cluster/errors.js';
 import type { Burst, MetadataClient, Moment, NameSpace } from '../../client/index.js';
 import { shellWord } from '../../config/ownCommand.js';
 import { BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
 import { type AuthorFilter, filterText, isAttributed, isFiltering } from '../../protocol/authors.js';
-import { print, printJsonLines, terminalText, warn } from '../shared/command.js';
+import { print, printJsonLines, terminalText, warn, CommandError } from '../shared/command.js';
 import { otherSpaceHint } from '../shared/hints.js';
 import { localTime } from '../shared/moment.js';
 import { authorFlagsText, tableWithAuthors } from './authorFlags.js';
@@ -29,7 +30,10 @@ export async function printActivity(
   // A line of the table may join several bursts, and must not lack the first of them.
   const asked = output === 'json' ? limit : BURSTS_MAX;
   const query = { of, prefix, since, by, by_kind: byKind, by_note: byNote, limit: asked };
-  const { bursts, more, oldest, truncated } = await client.getActivity(query);
+  const { bursts, more, oldest, truncated } = await client.getActivity(query).catch((error: unknown) => {
+    if (kindOf(error) !== 'lacksAuthors') throw error;
+    throw new CommandError('a server runs an older version, which knows no authors; upgrade all servers');
+  });
   const all = output === 'json' ? [] : linesOf(bursts);
   const lines = newestLines(all, limit);
   if (bursts.length === 0) {

@@ -8,9 +8,9 @@ import { withLimits } from '../../client/api/collection.js';
 import { MetadataClient, type Moment } from '../../client/index.js';
 import { revertStore } from '../../client/api/revertStore.js';
 import { shellWord } from '../../config/ownCommand.js';
-import { isFiltering, type AuthorFilter } from '../../protocol/authors.js';
+import { isFiltering, type AuthorFilter, revertNote } from '../../protocol/authors.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
-import { NOT_REVERTIBLE, requestFor, type RevertFlags, revertNote } from '../../revert/request.js';
+import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../../revert/request.js';
 import { NothingFoundError, Reverter, type RevertRequest } from '../../revert/reverter.js';
 import { RevertError } from '../../revert/store.js';
 import { explained } from '../operate/backupCommand.js';
@@ -126,8 +126,8 @@ function withReverter(
 ): Promise<void> {
   const { of, name } = request;
   const target = fromBackup === undefined ? to : basename(fromBackup);
-  const note = given ?? (target === undefined ? 'undelete' : revertNote(target));
-  const output = new RevertOutput(request, note);
+  const note = given ?? (target === undefined ? 'undelete' : revertNote(target, request));
+  const output = new RevertOutput(request, given === undefined ? note : undefined);
   // An age, or the newest backup, would mean a later moment in a second run.
   const source = (): string =>
     fromBackup === undefined

@@ -22,10 +22,10 @@ export class RevertOutput implements RevertListener {
   /** Undefined until the revert begins to write. */
   plan: Planned | undefined;
 
-  /** @param note that of the revert's own writes */
+  /** @param note of the revert's own writes, if it tells them from those of other clients */
   constructor(
     private readonly request: RevertRequest,
-    private readonly note: string,
+    private readonly note: string | undefined,
   ) {}
 
   planned(plan: Planned): void {
@@ -55,9 +55,10 @@ export class RevertOutput implements RevertListener {
     const { of, isDryRun } = this.request;
     const { hasChanges, nowExpiring, failures, isPartial } = report;
     // The undo of one author's revert must leave the others' work alone, too.
-    const own = isFiltering(this.request) ? authorFlagsText({ byNote: this.note || undefined }) : '';
+    const own = isFiltering(this.request) ? authorFlagsText({ byNote: this.note }) : '';
     const flags = `--to ${this.plan?.from ?? 0} --delete-newer${own}`;
-    const undo = hasChanges && canUndo ? `; to undo, run revert with ${flags}` : '';
+    const isUndoable = hasChanges && canUndo && (own !== '' || !isFiltering(this.request));
+    const undo = isUndoable ? `; to undo, run revert with ${flags}` : '';
     print(
       isDryRun ? `dry run: ${report.summary(LABELS)}; nothing was changed` : report.summary(LABELS) + undo,
     );

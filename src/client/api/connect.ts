@@ -1,15 +1,9 @@
 import { isDate } from 'node:util/types';
-import type { AuthorFilter } from '../../protocol/authors.js';
+import { type AuthorFilter, revertNote } from '../../protocol/authors.js';
 import type { Moment } from '../../protocol/history.js';
 import { type Step, type TransactionOutcome, type NameSpace, NOUNS } from '../../protocol/records.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
-import {
-  NOT_REVERTIBLE,
-  requestFor,
-  REVERT_FLAGS,
-  type RevertFlags,
-  revertNote,
-} from '../../revert/request.js';
+import { NOT_REVERTIBLE, requestFor, REVERT_FLAGS, type RevertFlags } from '../../revert/request.js';
 import { collectRevert, type RevertResult } from '../../revert/result.js';
 import { messageOf } from '../../util/errors.js';
 import type { ConnectOptions, ClientSettings, ClusterLocation } from '../cluster/options.js';
@@ -146,7 +140,7 @@ export class Client {
     )
       throw new TypeError("give a name, of and to, as in revert('app/port', { of: 'keys', to: 120 })");
     if (of === 'files' && isAttributesEntry(name)) throw new TypeError(NOT_REVERTIBLE);
-    const calls = new RecordCalls(this.client.connection, revertNote(to));
+    const calls = new RecordCalls(this.client.connection, revertNote(to, options));
     const store = revertStore(withLimits(calls, limits), this.blocks.with(limits));
     const request = requestFor({ of, name, isPrefix }, options);
     const { result, isPlanned, error } = await collectRevert(store, request, to);

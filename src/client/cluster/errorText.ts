@@ -21,9 +21,10 @@ const PATTERNS = [
   ['notFound', new RegExp(`^${NOT_FOUND}`)],
   ['requestTooLarge', /^HTTP status 413/],
   ['nothingListening', new RegExp(`; ${NOTHING_LISTENING}`)],
-  // How release 0.4 refuses two members of a query.
+  // How earlier releases refuse newer members of a query.
   ['lacksName', /has no member "name"/],
   ['lacksBinaryNames', /has no member "binary_names"/],
+  ['lacksAuthors', /has no member "by/],
   ['notAllowed', /notAllowed/],
 ] as const;
 

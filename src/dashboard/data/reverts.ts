@@ -1,7 +1,7 @@
 // Connects the planner of reverts, which the command line uses too, to the HTTP API.
+import { revertNote } from '../../protocol/authors.js';
 import { hashListOf } from '../../protocol/hashLists.js';
 import type { TransactionOutcome } from '../../protocol/records.js';
-import { revertNote } from '../../revert/request.js';
 import { Reverter } from '../../revert/reverter.js';
 import { RevertError, type RevertStore } from '../../revert/store.js';
 import { CallError, postJson } from './calls.js';

@@ -63,13 +63,9 @@ export function latestWork(rows: readonly Row[]): Row[] {
     const continues = known !== undefined && pauseMs(known, row) <= PAUSE_MS;
     latest.set(JSON.stringify(who), { ...(continues ? row.parts.reduce(joined, known) : line), ...who });
   }
-  // A row that joins nothing is in the table of changes already.
-  const isNew = (work: Row): boolean =>
-    !rows.some((row) => row.before === work.before && row.changes === work.changes);
-  return [...latest.values()]
-    .filter(isNew)
-    .sort((a, b) => b.revision - a.revision)
-    .slice(0, AUTHORS_MAX);
+  const work = [...latest.values()].sort((a, b) => b.revision - a.revision);
+  // Without anything to join, the table of changes says the same.
+  return work.length < rows.length ? work.slice(0, AUTHORS_MAX) : [];
 }
 
 function periodOf({ first_time: first, last_time: last }: Row): string {

@@ -1,10 +1,9 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { type AuthorFilter, filterText, isFiltering } from '../../protocol/authors.js';
+import { type AuthorFilter, filterText, isFiltering, revertNote } from '../../protocol/authors.js';
 import { escapedName } from '../../protocol/binaryNames.js';
 import { NOUNS } from '../../protocol/records.js';
 import type { Scope } from '../../revert/plan.js';
-import { revertNote } from '../../revert/request.js';
 import { useAction } from '../data/hooks.js';
 import { focusTitle, Problem, Table } from '../data/parts.js';
 import { whole } from '../format.js';
@@ -128,7 +127,7 @@ export function RevertPanel({
 
 /** The undo of one author's revert leaves the others' work alone, too. */
 function undoOf(scope: Scope, to: number, from: number): Target {
-  const author = { ...EVERYBODY, byNote: revertNote(to) };
+  const author = { ...EVERYBODY, byNote: revertNote(to, scope) };
   const plain = { ...scope, ...EVERYBODY, deletesNewer: true, to: from, event: 'the revert' };
   return { ...plain, author: isFiltering(scope) ? author : undefined };
 }

@@ -1,4 +1,4 @@
-import { revertNote } from '../../revert/request.js';
+import { revertNote } from '../../protocol/authors.js';
 import { collectRevert, type RevertResult } from '../../revert/result.js';
 import type { RevertRequest } from '../../revert/reverter.js';
 import { messageOf } from '../../util/errors.js';
@@ -45,7 +45,7 @@ export async function runRevert(
   progress?: (share: number) => void,
 ): Promise<RevertRun> {
   const { result, report, isPlanned, error } = await collectRevert(
-    revertStore(revertNote(to)),
+    revertStore(revertNote(to, request)),
     request,
     to,
     progress,

@@ -14,9 +14,7 @@ import { inSlices } from '../../util/slices/inSlices.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
 import { type ActivityQuery, activityOf } from '../revisions/activity.js';
-import { ANONYMOUS_AUTHOR } from '../stateMachine/authorText.js';
 import { type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
-import { bytesOfAuthor } from '../stateMachine/historyAuthors.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
 import {
   type VersionQuery,
@@ -30,7 +28,7 @@ import {
   versionsBefore,
 } from '../stateMachine/pastReads.js';
 import { buildAnswer } from './answerMemory.js';
-import { type RequestContext, authorOf } from './context.js';
+import type { RequestContext } from './context.js';
 import { lastDueDeletion } from './forgetting.js';
 import { requireName, requireAnyPrefix, requireLevel, permits, readablePrefixes } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
@@ -154,8 +152,7 @@ export class HistoryService {
     const bytes =
       hold?.revision === revision
         ? 0
-        : (await inSlices(state.reading(bytesForRevert(state, of, revision, isSelected)))) +
-          bytesOfAuthor(authorOf(context) ?? ANONYMOUS_AUTHOR);
+        : await inSlices(state.reading(bytesForRevert(state, of, revision, isSelected)));
     if (bytes > 2 * bytesMax)
       throw new TooLargeError(
         `this revert needs ${bytes} bytes of history, more than twice the budget; nothing was changed; first run: surfstore history keep --${of} ${Math.ceil(bytes / 1024 / 1024)}MiB`,

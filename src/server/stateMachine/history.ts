@@ -138,11 +138,6 @@ export class History<Stored extends Revised> {
     return this.total + this.authors.bytes;
   }
 
-  /** The part of {@link bytes} that belongs to no single change. */
-  get authorBytes(): number {
-    return this.authors.bytes;
-  }
-
   /** Includes the changes that are compacted but still retained. */
   get footprint(): Footprint {
     let pinnedBytes = 0;
@@ -245,7 +240,8 @@ export class History<Stored extends Revised> {
     while (this.bytes > state.bytesMax) {
       const oldest = queue[this.head]?.revision;
       if (oldest === undefined || oldest === newest) break;
-      if (state.hold !== null && oldest >= state.hold.revision && this.bytes <= 2 * state.bytesMax) break;
+      // Authors do not count here, so that the note of a revert cannot evict its source.
+      if (state.hold !== null && oldest >= state.hold.revision && this.total <= 2 * state.bytesMax) break;
       this.dropBefore(oldest + 1);
       state.compactedByBudget = true;
     }

@@ -42,6 +42,6 @@ export class HistoryAuthors {
 }
 
 /** The two authors that no client can vary are free, so a cluster without tokens and notes loses no room. */
-export function bytesOfAuthor(text: AuthorText): number {
+function bytesOfAuthor(text: AuthorText): number {
   return text === ANONYMOUS_AUTHOR || text === EXPIRY_AUTHOR ? 0 : ENTRY_BYTES + BYTES_PER_CHAR * text.length;
 }

@@ -231,7 +231,7 @@ export function* bytesForRevert(
 ): Sliced<number> {
   const { history } = tableOf(state, of);
   const names = new Set<string>();
-  let bytes = history.authorBytes;
+  let bytes = 0;
   for (const [at, change] of history.frozen(revision).entries()) {
     const { name } = change;
     bytes += change.bytes;
