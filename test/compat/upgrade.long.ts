@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { rollingReleases } from '../../lab/robustness/faults/upgrade.js';
 import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';

@@ -149,7 +149,7 @@ describe('authors and notes', function () {
     expect(await ci.revert('lib', { of: 'keys', to, by: undefined }).catch(String)).to.include(
       'by must be text',
     );
-    const { value } = await ci.keys.versions('lib').next();
+    const value: unknown = (await ci.keys.versions('lib').next()).value;
     for (const client of [ann, ci, silent]) client.close();
     expect(value).to.deep.include({ text: 'bad', author: { kind: 'token', name: 'ci' } });
     expect(await authorsOf('keys', 'lib')).to.deep.equal([

@@ -136,7 +136,7 @@ function targetOf(row: Row, filter: string): Target {
     to: before,
     event: lineText(of, row),
     author: isAttributed(row)
-      ? { by: author?.name || undefined, byKind: author?.kind, byNote: note }
+      ? { by: author?.name === '' ? undefined : author?.name, byKind: author?.kind, byNote: note }
       : undefined,
   };
 }
