@@ -37,8 +37,9 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
       <p class="muted">{`This cluster keeps no earlier versions of ${of}. To turn that on, run: surfstore history keep`}</p>
     );
   if (list.versions.length === 0 && before === undefined) return null;
-  const lastLive =
-    before === undefined && !exists(record) ? list.versions.find(({ isDeleted }) => !isDeleted) : undefined;
+  // The list is read apart from the record, and may not have the deletion yet.
+  const isGone = before === undefined && !exists(record) && list.versions[0]?.isDeleted === true;
+  const lastLive = isGone ? list.versions.find(({ isDeleted }) => !isDeleted) : undefined;
   // The record of a deleted key has no revision, but its last version has.
   const current = record.revision || (before === undefined ? (list.versions[0]?.revision ?? 0) : 0);
   const button = (verb: string, { revision }: VersionEntry, work: typeof restore): JSX.Element => (
@@ -94,7 +95,7 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
                   {!version.isDeleted && button('Download', version, download)}
                   {mayWrite &&
                     !version.isDeleted &&
-                    version.revision !== record.revision &&
+                    version.revision !== current &&
                     button(version === lastLive ? 'Undelete' : 'Restore', version, restore)}
                 </td>
               </tr>
