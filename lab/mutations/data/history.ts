@@ -84,7 +84,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a retry with another note is taken for another command',
     'src/server/stateMachine/decodedCommands.ts',
-    'comparable(withoutAuthor(text),',
+    'comparable(plain,',
     'comparable(text,',
   ],
   [

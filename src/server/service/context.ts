@@ -36,10 +36,13 @@ export function detached({ principal, note }: RequestContext): RequestContext {
   return { principal, note, caller: NEVER_HANGS_UP };
 }
 
+const authorTexts = new WeakMap<object, AuthorText>();
+
 /** The author of a call's commands; undefined for an anonymous caller without a note, whose commands name none. */
 export function authorOf({ principal: { author }, note }: RequestContext): AuthorText | undefined {
   if (note !== undefined) return encodeAuthor({ author: author ?? ANONYMOUS, note });
-  return author && encodeAuthor({ author });
+  if (author !== undefined && !authorTexts.has(author)) authorTexts.set(author, encodeAuthor({ author }));
+  return author && authorTexts.get(author);
 }
 
 /** For the transfer of contents, whose duration depends on their size and does not count towards the deadline. */

@@ -47,8 +47,7 @@ export function authorOfEntry(command: string): AuthorText {
 }
 
 /** The text before the member `by` and the final brace. It shares the memory of the command. */
-export function bodyOf(command: string): string {
-  const author = authorIn(command);
+export function bodyOf(command: string, author = authorIn(command)): string {
   return command.slice(0, author === undefined ? -1 : -(MEMBER.length + author.length + 1));
 }
 
@@ -58,5 +57,6 @@ export function withAuthor(command: string, author: AuthorText | undefined): str
 }
 
 export function withoutAuthor(command: string): string {
-  return authorIn(command) === undefined ? command : `${bodyOf(command)}}`;
+  const author = authorIn(command);
+  return author === undefined ? command : `${bodyOf(command, author)}}`;
 }

@@ -55,10 +55,11 @@ export class DecodedCommands {
   take(text: string, index: number): DecodedCommand {
     const known = this.kept.size === 0 ? undefined : this.takeKept(text, index);
     if (known !== undefined) return known;
-    const command = decodeCommand(text);
+    const plain = withoutAuthor(text);
+    const command = decodeCommand(plain);
     if (command?.request === undefined) return { command, print: 0 };
     if (isPacked(text)) return { command, print: completed(fingerprintAsPlain(command, command.request)) };
-    return { command, print: fingerprint(comparable(withoutAuthor(text), command.request)) };
+    return { command, print: fingerprint(comparable(plain, command.request)) };
   }
 
   private takeKept(text: string, index: number): DecodedCommand | undefined {

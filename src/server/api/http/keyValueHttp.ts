@@ -199,7 +199,8 @@ function splitOnce(text: string, separator: string): [string, string] {
 }
 
 function writeContextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {
-  return { ...contextOf(caller, principal, query), request: requestIdOf(caller), note: noteOf(caller) };
+  const deadline = new Deadline(timeoutIn(query));
+  return { principal, caller, deadline, request: requestIdOf(caller), note: noteOf(caller) };
 }
 
 function contextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {
