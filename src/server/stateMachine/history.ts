@@ -197,10 +197,10 @@ export class History<Stored extends Revised> {
   attribute(revision: number, author: AuthorText, most = Infinity): void {
     const { queue } = this;
     let count = 0;
-    while (count < most && queue[queue.length - 1 - count]?.revision === revision) count += 1;
-    const by = count === 0 ? undefined : this.authors.acquire(author, count);
-    for (let at = queue.length - count, each = queue[at]; each !== undefined; each = queue[(at += 1)])
-      each.by = by;
+    while (count < most && queue.at(-1 - count)?.revision === revision) count += 1;
+    if (count === 0) return;
+    const by = this.authors.acquire(author, count);
+    for (const each of queue.slice(-count)) if (each !== undefined) each.by = by;
   }
 
   /** Adds the newest changes to the chains of their names. Whatever follows the chains completes this work first. */
