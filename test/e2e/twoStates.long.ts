@@ -5,6 +5,7 @@ import { until } from '../../lab/cluster/waiting.js';
 
 const KEYS = 540;
 const VALUE_CHARS = 100_000;
+const WRITES_PER_CHECK = 10;
 
 describe('durable servers whose heap cannot hold their state twice', function () {
   this.timeout(5 * LONG_TIMEOUT_MS);
@@ -18,8 +19,17 @@ describe('durable servers whose heap cannot hold their state twice', function ()
   const indexOf = async (id: number, name: string): Promise<number> =>
     Number((await cluster.status(id))[name]);
 
+  async function pinsNothing(id: number): Promise<boolean> {
+    const metrics = await (await fetch(`http://localhost:${cluster.port(id)}/metrics`)).text();
+    return /^surfstore_memory_pinned_bytes(?:\{.*\})? 0$/m.test(metrics);
+  }
+
+  /** Pauses during snapshots: overwrites that outrun a snapshot pin their old values, and a full heap then refuses them. */
   async function write(count: number): Promise<void> {
     for (const end = written + count; written < end; written += 1) {
+      if (written % WRITES_PER_CHECK === 0)
+        for (const id of cluster.running)
+          await until(`server ${id} has ended its snapshot`, () => pinsNothing(id), LONG_TIMEOUT_MS);
       const response = await fetch(url(leader, written % KEYS), { method: 'PUT', body: valueOf(written) });
       expect(response.ok, await response.text()).to.equal(true);
     }
