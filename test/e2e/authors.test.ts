@@ -149,6 +149,9 @@ describe('authors and notes', function () {
     expect(await ci.revert('lib', { of: 'keys', to, by: undefined }).catch(String)).to.include(
       'by must be text',
     );
+    expect(await ci.revert('lib', { of: 'keys', to, byNote: '\x01' }).catch(String)).to.include(
+      'must be text',
+    );
     const value: unknown = (await ci.keys.versions('lib').next()).value;
     for (const client of [ann, ci, silent]) client.close();
     expect(value).to.deep.include({ text: 'bad', author: { kind: 'token', name: 'ci' } });

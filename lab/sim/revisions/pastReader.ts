@@ -1,5 +1,6 @@
 // A client that lists a prefix at a past revision, and then follows every change. The expected answers come from the
 // whole states of the reference, not from its history.
+import type { Attribution } from '../../../src/protocol/authors.js';
 import { canonicalJson } from '../../kit/linearizability/index.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import type { ChangePage, NamedRecord } from '../../../src/protocol/records.js';
@@ -142,9 +143,13 @@ export function checkChanges(
 }
 
 function requireEqual(rule: string, seen: readonly NamedRecord[], wanted: readonly NamedRecord[]): void {
-  // The simulated clients have neither tokens nor notes.
+  // The simulated clients have neither tokens nor notes, so any other author makes the texts differ.
+  const isExpected = ({ author, ...record }: NamedRecord & Attribution): boolean =>
+    author?.name === '' && (author.kind === 'anonymous' || (author.kind === 'expiry' && 'removed' in record));
   const textOf = (records: readonly NamedRecord[]): string =>
-    canonicalJson(records.map((each) => ({ ...each, author: null })));
+    canonicalJson(
+      records.map((each) => ({ author: null, ...each, ...(isExpected(each) && { author: null }) })),
+    );
   if (textOf(seen) !== textOf(wanted))
     throw new SafetyViolation(rule, `got ${textOf(seen)} instead of ${textOf(wanted)}`);
 }

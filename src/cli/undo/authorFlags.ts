@@ -7,6 +7,7 @@ import {
   type AuthorFilter,
   authorText,
   isAttributed,
+  cleanNote,
 } from '../../protocol/authors.js';
 import { terminalText } from '../shared/command.js';
 import { table } from '../shared/table.js';
@@ -20,7 +21,8 @@ export function addAuthorFlags(command: Command): Command {
 
 /** An unset variable must not select everybody, or nobody. */
 function requireText(text: string): string {
-  if (text.trim() === '') throw new InvalidArgumentError('It cannot be empty; log shows authors and notes.');
+  if (cleanNote(text) === '')
+    throw new InvalidArgumentError('It cannot be empty; log shows authors and notes.');
   return text;
 }
 

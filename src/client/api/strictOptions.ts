@@ -1,4 +1,4 @@
-import { AUTHOR_KINDS } from '../../protocol/authors.js';
+import { AUTHOR_KINDS, cleanNote } from '../../protocol/authors.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { LIMITS } from '../cluster/ignoredArguments.js';
 import type { OperationOptions } from '../cluster/operation.js';
@@ -16,7 +16,7 @@ const FLAG: OptionType = {
 
 /** An unset variable must not turn the revert of one author into that of everybody. */
 const TEXT: OptionType = {
-  accepts: (value) => typeof value === 'string' && value.trim() !== '',
+  accepts: (value) => typeof value === 'string' && cleanNote(value) !== '',
   expected: 'text',
 };
 

@@ -31,14 +31,20 @@ export function decodeAuthor(text: AuthorText): Attribution {
   }
 }
 
+/** The member that was found last. Each entry is searched several times, and the next one often has the same author. */
+let last = { text: UNKNOWN_AUTHOR, ending: `${MEMBER}${UNKNOWN_AUTHOR}}` };
+
 /** The member `by` of a command, if it has one. */
 export function authorIn(command: string): AuthorText | undefined {
+  if (command.slice(-last.ending.length) === last.ending) return last.text;
   if (!command.endsWith(']}')) return undefined;
   const ending = command.slice(-MEMBER_CHARS_MAX, -1);
   const at = ending.lastIndexOf(MEMBER);
   const text = at < 0 ? '' : ending.slice(at + MEMBER.length);
   // A member of that name inside a value is followed by more than one flat list.
-  return LIST_OF_TEXTS.test(text) ? text : undefined;
+  if (!LIST_OF_TEXTS.test(text)) return undefined;
+  if (command.length <= MEMBER_CHARS_MAX) last = { text, ending: command.slice(at - ending.length - 1) };
+  return text;
 }
 
 /** The author of the changes that this entry makes. */

@@ -58,7 +58,7 @@ export class DecodedCommands {
     const plain = withoutAuthor(text);
     const command = decodeCommand(plain);
     if (command?.request === undefined) return { command, print: 0 };
-    if (isPacked(text)) return { command, print: completed(fingerprintAsPlain(command, command.request)) };
+    if (isPacked(plain)) return { command, print: completed(fingerprintAsPlain(command, command.request)) };
     return { command, print: fingerprint(comparable(plain, command.request)) };
   }
 

@@ -196,11 +196,11 @@ export class History<Stored extends Revised> {
   /** Gives the newest changes their author: those of this revision, but at most `most`. */
   attribute(revision: number, author: AuthorText, most = Infinity): void {
     const { queue } = this;
-    let count = 0;
-    while (count < most && queue.at(-1 - count)?.revision === revision) count += 1;
-    if (count === 0) return;
-    const by = this.authors.acquire(author, count);
-    for (const each of queue.slice(-count)) if (each !== undefined) each.by = by;
+    for (let at = queue.length - 1; at >= 0 && at >= queue.length - most; at -= 1) {
+      const change = queue[at];
+      if (change?.revision !== revision) return;
+      change.by = this.authors.acquire(author);
+    }
   }
 
   /** Adds the newest changes to the chains of their names. Whatever follows the chains completes this work first. */

@@ -18,18 +18,10 @@ export class HistoryAuthors {
   bytes = 0;
   private readonly shared = new Map<AuthorText, SharedAuthor>();
 
-  /** Counts further changes of an author. Undefined for a text that names none. */
-  acquire(given: AuthorText, changes: number): SharedAuthor | undefined {
-    const known = this.shared.get(given);
-    const attribution = known?.attribution ?? decodeAuthor(given);
-    if (attribution.author === undefined) return undefined;
-    // The given text is a slice, which would keep its whole command in memory.
-    const author = known ?? { text: JSON.parse(JSON.stringify(given)) as string, attribution, changes: 0 };
-    if (known === undefined) {
-      this.shared.set(author.text, author);
-      this.bytes += bytesOfAuthor(author.text);
-    }
-    author.changes += changes;
+  /** Counts a further change of an author. Undefined for a text that names none. */
+  acquire(given: AuthorText): SharedAuthor | undefined {
+    const author = this.shared.get(given) ?? this.add(given);
+    if (author !== undefined) author.changes += 1;
     return author;
   }
 
@@ -38,6 +30,16 @@ export class HistoryAuthors {
     if ((author.changes -= 1) > 0) return;
     this.shared.delete(author.text);
     this.bytes -= bytesOfAuthor(author.text);
+  }
+
+  private add(given: AuthorText): SharedAuthor | undefined {
+    const attribution = decodeAuthor(given);
+    if (attribution.author === undefined) return undefined;
+    // The given text is a slice, which would keep its whole command in memory.
+    const author = { text: JSON.parse(JSON.stringify(given)) as string, attribution, changes: 0 };
+    this.shared.set(author.text, author);
+    this.bytes += bytesOfAuthor(author.text);
+    return author;
   }
 }
 
