@@ -49,10 +49,8 @@ function continues(burst: Burst, line: Line): boolean {
 
 /** The time between two bursts. A change that has no timestamp yet is about as old as the present. */
 export function pauseMs({ last_time: end }: Burst, { first_time: start }: Burst): number {
-  const [endMs = 0, startMs = 0] = [end, start].map((time) =>
-    time === undefined ? Date.now() : Date.parse(time),
-  );
-  return startMs - endMs;
+  const msOf = (time?: string): number => (time === undefined ? Date.now() : Date.parse(time));
+  return msOf(start) - msOf(end);
 }
 
 /** @param burst does not begin before the line */

@@ -21,8 +21,7 @@ export function addAuthorFlags(command: Command): Command {
 
 /** An unset variable must not select everybody, or nobody. */
 function requireText(text: string): string {
-  if (cleanNote(text) === '')
-    throw new InvalidArgumentError('It cannot be empty; log shows authors and notes.');
+  if (cleanNote(text) === '') throw new InvalidArgumentError('It cannot be empty; log shows the authors.');
   return text;
 }
 

@@ -20,8 +20,16 @@ export class HistoryAuthors {
 
   /** Counts a further change of an author. Undefined for a text that names none. */
   acquire(given: AuthorText): SharedAuthor | undefined {
-    const author = this.shared.get(given) ?? this.add(given);
-    if (author !== undefined) author.changes += 1;
+    let author = this.shared.get(given);
+    if (author === undefined) {
+      const attribution = decodeAuthor(given);
+      if (attribution.author === undefined) return undefined;
+      // The given text is a slice, which would keep its whole command in memory.
+      author = { text: JSON.parse(JSON.stringify(given)) as string, attribution, changes: 0 };
+      this.shared.set(author.text, author);
+      this.bytes += bytesOfAuthor(author.text);
+    }
+    author.changes += 1;
     return author;
   }
 
@@ -30,16 +38,6 @@ export class HistoryAuthors {
     if ((author.changes -= 1) > 0) return;
     this.shared.delete(author.text);
     this.bytes -= bytesOfAuthor(author.text);
-  }
-
-  private add(given: AuthorText): SharedAuthor | undefined {
-    const attribution = decodeAuthor(given);
-    if (attribution.author === undefined) return undefined;
-    // The given text is a slice, which would keep its whole command in memory.
-    const author = { text: JSON.parse(JSON.stringify(given)) as string, attribution, changes: 0 };
-    this.shared.set(author.text, author);
-    this.bytes += bytesOfAuthor(author.text);
-    return author;
   }
 }
 
