@@ -2,10 +2,12 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { link, open, readdir, rename, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
+import { makeDirectory } from '../server/storage/directory.js';
 import { OWNER } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
 import { BackupError } from '../protocol/backupFormat.js';
+import { StorageError } from '../server/storage/storage.js';
 import { linesOf } from './backupFile.js';
 
 const UNFINISHED = /^unfinished-[0-9a-f]{12}(?:\.absent)?$/;
@@ -22,6 +24,16 @@ export function refuseDataDirectory(directory: string): void {
       'usage',
       `${directory} is the data directory of a server, which removes blocks that backups need; name another directory`,
     );
+}
+
+/** @throws BackupError, or an error of the file system */
+export async function makeBackupDirectory(directory: string): Promise<void> {
+  refuseDataDirectory(directory);
+  await makeDirectory(resolve(directory)).catch((error: unknown) => {
+    // The message of a StorageError speaks of a data directory, which would be misleading here.
+    if (!(error instanceof StorageError)) throw error;
+    throw new BackupError('usage', `${directory} is not a directory; if it is a link, is its disk mounted?`);
+  });
 }
 
 /** A new path for the file of a save that is in progress. */
@@ -48,7 +60,7 @@ export async function backupFileAt(path: string, notAfter?: string): Promise<str
   if ((await stat(path).catch(() => undefined))?.isDirectory() !== true) return path;
   const names = (await readdir(path)).filter((name) => timeOf(name) !== undefined);
   for (const name of names.sort().toReversed())
-    if (notAfter === undefined || (await savedAt(join(path, name), name)) <= Date.parse(notAfter))
+    if (notAfter === undefined || (await savedAt(join(path, name))) <= Date.parse(notAfter))
       return join(path, name);
   if (names[0] !== undefined)
     throw new BackupError('usage', `${path} holds no backup that is so old; the oldest is ${names[0]}`);
@@ -59,13 +71,13 @@ export async function backupFileAt(path: string, notAfter?: string): Promise<str
 }
 
 /** The time of a backup's state. The time in its name is later, by as long as the transfer of its blocks has taken. */
-async function savedAt(file: string, name: string): Promise<number> {
+export async function savedAt(file: string): Promise<number> {
   let timeMs = NaN;
   for await (const header of linesOf(file)) {
     timeMs = Date.parse(/"time":"([^"]+)"/.exec(header)?.[1] ?? '');
     break;
   }
-  return Number.isNaN(timeMs) ? (timeOf(name) ?? NaN) : timeMs;
+  return Number.isNaN(timeMs) ? (timeOf(basename(file)) ?? NaN) : timeMs;
 }
 
 function nameAt(time: number): string {

@@ -6,6 +6,7 @@ import { readKind } from '../client/cluster/errorText.js';
 import { isServerErrorStatus, isTransientStatus } from '../client/cluster/failures.js';
 import type { Rotation } from '../client/cluster/rounds.js';
 import type { ServerInfo } from '../client/index.js';
+import { ALL_CHANGES, type AllChangesPage, type Checkpoint } from '../protocol/allChanges.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
 import { LEVEL } from '../protocol/levels.js';
 import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
@@ -20,7 +21,11 @@ const SILENCE_MS = 30_000;
 /** How long one server may look for a majority before the next one is asked. */
 const READ_MS = 2_000;
 const PAUSE_MS = 200;
+/** Short, because a change must be recorded within seconds even if the server that is asked first is cut off. */
+const POLL_READ_MS = 1_000;
 const TOO_OLD = 'its version has no backups';
+
+type PageOrRefusal = AllChangesPage | { readonly kind: string | undefined; readonly refusal: string };
 
 /** Why a request to one server failed. */
 class Failure {
@@ -37,19 +42,51 @@ interface SourceOptions {
   readonly timeoutMs: number;
   /** Whether a block counts as absent if it may exist only on an unreachable server or object store. */
   readonly allowMissingBlocks: boolean;
+  /** Whether the list of servers changes with the members of the cluster. */
+  readonly followsMembers?: boolean;
 }
 
 /** A running cluster as the source of a backup. Any server will do; the one that answered last is asked first. */
 export class BackupSource {
   private readonly connection: Connection;
   private readonly rotation: Rotation;
+  private readonly closing = new AbortController();
+  /** Aborted by {@link close}. */
+  readonly signal = this.closing.signal;
+  private pollSilenceMs = READ_MS;
 
   constructor(
     servers: readonly ServerInfo[],
     private readonly options: SourceOptions,
   ) {
-    this.connection = new Connection({ servers }, { followsMembers: false });
+    this.connection = new Connection({ servers }, { followsMembers: options.followsMembers === true });
     this.rotation = this.connection.rotation();
+  }
+
+  /**
+   * The next page of changes, or why the history does not continue from there.
+   *
+   * @param last undefined to begin at the current revision
+   * @throws BackupError, of the kind `noLeader` if a later attempt may succeed
+   */
+  async changes(last: Checkpoint | undefined): Promise<PageOrRefusal> {
+    const position = { after: last?.through.revision, timeline: last?.timeline };
+    const outcome = await this.fromAny<PageOrRefusal>(async (server) => {
+      const request = questionTo(server, ALL_CHANGES.path, { ...position, timeout_ms: POLL_READ_MS });
+      const answer = await this.ask({ ...request, bodyBytesMax: () => Infinity }, this.pollSilenceMs);
+      if (answer instanceof HttpError) return failureOf(answer);
+      if (answer.status === 404) return new Failure('its version is too old to be followed', false);
+      if (answer.status === 410)
+        return { kind: readKind(reasonIn(answer)), refusal: reasonIn(answer).replace(/^\w+: /, '') };
+      const page = membersOf(answer);
+      return Array.isArray(page['records']) ? (page as unknown as AllChangesPage) : failureOf(answer);
+    });
+    // A server may need longer for a page with a very large revision.
+    this.pollSilenceMs = Array.isArray(outcome) ? Math.min(SILENCE_MS, 2 * this.pollSilenceMs) : READ_MS;
+    if (!Array.isArray(outcome)) return outcome;
+    this.connection.members.suspect();
+    const kind = outcome.some(({ isTransient }) => isTransient) ? 'noLeader' : 'failed';
+    throw new BackupError(kind, `no server can provide the changes: ${reasonsOf(outcome)}`);
   }
 
   /**
@@ -96,6 +133,7 @@ export class BackupSource {
   }
 
   close(): void {
+    this.closing.abort();
     this.connection.close();
   }
 
@@ -178,14 +216,14 @@ export class BackupSource {
       giveUpAt ??= performance.now() + this.options.timeoutMs;
       return undefined;
     };
-    return this.rotation.until<T | Failure[]>(attemptAt, undefined, async () => {
+    return this.rotation.until<T | Failure[]>(attemptAt, this.signal, async () => {
       const isHopeless = isFinal(failures) || !failures.some(({ isTransient }) => isTransient);
       return isHopeless || performance.now() >= (giveUpAt ?? 0) ? failures : sleep(PAUSE_MS, undefined);
     });
   }
 
-  private ask(request: HttpRequest): Promise<HttpResponse | HttpError> {
-    return this.connection.pool.request(request, { silenceMs: SILENCE_MS });
+  private ask(request: HttpRequest, silenceMs = SILENCE_MS): Promise<HttpResponse | HttpError> {
+    return this.connection.pool.request(request, { silenceMs });
   }
 }
 

@@ -4,6 +4,7 @@ import { crc32 } from 'node:zlib';
 import { referencedBlocks } from '../server/blocks/referencedBlocks.js';
 import { fingerprint } from '../server/stateMachine/decodedCommands.js';
 import type { FileView } from '../server/stateMachine/fileMetadata.js';
+import type { Revisions } from '../server/stateMachine/revisions.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
 import { recordsOf } from '../server/stateMachine/stateMachine.js';
 import type { HashList } from '../protocol/command.js';
@@ -15,6 +16,9 @@ export interface BackupSummary extends BackupFrame {
   readonly files: number;
   readonly keys: number;
   readonly epoch: number;
+  readonly revisions: Pick<Revisions, 'current' | 'includes'>;
+  /** The number of tombstones that were ever purged. */
+  readonly forgotten: number;
   /** The blocks that its files refer to. */
   readonly referenced: ReadonlySet<string>;
 }
@@ -40,7 +44,7 @@ export async function summarizeBackup(path: string, name = path): Promise<Backup
     const repeated = suspects.size === 0 ? checker.prints.findRepeated() : new Set<number>();
     if (repeated.size > 0 && (await isReadableAgain(path))) return summarize(repeated);
     const frame = await reading;
-    return { ...frame, ...checker.counts, epoch: checker.readEpoch(), referenced };
+    return { ...frame, ...checker.counts, ...checker.readRest(frame.header.index), referenced };
   };
   return summarize(new Set());
 }
@@ -96,9 +100,10 @@ class RecordChecker {
     }
   }
 
-  readEpoch(): number {
-    this.lasting.install(0);
-    return this.state.epoch.current;
+  readRest(index: number): Pick<BackupSummary, 'epoch' | 'revisions' | 'forgotten'> {
+    this.lasting.install(index);
+    const { epoch, revisions, files } = this.state;
+    return { epoch: epoch.current, revisions, forgotten: files.forgotten.forgotten };
   }
 }
 

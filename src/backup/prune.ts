@@ -1,12 +1,14 @@
 import { existsSync } from 'node:fs';
 import { lstat, readdir, realpath, rm, stat } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { basename, join, relative } from 'node:path';
 import { isSystemName } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
 import { codeOf } from '../util/errors.js';
 import { isUnfinished, refuseDataDirectory, removeAbandoned, timeOf } from './backupDirectory.js';
 import { summarizeBackup } from './backupSummary.js';
 import { BackupError } from '../protocol/backupFormat.js';
+import { ChangeFile, CHANGES_FOLDER, isChangeFile, blocksOfChange } from './changes/changeFile.js';
+import { expiredWithChanges } from './changes/retention.js';
 import { hasBackupName, kindOfFile } from './packedBackups.js';
 import { PruneFence } from './pruneFence.js';
 import { ifMissing, SavedBlocks } from './savedBlocks.js';
@@ -26,6 +28,8 @@ interface PruneOptions {
 interface PruneResult {
   /** The paths of the backups, oldest first. */
   readonly files: readonly string[];
+  /** The number of files of changes. */
+  readonly changes: number;
   readonly blocks: number;
   readonly bytes: number;
   /** The number of backups that the rules keep. */
@@ -52,16 +56,18 @@ export async function pruneBackups(directory: string, options: PruneOptions): Pr
   // A link to a missing file can expire, but must not displace a backup.
   const present = new Set(names.filter((name) => existsSync(join(directory, name))));
   const dispensable = new Set(expiredAmong([...present], options));
-  const expired = expiredAmong(names, options).filter((name) => dispensable.has(name) || !present.has(name));
+  const old = expiredAmong(names, options).filter((name) => dispensable.has(name) || !present.has(name));
+  const [expired, changes] = expiredWithChanges(directory, old, options.keepWithin ?? 0);
   const files = expired.map((name) => join(directory, name));
-  const result = { files, kept: names.length - files.length };
+  const result = { files, changes: changes.length, kept: names.length - files.length };
   if (options.dryRun !== true) await removeAbandoned(directory);
   const references = new BlockReferences(directory);
-  await references.update(expired);
+  await references.update([...expired, ...changes.map((path) => relative(directory, path))]);
   const saved = new SavedBlocks(directory);
   const unused =
     references.unreadable.size > 0 ? new Map<string, number>() : await saved.sizesExcept(references.hashes);
-  if (options.dryRun !== true) for (const file of files) await rm(file, { force: true });
+  if (options.dryRun !== true) for (const file of [...files, ...changes]) await rm(file, { force: true });
+  if (options.dryRun !== true && changes.length > 0) await syncDirectory(join(directory, CHANGES_FOLDER));
   const sizes =
     options.dryRun === true ? [...unused.values()] : await deleteBlocks(saved, unused, references);
   return { ...result, ...totalOf(sizes), unreadable: [...references.unreadable] };
@@ -118,21 +124,23 @@ class BlockReferences {
   private readonly seen = new Set<string>();
   /** The real paths of the subfolders that the current update has entered. Symbolic links may form a cycle. */
   private readonly visited = new Set<string>();
+  private ignored: ReadonlySet<string> = new Set();
 
   constructor(readonly directory: string) {}
 
   /** Reads the files that are new or have changed. @throws BackupError if a backup is corrupt */
   async update(ignored: readonly string[] = []): Promise<void> {
     this.visited.clear();
+    this.ignored = new Set(ignored);
     // Two listings in this order, so that a save which finishes meanwhile is found under one of its names.
     for (const name of await readdir(this.directory)) if (isUnfinished(name)) await this.add(name);
     for (const name of await readdir(this.directory))
-      if (!isUnfinished(name) && !isSystemName(name) && !ignored.includes(name)) await this.add(name);
+      if (!isUnfinished(name) && !isSystemName(name)) await this.add(name);
   }
 
   private async add(relativePath: string): Promise<void> {
     try {
-      await this.read(relativePath);
+      if (!this.ignored.has(relativePath)) await this.read(relativePath);
     } catch (error) {
       if (error instanceof BackupError || codeOf(error) === undefined) throw error;
       // For example, a folder of another user.
@@ -152,7 +160,8 @@ class BlockReferences {
     const version = `${relativePath} ${status.ino} ${status.size} ${status.mtimeMs}`;
     if (this.seen.has(version) && !isUnfinished(name)) return;
     try {
-      for (const hash of (await summarizeBackup(path)).referenced) this.hashes.add(hash);
+      const changed = isChangeFile(relativePath) ? this.blocksOfChanges(relativePath) : undefined;
+      for (const hash of changed ?? (await summarizeBackup(path)).referenced) this.hashes.add(hash);
       this.seen.add(version);
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;
@@ -162,6 +171,12 @@ class BlockReferences {
       if (kind === 'corrupt') throw unknownBlocks(relativePath, error);
       if (kind === 'packed') this.unreadable.add(relativePath);
     }
+  }
+
+  private blocksOfChanges(relativePath: string): string[] {
+    const file = new ChangeFile(join(this.directory, relativePath));
+    if (file.damage !== undefined) this.unreadable.add(relativePath);
+    return [...file.changes('files')].flatMap(blocksOfChange);
   }
 
   /** Backups that were moved into a subfolder still need their blocks, unless that folder has blocks of its own. */

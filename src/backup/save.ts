@@ -1,15 +1,13 @@
 import { createWriteStream, existsSync } from 'node:fs';
 import { rename, rm, utimes } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
+import { dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { HASHES_MAX } from '../server/blocks/clusterBlocks.js';
 import { forEachOf, type Progress } from '../util/concurrency.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
-import { makeDirectory } from '../server/storage/directory.js';
 import { PRIVATE_FILE, syncDirectory } from '../server/storage/fileSystem.js';
-import { StorageError } from '../server/storage/storage.js';
 import { codeOf } from '../util/errors.js';
-import { publish, refuseDataDirectory, removeAbandoned, unfinishedPathIn } from './backupDirectory.js';
+import { makeBackupDirectory, publish, removeAbandoned, unfinishedPathIn } from './backupDirectory.js';
 import { LAST_LINE, linesOf } from './backupFile.js';
 import type { BackupSource } from './backupSource.js';
 import type { BackupSummary } from './backupSummary.js';
@@ -40,18 +38,13 @@ export async function saveBackup(
   source: SaveSource,
   directory: string,
   progress?: Progress,
+  unfinished = unfinishedPathIn(directory),
 ): Promise<SavedBackup> {
-  refuseDataDirectory(directory);
+  await makeBackupDirectory(directory);
   const saved = new SavedBlocks(directory, progress);
-  await makeDirectory(resolve(directory)).catch((error: unknown) => {
-    // The message of a StorageError speaks of a data directory, which would be misleading here.
-    if (!(error instanceof StorageError)) throw error;
-    throw new BackupError('usage', `${directory} is not a directory; if it is a link, is its disk mounted?`);
-  });
   const store = await DirectoryBlockStore.open(saved.folder, { isShared: true });
   const copier = new BlockCopier(source, saved, store);
   await removeAbandoned(directory);
-  const unfinished = unfinishedPathIn(directory);
   try {
     const { hashes, ...backup } = await copyState(source, copier, unfinished);
     if (backup.absent.size > 0) await addAbsent(unfinished, backup.absent);

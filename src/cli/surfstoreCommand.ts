@@ -1,5 +1,5 @@
 import { Command, type ErrorOptions, type ParseOptionsResult } from 'commander';
-import { mayBeCluster, withDefaultCluster } from './shared/clusterArgument.js';
+import { mayBeCluster, withDefaultCluster, CLUSTER_VARIABLE } from './shared/clusterArgument.js';
 
 /** The commands that users mean when they type those of similar programs. Commander suggests only by spelling. */
 const MEANT: Readonly<Record<string, readonly string[]>> = {
@@ -45,6 +45,9 @@ export class SurfStoreCommand extends Command {
     const hasExtraOperand = (): boolean => operands.length > (mayBeCluster(operands[0] ?? '') ? 2 : 1);
     if (pathOf(this) === 'kv get' && /(?:^| )--revision \d+(?: |$)/.test(args.join(' ')) && hasExtraOperand())
       this.error('--revision takes no value; to read a past revision, use kv get KEY --at REVISION');
+    // The cluster is only for the revert that the log of a backup suggests.
+    if (this.name() === 'log' && this.getOptionValue('fromBackup') !== undefined && operands.length === 1)
+      return { operands: [process.env[CLUSTER_VARIABLE] ?? 'CLUSTER', ...operands], unknown };
     const isEscaped = args.includes('--') && args.length - args.indexOf('--') > operands.length;
     return { operands: withDefaultCluster(this, operands, isEscaped), unknown };
   }

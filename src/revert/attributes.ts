@@ -120,7 +120,7 @@ export class AttributeRevert {
     const then =
       past.authored === undefined
         ? await this.pastLines(name, old, paths)
-        : await this.linesWithoutAuthor(directory, current?.revision ?? 0);
+        : await this.linesWithoutAuthor(directory, current);
     if (then === undefined) {
       for (const path of now.keys()) if (path.endsWith('/')) this.folders.add(path);
       return [];
@@ -145,19 +145,25 @@ export class AttributeRevert {
   }
 
   /** Undefined if the author has changed neither the entry nor a file of its folder. */
-  private async linesWithoutAuthor(directory: string, newest: number): Promise<AttributeLines | undefined> {
+  private async linesWithoutAuthor(
+    directory: string,
+    current: NamedRecord | undefined,
+  ): Promise<AttributeLines | undefined> {
     const { past } = this.comparison;
     const matches = matcherOf(this.comparison);
     const isByAuthor = (version: Version): boolean => version.revision > past.revision && matches(version);
     const versions: Version[] = [];
-    for await (const version of versionsOf(this.store.client, 'files', attributesEntryOf(directory))) {
+    const [name, newest] = [attributesEntryOf(directory), current?.revision ?? 0];
+    const recorded = past.backup?.later?.versionsOfEntry(name);
+    if (current !== undefined && newest > (recorded?.[0]?.revision ?? Infinity)) recorded?.unshift(current);
+    for await (const version of recorded ?? versionsOf(this.store.client, 'files', name)) {
       if (version.revision <= newest) versions.push(version);
       if (version.revision <= past.revision) break;
     }
     if (!this.authoredFolders.has(directory) && !versions.some(isByAuthor)) return undefined;
     const merged = new AuthorLines((path) => versionOf(past.records.get(path)));
     for (const version of versions.reverse())
-      merged.add((await this.read(version)).lines, isByAuthor(version));
+      merged.add((await this.read(version, past)).lines, isByAuthor(version));
     return merged.lines;
   }
 

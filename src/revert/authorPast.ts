@@ -1,10 +1,10 @@
 // The past of `revert --by`: each name as it was before the author's latest unbroken run of changes to it.
 import { authorText, matcherOf, REVERT_NOTE } from '../protocol/authors.js';
-import { changesSince, type Version } from '../protocol/pagedReads.js';
+import type { Listing, Version } from '../protocol/pagedReads.js';
 import { liveRecord, type NamedRecord } from '../protocol/records.js';
 import { isAttributesEntry } from '../protocol/treeNames.js';
 import { type Comparison, contentOf } from './plan.js';
-import { type Past, RevertError, type RevertStore } from './store.js';
+import { type Past, RevertError, type LaterChanges } from './store.js';
 
 /** The author's latest run of changes to one name. */
 interface Run {
@@ -15,22 +15,22 @@ interface Run {
 }
 
 /**
+ * @param pages the records of the scope at `from`, and then every later change up to the present
  * @param from the revision after which the changes are read. It is later than `to` only in a partial revert
  * @throws RevertError if the name in the filter belongs to several authors
  */
 export async function authorPast(
-  { client }: RevertStore,
-  { of, name: given, isPrefix, present, ...filter }: Omit<Comparison, 'past'>,
+  pages: AsyncIterable<readonly Version[]> | Iterable<readonly Version[]>,
+  { of, present, ...filter }: Omit<Comparison, 'past'>,
   { to, from }: { readonly to: number; readonly from: number },
-  warn: (text: string) => void,
+  listener: { warning(text: string): void },
 ): Promise<Pick<Past, 'records' | 'revision' | 'authored' | 'unknown'>> {
   const matches = matcherOf(filter);
   const latest = new Map<string, NamedRecord>();
   const runs = new Map<string, Run>();
   const kinds = new Set<string | undefined>();
   let unrecorded = 0;
-  const query = { of, ...(isPrefix ? { prefix: given } : { name: given }), at: from };
-  for await (const records of changesSince(client, query, present.revision))
+  for await (const records of pages)
     for (const record of records) {
       const { name, revision, author } = record;
       const run = runs.get(name);
@@ -43,7 +43,8 @@ export async function authorPast(
     }
   if (filter.by !== undefined && kinds.size > 1)
     throw new RevertError(`several authors have this name; add --by-kind ${[...kinds].sort().join(' or ')}`);
-  if (unrecorded > 0) warn(`${unrecorded} of the changes since then have no recorded author, and stay`);
+  if (unrecorded > 0)
+    listener.warning(`${unrecorded} of the changes since then have no recorded author, and stay`);
 
   const records = new Map(present.records);
   const authored = new Map<string, string | undefined>();
@@ -64,4 +65,23 @@ export async function authorPast(
     if (before === undefined || (before.revision > to && before.revision <= from)) unknown.add(name);
   }
   return { records, revision: to, authored, ...(from > to && { unknown }) };
+}
+
+/** The pages for {@link authorPast} from a backup. Whatever has changed since its last change has no known author. */
+export function* recordedPages(
+  past: Listing,
+  later: LaterChanges,
+  present: Listing,
+): Generator<readonly Version[], void> {
+  const latest = new Map(past.records);
+  yield [...latest.values()];
+  for (const page of later.pages()) {
+    for (const record of page) latest.set(record.name, record);
+    yield page;
+  }
+  yield [...new Set([...latest.keys(), ...present.records.keys()])].flatMap((name): Version[] => {
+    const [recorded, current] = [latest, present.records].map((records) => liveRecord(records.get(name)));
+    if (recorded?.revision === current?.revision && contentOf(recorded) === contentOf(current)) return [];
+    return [current ?? { name, revision: present.revision, removed: true }];
+  });
 }

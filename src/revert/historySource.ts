@@ -1,6 +1,6 @@
 // Reads the past of a revert from the history, and keeps it readable meanwhile.
 import type { Moment } from '../protocol/history.js';
-import { type Listing, listRecords } from '../protocol/pagedReads.js';
+import { changesSince, type Listing, listRecords, type Version } from '../protocol/pagedReads.js';
 import type { Scope } from './plan.js';
 import type { Past, RevertStore } from './store.js';
 
@@ -59,6 +59,11 @@ export class HistorySource {
     const { revision, files, keys } = await client.getRecords({ [of]: [name], at });
     const found = [...files, ...keys].filter((record) => !('removed' in record));
     return { revision, records: new Map(found.map((record) => [name, record])) };
+  }
+
+  /** The scope at a revision, and then its changes up to another. */
+  changes(at: number, until: number): AsyncIterable<readonly Version[]> {
+    return changesSince(this.store.client, { ...this.query, at }, until);
   }
 
   pastOf(listing: Listing): Past {

@@ -7,7 +7,7 @@ import { DELETIONS_FREE, isIgnoreFile } from '../protocol/treeNames.js';
 import { messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
 import { AttributeRevert } from './attributes.js';
-import { authorPast } from './authorPast.js';
+import { authorPast, recordedPages } from './authorPast.js';
 import { HistorySource } from './historySource.js';
 import { respectIgnoreRules } from './ignoreFiles.js';
 import { obstaclesToSync } from './obstacles.js';
@@ -66,7 +66,12 @@ export class Reverter {
 
   /** Needs no history. */
   async revertToBackup(past: Past): Promise<void> {
-    await this.apply({ ...this.request, past, present: await this.history.list(undefined) });
+    const scope = { ...this.request, present: await this.history.list(undefined) };
+    const later = isFiltering(scope) ? past.backup?.later : undefined;
+    if (later === undefined) return this.apply({ ...scope, past });
+    const [pages, at] = [recordedPages(past, later, scope.present), later.revision];
+    const authored = await authorPast(pages, scope, { to: at, from: at }, this.report.listener);
+    await this.apply({ ...scope, past: { ...past, ...authored } });
   }
 
   /** Reverts a name to the moment before its deletion. */
@@ -142,11 +147,9 @@ export class Reverter {
     const compare = async (start: Moment, to?: number): Promise<Comparison> => {
       const from = await (request.isDryRun ? history.revisionOf(start) : history.hold(start));
       const scope = { ...request, present: await this.listPresent() };
-      const warn = (text: string): void => this.report.listener.warning(text);
-      return {
-        ...scope,
-        past: history.pastOf(await authorPast(store, scope, { to: to ?? from, from }, warn)),
-      };
+      const pages = history.changes(from, scope.present.revision);
+      const past = await authorPast(pages, scope, { to: to ?? from, from }, this.report.listener);
+      return { ...scope, past: history.pastOf(past) };
     };
     return compare(moment).catch((error: unknown) => {
       if (store.kindOf(error) !== 'compacted') throw error;

@@ -1,6 +1,6 @@
 // What a revert needs of its surroundings. This folder also runs in the dashboard, so it uses no API of Node.js.
 import type { HistoryStatus, Moment } from '../protocol/history.js';
-import type { Listing, RecordReader } from '../protocol/pagedReads.js';
+import type { Listing, RecordReader, Version } from '../protocol/pagedReads.js';
 import type {
   FileRecord,
   NamedRecord,
@@ -65,7 +65,18 @@ export interface Past extends Listing {
     incomplete(files: readonly FileRecord[]): Promise<string[]>;
     /** Stores the blocks of these steps that the cluster lacks, and returns the epoch of garbage collection. */
     upload(steps: readonly Step[]): Promise<number | undefined>;
+    readonly later?: LaterChanges;
   };
+}
+
+/** What a continuous backup has recorded after the target. */
+export interface LaterChanges {
+  /** The revision of the target. */
+  readonly revision: number;
+  /** The changes of the scope, oldest first. They can be read only once. */
+  pages(): Iterable<readonly Version[]>;
+  /** After those were read: the versions of an attributes entry, newest first, down to the version at the target. */
+  versionsOfEntry(name: string): Version[];
 }
 
 /** The content of one of sync's own files. @throws RevertError if the file is larger than `bytesMax` */

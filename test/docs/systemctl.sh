@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Stands in for systemctl where the manual is tested. It runs the commands of packaging/surfstore@.service, with the
+# Stands in for systemctl where the manual is tested. It runs the commands of the units in packaging, with the
 # paths of the machine moved below $MACHINE, and keeps each server's pid and log in $MACHINE/run.
 set -eu
-unit=$(dirname -- "$(readlink -f -- "$0")")/../../packaging/surfstore@.service
+packaging=$(dirname -- "$(readlink -f -- "$0")")/../../packaging
 mkdir -p "$MACHINE/run"
 
 # setting NAME ID: its value in the unit, on one line, without the minus sign that makes it optional.
@@ -42,7 +42,8 @@ restart() {
 verb=${1/enable/start}
 jobs=()
 for word in "${@:2}"; do
-  [[ $word == surfstore@* ]] || continue
+  [[ $word == surfstore[@-]* ]] || continue
+  unit=$packaging/${word/@*/@}.service
   "$verb" "${word#surfstore@}" &
   jobs+=($!)
 done

@@ -42,6 +42,7 @@ describe('the package', function () {
       'docs/openapi.yaml',
       'docs/reference/key-value.md',
       'packaging/alerts.yml',
+      'packaging/surfstore-backup.service',
       'packaging/surfstore@.service',
       'dist/src/cli/main.js',
       'dist/chaos/main.js',

@@ -42,13 +42,14 @@ describe('under systemd and in a container', function () {
     expect(readFileSync(join(machine, 'run/0.log'), 'utf8')).to.contain("unknown option '--mistyped'");
   });
 
-  it('has a unit that systemd-analyze rates as safe', function () {
-    const args = ['security', '--offline=true', '--threshold=15', packaged('surfstore@.service')];
-    const { status, stdout, stderr, error } = spawnSync('systemd-analyze', args, { encoding: 'utf8' });
-    if (error !== undefined || stderr.includes('unrecognized option')) this.skip();
-    expect(status, stdout + stderr).to.equal(0);
-    expect(readFileSync(packaged('surfstore@.service'), 'utf8')).to.match(/^UMask=0077$/m);
-  });
+  for (const unit of ['surfstore@.service', 'surfstore-backup.service'])
+    it(`has a unit that systemd-analyze rates as safe: ${unit}`, function () {
+      const args = ['security', '--offline=true', '--threshold=15', packaged(unit)];
+      const { status, stdout, stderr, error } = spawnSync('systemd-analyze', args, { encoding: 'utf8' });
+      if (error !== undefined || stderr.includes('unrecognized option')) this.skip();
+      expect(status, stdout + stderr).to.equal(0);
+      expect(readFileSync(packaged(unit), 'utf8')).to.match(/^UMask=0077$/m);
+    });
 
   /** Starts a server for which JOURNAL_STREAM names this file descriptor. */
   function withJournalAt(descriptor: number, ...flags: readonly string[]): Program {

@@ -1,7 +1,7 @@
+import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { backupFileAt } from '../../backup/backupDirectory.js';
-import { type Backup, readBackup } from '../../backup/backupFile.js';
+import { hasRecordedChanges } from '../../backup/backupAt.js';
 import { BackupSource } from '../../backup/backupSource.js';
 import { type BackupSummary, readFiles, summarizeBackup } from '../../backup/backupSummary.js';
 import { BackupError } from '../../protocol/backupFormat.js';
@@ -15,6 +15,7 @@ import { blockLocationOf } from '../../config/bucketLocation.js';
 import { type ClusterConfig, serverOf } from '../../config/clusterFile.js';
 import { shellWord } from '../../config/ownCommand.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
+import type { Moment } from '../../protocol/history.js';
 import { BlockStoreFullError } from '../../server/blocks/blockStore.js';
 import { BlocksUnavailableError } from '../../server/blocks/clusterBlocks.js';
 import { S3BlockStore } from '../../server/blocks/s3BlockStore.js';
@@ -25,11 +26,18 @@ import { counted } from '../../util/format.js';
 import { parseAge } from '../shared/age.js';
 import { CLUSTER_HELP, findMembers, readCluster } from '../shared/clusterArgument.js';
 import { CommandError, EXIT, parseDuration, print, warn } from '../shared/command.js';
+import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { withProgress } from '../shared/progress.js';
+import { checkDirectory, followCluster, foundText, readMoment } from './followCommand.js';
 
 interface SaveFlags {
   readonly timeout: number;
   readonly allowMissingBlocks?: boolean;
+}
+
+interface CheckFlags {
+  readonly maxAge?: number;
+  readonly quick?: boolean;
 }
 
 interface PruneFlags {
@@ -40,6 +48,7 @@ interface PruneFlags {
 
 interface RestoreFlags {
   readonly dataDir: string;
+  readonly at?: Moment;
   readonly blocks?: string;
   readonly reusePrefix?: boolean;
   readonly firstRevision?: number;
@@ -57,7 +66,7 @@ export function backupCommand(program: Command): void {
   const backup = program
     .command('backup')
     .description(
-      'save a running cluster with its blocks, check or prune backups, extract files, or make a new cluster from one',
+      'save or follow a running cluster with its blocks, check or prune backups, extract files, or make a new cluster from one',
     );
   backup
     .command('save')
@@ -74,10 +83,26 @@ export function backupCommand(program: Command): void {
       explained(`cannot save to ${folder}`, () => save(config, folder, flags)),
     );
   backup
+    .command('follow')
+    .description('record every change in a directory until stopped, so that any moment can be restored')
+    .argument('<config>', CLUSTER_HELP)
+    .argument('<folder>', 'directory of the backups')
+    .addOption(
+      new Option('--base-every <age>', 'save a new base at least this often')
+        .argParser(parseAge)
+        .default(86_400_000, '1d'),
+    )
+    .option('--allow-missing-blocks', 'leave out blocks that only a server which is down may have')
+    .action((config: string, folder: string, flags: { baseEvery: number; allowMissingBlocks?: boolean }) =>
+      explained(`cannot record in ${folder}`, () => followCluster(config, folder, flags)),
+    );
+  backup
     .command('check')
     .description('read a backup and all its blocks; exit code 1 when anything is missing or corrupt')
-    .argument('<backup>', 'its .jsonl file')
-    .action((file: string) => explained(`cannot check ${file}`, () => check(file)));
+    .argument('<backup>', 'its .jsonl file, or the directory of backup follow')
+    .option('--max-age <duration>', 'also fail if the last moment is older, such as 5m', parseDuration)
+    .option('--quick', 'only list the periods of backup follow, without reading bases and blocks')
+    .action((path: string, flags: CheckFlags) => explained(`cannot check ${path}`, () => check(path, flags)));
   backup
     .command('extract')
     .description('write the files of a backup into a directory; exit code 1 when any cannot be written')
@@ -87,15 +112,16 @@ export function backupCommand(program: Command): void {
       '--to <dir>',
       'the directory; it is created if necessary, and nothing in it is overwritten',
     )
-    .action((file: string, prefix: string, { to }: { readonly to: string }) =>
-      explained(`cannot extract to ${to}`, () => extract(file, prefix, to)),
+    .addOption(momentOption())
+    .action((file: string, prefix: string, { to, at }: { readonly to: string; readonly at?: Moment }) =>
+      explained(`cannot extract to ${to}`, () => extract(file, prefix, to, at)),
     );
   backup
     .command('prune')
     .description('delete old backups, and the blocks that no other backup needs; the latest is always kept')
     .argument('<folder>', 'directory of the backups')
     .option('--keep-last <count>', 'keep this many of the latest backups', parseCount)
-    .option('--keep-within <duration>', 'keep all backups up to this age, such as 30d', parseAge)
+    .option('--keep-within <duration>', 'keep every backup and moment up to this age, such as 30d', parseAge)
     .option('--dry-run', 'only print what would be deleted')
     .action((folder: string, flags: PruneFlags) =>
       explained(`cannot prune ${folder}`, () => prune(folder, flags)),
@@ -103,7 +129,7 @@ export function backupCommand(program: Command): void {
   backup
     .command('restore')
     .description('make the data directories of a new cluster, of any number of servers, from a backup')
-    .argument('<backup>', 'its .jsonl file')
+    .argument('<backup>', 'its .jsonl file, or the directory of backup follow')
     .argument('<config>', 'cluster file of the new cluster')
     .argument('<id>', 'number of the one server to restore, or "all"')
     .requiredOption(
@@ -114,9 +140,14 @@ export function backupCommand(program: Command): void {
     .option('--reuse-prefix', 'with --blocks: it may hold blocks, and no other cluster will use it again')
     .option('--allow-missing-blocks', 'restore even if blocks of the backup are missing or damaged')
     .addOption(firstRevisionOption())
+    .addOption(momentOption())
     .action((file: string, config: string, id: string, flags: RestoreFlags) =>
       explained(`cannot restore to ${flags.dataDir}`, () => restore(file, config, id, flags)),
     );
+}
+
+function momentOption(): Option {
+  return new Option('--at <when>', `instead of the latest moment: ${MOMENT_HELP}`).argParser(parseMoment);
 }
 
 export function firstRevisionOption(): Option {
@@ -142,10 +173,6 @@ async function save(config: string, folder: string, flags: SaveFlags): Promise<v
   }
 }
 
-function read(file: string): Promise<Backup> {
-  return withProgress('reading the backup', '', () => readBackup(file));
-}
-
 /** Runs an action on the blocks of a backup, with a progress bar. */
 function withBlocks<Result>(
   file: string,
@@ -156,7 +183,10 @@ function withBlocks<Result>(
   return withProgress(label, unit, async (progress) => action(await SavedBlocks.beside(file, progress)));
 }
 
-async function check(file: string): Promise<void> {
+async function check(file: string, flags: CheckFlags): Promise<void> {
+  if (hasRecordedChanges(file)) return checkDirectory(file, flags.maxAge, flags.quick);
+  if (flags.maxAge !== undefined || flags.quick === true)
+    throw new CommandError(`${file} has no recorded changes; start backup follow, and name its directory`);
   const backup = await withProgress('reading the backup', '', () => summarizeBackup(file));
   const { folder } = await SavedBlocks.beside(file);
   const { blocks, bytes, lost } = await withBlocks(file, 'checking', 'blocks', (saved) =>
@@ -171,12 +201,12 @@ async function check(file: string): Promise<void> {
   print(`${file} is whole: ${contentText(backup, blocks)} (${counted(bytes, 'byte')})`);
 }
 
-async function extract(path: string, prefix: string, to: string): Promise<void> {
+async function extract(path: string, prefix: string, to: string, at: Moment | undefined): Promise<void> {
   if (to === '') throw new CommandError('--to needs a directory', EXIT.usage);
-  const file = await backupFileAt(path);
-  if (file !== path) warn(`using the newest backup, ${file}`);
-  const backup = await read(file);
-  const { written, unchanged, skipped } = await withBlocks(file, 'extracting', 'files', (saved) =>
+  const backup = await readMoment(path, at, '--at', true);
+  if ('period' in backup || at !== undefined) warn(foundText(backup));
+  else if (backup.file !== path) warn(`using the newest backup, ${backup.file}`);
+  const { written, unchanged, skipped } = await withBlocks(backup.file, 'extracting', 'files', (saved) =>
     extractBackup(backup, saved, prefix, to),
   );
   for (const { name, reason } of skipped) warn(`skipped ${JSON.stringify(name)}: ${reason}`);
@@ -189,9 +219,10 @@ async function extract(path: string, prefix: string, to: string): Promise<void> 
 async function prune(folder: string, flags: PruneFlags): Promise<void> {
   if (flags.keepLast === undefined && flags.keepWithin === undefined)
     throw new CommandError('say which backups to keep: give --keep-last, --keep-within or both', EXIT.usage);
-  const { files, blocks, bytes, kept, unreadable } = await pruneBackups(folder, flags);
+  const { files, changes, blocks, bytes, kept, unreadable } = await pruneBackups(folder, flags);
   const deleted = flags.dryRun === true ? 'would delete' : 'deleted';
   for (const file of files) print(`${deleted} ${file}`);
+  if (changes > 0) print(`${deleted} ${counted(changes, 'file')} of changes`);
   print(
     `${deleted} ${counted(files.length, 'backup')} and ${counted(blocks, 'block')} (${counted(bytes, 'byte')}); ` +
       `${counted(kept, 'backup')} kept`,
@@ -217,11 +248,15 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
   const directories = directoriesOf(cluster, id, flags.dataDir);
   const bucket = blocks === undefined ? undefined : new S3BlockStore(blockLocationOf(blocks, process.env));
   try {
-    const backup = await read(file);
+    const isChosen = flags.at !== undefined || hasRecordedChanges(file);
+    if (!isChosen && statSync(file, { throwIfNoEntry: false })?.isDirectory() === true)
+      throw new CommandError(`${file} is a directory; name one of the .jsonl files in it`, EXIT.usage);
+    const backup = await readMoment(file, flags.at, '--at', allowMissingBlocks !== true);
+    if (isChosen) warn(foundText(backup));
     // With "all", this directory is only the parent of the data directories, and would otherwise get the default mode.
     await makeDirectory(resolve(flags.dataDir));
     const target = { cluster, directories, bucket, reusePrefix, allowMissingBlocks, firstRevision };
-    const result = await withBlocks(file, 'restoring', 'blocks', (saved) =>
+    const result = await withBlocks(backup.file, 'restoring', 'blocks', (saved) =>
       restoreBackup(backup, saved, target),
     );
     const { files, keys } = backup.state;

@@ -1,14 +1,13 @@
 // The output of `log --prefix` and `kv log --prefix`.
-import { kindOf } from '../../client/cluster/errors.js';
-import type { Burst, MetadataClient, Moment, NameSpace } from '../../client/index.js';
+import type { Burst, Moment, NameSpace } from '../../client/index.js';
 import { shellWord } from '../../config/ownCommand.js';
 import { BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
 import { type AuthorFilter, filterText, isAttributed, isFiltering } from '../../protocol/authors.js';
-import { print, printJsonLines, terminalText, warn, CommandError } from '../shared/command.js';
-import { otherSpaceHint } from '../shared/hints.js';
+import { print, printJsonLines, terminalText, warn } from '../shared/command.js';
 import { localTime } from '../shared/moment.js';
 import { authorFlagsText, tableWithAuthors } from './authorFlags.js';
+import type { LogSource } from './logSources.js';
 
 export interface LogFlags extends AuthorFilter {
   readonly timeout: number;
@@ -16,34 +15,38 @@ export interface LogFlags extends AuthorFilter {
   readonly limit?: number;
   readonly prefix?: true;
   readonly since?: Moment;
+  readonly fromBackup?: string;
 }
 
 export async function printActivity(
-  client: MetadataClient,
+  source: LogSource,
   config: string,
   of: NameSpace,
   prefix: string,
   flags: LogFlags,
 ): Promise<void> {
-  const { output, since, by, byKind, byNote } = flags;
+  const { output, since, by, byKind, byNote, fromBackup } = flags;
   const limit = Math.min(BURSTS_MAX, flags.limit ?? (since === undefined ? BURSTS : BURSTS_MAX));
   // A line of the table may join several bursts, and must not lack the first of them.
   const asked = output === 'json' ? limit : BURSTS_MAX;
-  const query = { of, prefix, since, by, by_kind: byKind, by_note: byNote, limit: asked };
-  const { bursts, more, oldest, truncated } = await client.getActivity(query).catch((error: unknown) => {
-    if (kindOf(error) !== 'lacksAuthors') throw error;
-    throw new CommandError('a server runs an older version, which knows no authors; upgrade all servers');
+  const { bursts, more, oldest, truncated } = await source.activity({
+    of,
+    prefix,
+    since,
+    by,
+    byKind,
+    byNote,
+    limit: asked,
   });
   const all = output === 'json' ? [] : linesOf(bursts);
   const lines = newestLines(all, limit);
   if (bursts.length === 0) {
-    const hint = await otherSpaceHint(
-      client,
+    const hint = await source.hint(
       { of, name: prefix, isPrefix: true },
       of === 'keys' ? 'use log' : 'use kv log',
     );
     warn(
-      `the history has no changes of ${of} under ${JSON.stringify(prefix)}${isFiltering(flags) ? ` by ${filterText(flags)}` : ''}${since === undefined ? '' : ' since then'}${hint}`,
+      `${source.title} has no changes of ${of} under ${JSON.stringify(prefix)}${isFiltering(flags) ? ` by ${filterText(flags)}` : ''}${since === undefined ? '' : ' since then'}${hint}`,
     );
   } else if (output === 'json') await printJsonLines(bursts);
   else {
@@ -51,7 +54,7 @@ export async function printActivity(
       (line) => [line, String(line.before), periodOf(line), terminalText(lineText(of, line), true)] as const,
     );
     print(tableWithAuthors(['BEFORE', 'LOCAL TIME', 'CHANGE'], rows));
-    const command = `surfstore revert ${shellWord(config)} ${shellWord(prefix)} --prefix${of === 'keys' ? ' --keys' : ''}`;
+    const command = `surfstore revert ${shellWord(config)} ${shellWord(prefix)} --prefix${of === 'keys' ? ' --keys' : ''}${fromBackup === undefined ? '' : ` --from-backup ${shellWord(fromBackup)}`}`;
     const whose = isFiltering(flags) ? "this author's" : 'all';
     if (!isFiltering(flags) && lines.some(isAttributed))
       print('to undo only the changes of one author, add --by NAME or --by-note NOTE to the next command');

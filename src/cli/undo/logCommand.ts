@@ -1,12 +1,13 @@
 import type { Command } from 'commander';
-import type { NameSpace, MetadataClient } from '../../client/index.js';
+import type { NameSpace } from '../../client/index.js';
 import { BURSTS } from '../../protocol/activity.js';
 import { type Attribution, attributionOf, matcherOf } from '../../protocol/authors.js';
 import { itemsOf } from '../../protocol/hashLists.js';
-import { type Version, versionsOf } from '../../protocol/pagedReads.js';
+import type { Version } from '../../protocol/pagedReads.js';
 import { liveRecord, NOUNS } from '../../protocol/records.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import { counted } from '../../util/format.js';
+import { explained } from '../operate/backupCommand.js';
 import { type LogFlags, printActivity } from './activityLog.js';
 import {
   addOutputFlags,
@@ -17,10 +18,10 @@ import {
   printJsonLines,
   terminalText,
 } from '../shared/command.js';
-import { otherSpaceHint } from '../shared/hints.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { withMetadataClient } from '../data/revisionCommands.js';
 import { addAuthorFlags, tableWithAuthors } from './authorFlags.js';
+import { backupSource, historySource, type LogSource } from './logSources.js';
 
 const VALUE_CHARS_MAX = 40;
 const HASH_CHARS = 8;
@@ -41,18 +42,26 @@ export function logCommand(parent: Command, of: NameSpace): void {
       `at most this many lines (default: all versions, or ${BURSTS} lines for a prefix)`,
       parseCount,
     )
-    .action((config: string, name: string, flags: LogFlags) =>
-      withMetadataClient(config, flags, (client) => {
+    .option(
+      '--from-backup <dir>',
+      'read the directory of backup follow instead of the history; needs no running cluster',
+    )
+    .action((config: string, name: string, flags: LogFlags) => {
+      const { fromBackup } = flags;
+      const printFrom = (source: LogSource): Promise<void> => {
         treatOutputAs('stream');
         return flags.prefix === true
-          ? printActivity(client, config, of, name, flags)
-          : printVersions(client, of, name, flags);
-      }),
-    );
+          ? printActivity(source, config, of, name, flags)
+          : printVersions(source, of, name, flags);
+      };
+      return fromBackup === undefined
+        ? withMetadataClient(config, flags, (client) => printFrom(historySource(client)))
+        : explained(`cannot read ${fromBackup}`, () => printFrom(backupSource(fromBackup)));
+    });
 }
 
 async function printVersions(
-  client: MetadataClient,
+  source: LogSource,
   of: NameSpace,
   name: string,
   { output, limit, since = 0, ...filter }: LogFlags,
@@ -60,9 +69,9 @@ async function printVersions(
   const rows: [Attribution, ...string[]][] = [];
   const matches = matcherOf(filter);
   // A version has no time if it is very new, or older than the history.
-  const oldest = typeof since === 'number' ? since + 1 : (await client.getHistory())[of].oldest;
+  const oldest = typeof since === 'number' ? since + 1 : await source.oldest(of);
   let isFound = false;
-  for await (const version of versionsOf(client, of, name)) {
+  for await (const version of source.versions(of, name, since)) {
     const { revision, time } = version;
     isFound = true;
     if (revision < oldest) break;
@@ -73,13 +82,9 @@ async function printVersions(
     if (rows.length === limit) break;
   }
   if (!isFound) {
-    const hint = await otherSpaceHint(
-      client,
-      { of, name, isPrefix: false },
-      of === 'files' ? 'use kv log' : 'use log',
-    );
+    const hint = await source.hint({ of, name, isPrefix: false }, of === 'files' ? 'use kv log' : 'use log');
     throw new CommandError(
-      `the history has no ${NOUNS[of]} ${JSON.stringify(name)}; for a folder or prefix, add --prefix${hint}`,
+      `${source.title} has no ${NOUNS[of]} ${JSON.stringify(name)}; for a folder or prefix, add --prefix${hint}`,
     );
   }
   if (output === 'table') print(tableWithAuthors(['REVISION', 'TIME', 'CHANGE'], rows));
@@ -100,7 +105,7 @@ function changeOf(version: Version): string {
     encoding === undefined
       ? shortened(JSON.stringify(value))
       : counted(Buffer.byteLength(value as string, encoding), 'byte');
-  return `version ${record.version ?? 1}: ${text}${lease === undefined ? '' : `, lease ${lease}`}${ttlMs === undefined ? '' : `, TTL ${ttlMs / 1_000}s`}`;
+  return `version ${record.version ?? 1}: ${'appended' in record ? 'appended ' : ''}${text}${lease === undefined ? '' : `, lease ${lease}`}${ttlMs === undefined ? '' : `, TTL ${ttlMs / 1_000}s`}`;
 }
 
 /** Keeps both ends, because an append changes the end of a list. */

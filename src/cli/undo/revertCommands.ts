@@ -1,7 +1,5 @@
 import { basename } from 'node:path';
 import { type Command, Option } from 'commander';
-import { backupFileAt } from '../../backup/backupDirectory.js';
-import { readBackup } from '../../backup/backupFile.js';
 import { backupPast } from '../../backup/backupPast.js';
 import { SavedBlocks } from '../../backup/savedBlocks.js';
 import { withLimits } from '../../client/api/collection.js';
@@ -14,6 +12,7 @@ import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../../revert/reque
 import { NothingFoundError, Reverter, type RevertRequest } from '../../revert/reverter.js';
 import { RevertError } from '../../revert/store.js';
 import { explained } from '../operate/backupCommand.js';
+import { foundText, readMoment } from '../operate/followCommand.js';
 import { CommandError, EXIT, warn, writeCommand, type ClientFlags } from '../shared/command.js';
 import { withContents, fileName } from '../data/contentCommands.js';
 import type { FileContents } from '../shared/fileContents.js';
@@ -24,7 +23,7 @@ import { RevertOutput } from './revertOutput.js';
 
 interface Flags extends RevertFlags, AuthorFilter, ClientFlags {
   /** Required by `revert`, except with a backup. */
-  readonly to?: Moment;
+  readonly to?: Moment | undefined;
   readonly fromBackup?: string;
   readonly prefix?: boolean;
   readonly keys?: boolean;
@@ -55,7 +54,7 @@ export function revertCommands(program: Command): void {
     )
     .option(
       '--from-backup <path>',
-      'restore from a backup file, or from the newest backup in a directory that is not after --to',
+      'restore from a backup file, or from the moment --to in a directory of backups',
     )
     .addOption(
       new Option(
@@ -70,8 +69,8 @@ export function revertCommands(program: Command): void {
 async function revert(config: string, name: string, flags: Flags): Promise<void> {
   const { to, fromBackup } = flags;
   const request = requestOf(name, flags);
-  if (fromBackup !== undefined && isFiltering(flags))
-    throw new CommandError('a backup has no authors: omit --by and --by-note, or --from-backup', EXIT.usage);
+  if (fromBackup !== undefined && isFiltering(flags) && to === undefined)
+    throw new CommandError('--by and --by-note need --to, the moment before the changes', EXIT.usage);
   if (typeof to === 'string') warn(`--to means ${timeText(to)}`);
   if (fromBackup !== undefined) await revertToBackup(config, request, flags, fromBackup);
   else if (to !== undefined) await withReverter(config, request, flags, (reverter) => reverter.revert(to));
@@ -84,23 +83,18 @@ async function revertToBackup(
   fromBackup: string,
 ): Promise<void> {
   const { to } = flags;
-  if (typeof to === 'number')
-    throw new CommandError(
-      'with --from-backup, --to selects a backup by its time, and cannot be a revision',
-      EXIT.usage,
-    );
   await explained(`cannot restore from ${fromBackup}`, async () => {
-    const file = await backupFileAt(fromBackup, to);
-    const [backup, saved] = [await readBackup(file), await SavedBlocks.beside(file)];
-    const savedAt = `${file} was saved at ${timeText(backup.header.time)}`;
-    if (to !== undefined && backup.header.time > to)
+    const backup = await readMoment(fromBackup, to, '--to', to === undefined && request.of === 'files');
+    const [{ file }, saved] = [backup, await SavedBlocks.beside(backup.file)];
+    if (!('period' in backup) && isFiltering(flags))
       throw new CommandError(
-        `${savedAt}, which is after --to; name the directory of the backups, or an earlier file`,
+        `${file} has no authors, which only backup follow records: omit --by and --by-note`,
         EXIT.usage,
       );
-    const isNewest = to === undefined && file !== fromBackup;
-    warn(isNewest ? `${savedAt}; if that is after the damage, select an earlier backup with --to` : savedAt);
-    await withReverter(config, request, { ...flags, fromBackup: file }, (reverter, { blocks }) =>
+    const advice = '; if that is after the damage, select an earlier backup with --to';
+    warn(foundText(backup) + (to === undefined && file !== fromBackup ? advice : ''));
+    const source = 'period' in backup ? { to: backup.revision } : { fromBackup: file, to: undefined };
+    await withReverter(config, request, { ...flags, ...source }, (reverter, { blocks }) =>
       reverter.revertToBackup(backupPast(backup, saved, blocks, request)),
     );
   });
@@ -125,14 +119,14 @@ function withReverter(
   action: (reverter: Reverter, contents: FileContents) => Promise<void>,
 ): Promise<void> {
   const { of, name } = request;
-  const target = fromBackup === undefined ? to : basename(fromBackup);
+  const target = to ?? (fromBackup && basename(fromBackup));
   const note = given ?? (target === undefined ? 'undelete' : revertNote(target, request));
   const output = new RevertOutput(request, given === undefined ? note : undefined);
   // An age, or the newest backup, would mean a later moment in a second run.
   const source = (): string =>
     fromBackup === undefined
       ? `--to ${output.plan?.to ?? 0}${partial === true ? ' --partial' : ''}${authorFlagsText(request)}`
-      : `--from-backup ${shellWord(fromBackup)}`;
+      : `--from-backup ${shellWord(fromBackup)}${to === undefined ? '' : ` --to ${to}${authorFlagsText(request)}`}`;
   return withContents(config, { timeout, note }, async (contents) => {
     const client = new MetadataClient(contents.session.connection);
     const reverter = new Reverter(revertStore(withLimits(client, {}), contents.blocks), request, output);

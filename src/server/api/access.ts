@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
 import { isAtLeast, type AccessLevel, type Principal, type Tokens } from '../../config/tokensFile.js';
+import { ALL_CHANGES } from '../../protocol/allChanges.js';
 import { ANONYMOUS } from '../../protocol/authors.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { type Right, isGrantedAnywhere } from '../../util/grants.js';
@@ -31,6 +32,8 @@ export function levelOf(needs: Needs): AccessLevel {
  * server without `--tokens` has no `Access` object, so its calls pay no overhead.
  */
 export class Access {
+  private polls = { hour: 0, callers: new Set<string>() };
+
   /** In-flight calls, each with its principal and the highest level that it has required. */
   private readonly inFlight = new Map<HttpCall, { principal: Principal; level: AccessLevel }>();
   private readonly followers: (() => void)[] = [];
@@ -67,7 +70,7 @@ export class Access {
     return principal;
   }
 
-  /** Logs a call of an operator that has been authorized, before it runs. */
+  /** Logs a call of an operator that has been authorized, before it runs. The polls of a follower are logged once an hour. */
   audit(
     { author }: Principal,
     call: string,
@@ -75,6 +78,12 @@ export class Access {
     { remoteAddress: from }: Connection,
   ): void {
     const fields = { author: author ?? ANONYMOUS, note, from, call: call.slice(0, AUDITED_CHARS_MAX) };
+    if (call.endsWith(ALL_CHANGES.path)) {
+      const [caller, hour] = [JSON.stringify([author, from]), Math.floor(Date.now() / 3_600_000)];
+      if (this.polls.hour !== hour) this.polls = { hour, callers: new Set() };
+      if (this.polls.callers.has(caller)) return;
+      this.polls.callers.add(caller);
+    }
     this.log?.info(fields, 'operator call');
   }
 

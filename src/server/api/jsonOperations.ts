@@ -3,6 +3,7 @@ import type { ServerOptions } from '../../config/options.js';
 import type { Principal } from '../../config/tokensFile.js';
 import { Deadline } from '../../node/deadline.js';
 import type { Caller } from '../../node/pendingRequests.js';
+import { ALL_CHANGES } from '../../protocol/allChanges.js';
 import { type RequestId, TIMEOUT_MS, TIMEOUT_MS_MAX } from '../../protocol/command.js';
 import { HISTORY_BYTES_MAX, RENEWED_LEASES_MAX } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
@@ -30,6 +31,7 @@ import {
   checkSpace,
   checkLeaseId,
   checkActivityQuery,
+  checkChangesPosition,
 } from '../service/revisionInput.js';
 import type { RecordService } from '../service/recordService.js';
 import type { Services } from '../service/services.js';
@@ -193,6 +195,15 @@ function historyOperations(service: HistoryService): JsonOperation[] {
       example: '{"of": "files", "prefix": "photos/"}',
       help: 'Takes {of, prefix, since, limit, by, by_kind, by_note}, and gives {bursts, more, oldest, truncated}: a summary of the recent changes, newest first.',
       run: (given, context) => service.activity(checkActivityQuery(given), context),
+    },
+    {
+      ...ALL_CHANGES,
+      parameter: 'query',
+      needs: 'operate',
+      members: ['after', 'timeline'],
+      example: '{}',
+      help: 'Takes {after, timeline} of the previous page, or {} to begin now, and gives {records, timestamps, revision, timeline, more}: every change of files and keys, in order.',
+      run: (given, context) => service.allChanges(checkChangesPosition(given), context),
     },
     {
       name: 'previewforget',

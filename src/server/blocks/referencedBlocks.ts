@@ -29,6 +29,11 @@ export async function referencedBlocks(files: FileView): Promise<ReadonlySet<str
   return keys;
 }
 
+/** The same for one file, without yielding. */
+export function blocksOf(hashList: HashList): string[] {
+  return [...keysOf(hashList)].filter((key) => key !== undefined);
+}
+
 const KEYS_PER_LOOK = 64;
 
 /** Undefined marks a part that had no key but still took time. */

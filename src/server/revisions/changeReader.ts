@@ -151,7 +151,8 @@ export class ChangeReader {
     return page;
   }
 
-  private beginTimeline(limits: ReadLimits): Promise<void> {
+  /** Opens a timeline, unless one is open. @throws ServiceError, always with the outcome `notDone` */
+  beginTimeline(limits: ReadLimits): Promise<void> {
     return this.proposeAtLevel(
       { type: 'beginTimeline', id: this.parts.generateId() },
       LEVEL_OF.revisions,

@@ -1,4 +1,5 @@
 import type { Activity } from '../../protocol/activity.js';
+import type { AllChangesPage } from '../../protocol/allChanges.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type {
   VersionsAndRenames,
@@ -13,7 +14,9 @@ import { messageOf } from '../../util/errors.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
-import { type ActivityQuery, activityOf } from '../revisions/activity.js';
+import { activityOf } from '../revisions/activity.js';
+import { allChangesPage, type ChangesPosition } from '../revisions/allChanges.js';
+import type { ActivityQuery } from '../revisions/bursts.js';
 import { type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
 import {
@@ -42,7 +45,10 @@ const HOLD_MS = 5 * 60 * 1000;
 export class HistoryService {
   constructor(
     private readonly replica: Pick<Replica, 'state' | 'wallClock'>,
-    private readonly records: Pick<RecordService, 'requireHistoryLevel' | 'requireRetentionLevel'>,
+    private readonly records: Pick<
+      RecordService,
+      'requireHistoryLevel' | 'requireRetentionLevel' | 'beginTimeline'
+    >,
     private readonly log: ReplicatedLog,
   ) {}
 
@@ -78,6 +84,20 @@ export class HistoryService {
     return buildAnswer(context.caller, (reserve) =>
       state.reading(activityOf(state, query, prefixes, reserve, context)),
     );
+  }
+
+  /** The next page for a continuous backup. */
+  async allChanges(position: ChangesPosition | undefined, context: RequestContext): Promise<AllChangesPage> {
+    requireLevel(context, 'operate');
+    const { state } = this.replica;
+    for (;;) {
+      await this.log.linearizableRead(context);
+      const page = await buildAnswer(context.caller, (reserve) =>
+        state.reading(allChangesPage(state, position, reserve)),
+      );
+      if (page !== undefined) return page;
+      await this.records.beginTimeline(context);
+    }
   }
 
   /** What the history would lose if the tombstones of at least this age were purged now. */

@@ -121,6 +121,10 @@ export class RecordService {
     if (!this.state.level.has('history')) await this.reader.reachHistoryLevel(context);
   }
 
+  beginTimeline(context: RequestContext): Promise<void> {
+    return this.reader.beginTimeline(context);
+  }
+
   /** Must precede the command that sets a retention time for keys. */
   async requireRetentionLevel(context: RequestContext): Promise<void> {
     if (!this.state.level.has('retention')) await this.reader.reachRetentionLevel(context);

@@ -6,7 +6,8 @@ import { type Moment, isLeaseId } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { STEPS_MAX, TTL_MS_MAX, TTL_MS_MIN, type Step, type NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../util/slices/sliced.js';
-import type { ActivityQuery } from '../revisions/activity.js';
+import type { ChangesPosition } from '../revisions/allChanges.js';
+import type { ActivityQuery } from '../revisions/bursts.js';
 import type { ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { VersionQuery } from '../stateMachine/pastReads.js';
 import { isWholeNumber } from '../stateMachine/revisions.js';
@@ -98,6 +99,17 @@ export function checkActivityQuery(given: Members): ActivityQuery {
     byKind: optional(by_kind, checkAuthorKind),
     byNote: optional(by_note, (note) => checkBound('by_note', note)),
   };
+}
+
+/** The query of `getallchanges`; null counts as omitted. @throws InputError */
+export function checkChangesPosition({
+  after = null,
+  timeline = null,
+}: Members): ChangesPosition | undefined {
+  if (after === null && timeline === null) return undefined;
+  const advice = 'give the revision and the timeline of the previous page as after and timeline, or neither';
+  if (typeof timeline !== 'string') throw new InputError(advice);
+  return { after: revisionIn(after, advice), timeline };
 }
 
 function checkAuthorKind(given: unknown): Author['kind'] {

@@ -162,7 +162,11 @@ export class History<Stored extends Revised> {
 
   /** The dates from the compaction revision on, oldest first. */
   get dates(): readonly DateMark[] {
-    return this.marks.slice(this.firstMarkFrom(this.state.compactionRevision));
+    return this.datesFrom(this.state.compactionRevision);
+  }
+
+  datesFrom(revision: number): readonly DateMark[] {
+    return this.marks.slice(this.firstMarkFrom(revision));
   }
 
   /** Records a change. @param exists false for a removal */

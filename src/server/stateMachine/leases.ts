@@ -14,6 +14,9 @@ export interface LeaseRecord {
   readonly at: number;
 }
 
+/** The number of ended leases whose time to live a server remembers. */
+const ENDED_MAX = 4_096;
+
 export function bytesOfLease(id: string): number {
   return bytesOfRecord(id, 0);
 }
@@ -24,6 +27,8 @@ export class Leases implements StatePart<LeaseRecord> {
   onExpiryChanged: ((id?: string) => void) | undefined;
   private leases = new SizedMap<Expiry>(bytesOfLease);
   private ids = new SortedKeys();
+  /** For a continuous backup, which reads the keys of a short lease after its end. This is not replicated state. */
+  private ended = { older: new Map<string, number>(), newer: new Map<string, number>() };
 
   constructor(
     private readonly keys: KeyValue,
@@ -49,9 +54,19 @@ export class Leases implements StatePart<LeaseRecord> {
 
   grant(id: string, ttlMs: number): ChangeResult {
     if (this.has(id)) return 'refused';
-    this.ids.add(id);
-    this.start(id, ttlMs);
+    this.put(id, ttlMs);
     return 'applied';
+  }
+
+  /** Like {@link grant}, but replaces a lease with that id. */
+  put(id: string, ttlMs: number): void {
+    if (!this.has(id)) this.ids.add(id);
+    this.start(id, ttlMs);
+  }
+
+  /** The time to live of a lease that exists, or has recently ended. No command may use this. */
+  lastTtlOf(id: string): number | undefined {
+    return this.leases.get(id)?.ttlMs ?? this.ended.newer.get(id) ?? this.ended.older.get(id);
   }
 
   /** False if there is no such lease. */
@@ -64,6 +79,10 @@ export class Leases implements StatePart<LeaseRecord> {
   /** Removes a lease with all its keys, and returns their number. */
   revoke(id: string): number {
     const count = this.keys.deleteLeased(id);
+    const { newer } = this.ended;
+    const lease = this.leases.get(id);
+    if (lease !== undefined && newer.set(id, lease.ttlMs).size === ENDED_MAX)
+      this.ended = { older: newer, newer: new Map() };
     this.leases.delete(id);
     this.ids.delete(id);
     this.onExpiryChanged?.(id);

@@ -34,6 +34,7 @@ describe('api: introspection', () => {
       'surfstore.transact': [['struct', 'struct']],
       'surfstore.deleteprefix': [['struct', 'struct']],
       'surfstore.getactivity': [['struct', 'struct']],
+      'surfstore.getallchanges': [['struct', 'struct']],
       'surfstore.previewforget': [['struct', 'struct']],
       'surfstore.getversions': [['struct', 'struct']],
       'surfstore.gethistory': [['struct', 'struct']],

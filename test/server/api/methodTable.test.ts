@@ -19,6 +19,7 @@ describe('api: the method table', () => {
       'surfstore.deleteprefix',
       'surfstore.forgetDeleted',
       'surfstore.getactivity',
+      'surfstore.getallchanges',
       'surfstore.getblock',
       'surfstore.getchanges',
       'surfstore.getfileinfomap',

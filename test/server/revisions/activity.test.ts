@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { burstText } from '../../../src/protocol/activity.js';
-import { type ActivityQuery, activityOf } from '../../../src/server/revisions/activity.js';
+import { activityOf } from '../../../src/server/revisions/activity.js';
+import type { ActivityQuery } from '../../../src/server/revisions/bursts.js';
 import { buildAnswer } from '../../../src/server/service/answerMemory.js';
 import { NEVER_HANGS_UP } from '../../../src/server/service/context.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';

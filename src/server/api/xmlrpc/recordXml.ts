@@ -26,6 +26,7 @@ function recordToXml(record: NamedRecord & Attribution): XmlRpcValue {
   members['name'] = nameToXml(name);
   if (author) members['author'] = new Map(Object.entries({ ...author, name: nameToXml(author.name) }));
   if ('created' in record) members['created'] = String(record.created);
+  if ('replaced' in record) members['replaced'] = String(record.replaced);
   if ('hashlist' in record) members['hashlist'] = hashesToXml(record.hashlist);
   if ('value' in record) members['value'] = valueToXml(record.value);
   return new Map(Object.entries(members as Record<string, XmlRpcValue>));

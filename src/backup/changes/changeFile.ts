@@ -1,0 +1,146 @@
+// Finds, reads and verifies the files of changes.
+import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import type { ChangeRecord, Timestamp, ChangesHeader, Checkpoint } from '../../protocol/allChanges.js';
+import type { AbsentLine } from '../../protocol/backupFormat.js';
+import type { NameSpace } from '../../protocol/records.js';
+import { blocksOf } from '../../server/blocks/referencedBlocks.js';
+import { decodeText } from '../../util/decodeText.js';
+import { codeOf, messageOf } from '../../util/errors.js';
+import { ifMissing } from '../savedBlocks.js';
+
+/**
+ * Release 0.6 cannot tell which blocks these files need. Its prune deletes no block as long as they lie in a subfolder,
+ * begin with `{"format":`, and do not name the format of a backup.
+ */
+export const CHANGES_FOLDER = 'changes';
+export const CHANGES_FORMAT = { format: 'surfstore-changes', version: 1 } as const;
+
+const NAME = /^\d{10}\.jsonl$/;
+const CHECKPOINT = '{"through":';
+const CHECKSUM_CHARS = ',"crc":"00000000"}'.length;
+const HEADER_BYTES_MAX = 4_096;
+/** The longest text that Node.js can hold is a little longer. */
+const FILE_BYTES_MAX = 500 * 1024 * 1024;
+
+/** What a file holds up to its last intact checkpoint. */
+export class ChangeFile {
+  header: ChangesHeader | undefined;
+  /** Undefined only if the header is. */
+  checkpoint: Checkpoint | undefined;
+  checkpointLine = '';
+  /** Why the rest of the file cannot be read. Lines that merely lack their checkpoint are not damage. */
+  damage: string | undefined;
+  private readonly lines: string[];
+  private intact = 0;
+
+  /** @throws an error of the file system, unless the error concerns only this file */
+  constructor(
+    readonly path: string,
+    { isHeaderOnly = false } = {},
+  ) {
+    this.lines = this.read(isHeaderOnly);
+    this.damage ??= this.verify();
+  }
+
+  /** Parses only the selected lines. */
+  changes(of?: NameSpace, prefix = ''): Iterable<ChangeRecord> {
+    return this.parsed(of === undefined ? '{"of":' : JSON.stringify({ of, name: prefix }).slice(0, -2));
+  }
+
+  timestamps(): Timestamp[] {
+    return [...this.parsed<Timestamp>('{"revision":')];
+  }
+
+  /** The blocks that the cluster did not have. They may belong to the changes of an earlier file. */
+  absent(): string[] {
+    return [...this.parsed<AbsentLine>('{"absent":')].flatMap(({ absent }) => absent);
+  }
+
+  private *parsed<Line>(beginning: string): Generator<Line, void, undefined> {
+    for (let at = 0; at < this.intact; at += 1) {
+      const line = this.lines[at] ?? '';
+      if (line.startsWith(beginning)) yield JSON.parse(line) as Line;
+    }
+  }
+
+  /** As for a backup, another encoding, other line endings and blank lines are not corruption. */
+  private read(isHeaderOnly: boolean): string[] {
+    try {
+      if (statSync(this.path).size > FILE_BYTES_MAX) this.damage = `is larger than ${FILE_BYTES_MAX} bytes`;
+      else {
+        const text = decodeText(isHeaderOnly ? beginningOf(this.path) : readFileSync(this.path));
+        const lines = text.split(text.includes('\r') ? /[\r\n]/ : '\n').map((line) => line.trim());
+        return lines.filter((line) => line !== '').slice(0, isHeaderOnly ? 1 : undefined);
+      }
+    } catch (error) {
+      if (!['ENOENT', 'EISDIR', 'EIO'].includes(codeOf(error) ?? '')) throw error;
+      this.damage = codeOf(error) === 'ENOENT' ? 'is missing' : `cannot be read: ${messageOf(error)}`;
+    }
+    return [];
+  }
+
+  private verify(): string | undefined {
+    const { lines } = this;
+    const version = /^\{"format":"surfstore-changes","version":(\d+),/.exec(lines[0] ?? '')?.[1];
+    if (lines.length === 0) return 'is empty';
+    if (version === undefined) return 'is damaged at line 1, or is not a file of changes; is it compressed?';
+    if (Number(version) > CHANGES_FORMAT.version)
+      return `has format version ${version}, which only a newer version of SurfStore can read`;
+    for (const [at, line] of lines.entries()) {
+      if (at > 0 && !line.startsWith(CHECKPOINT)) continue;
+      const text = lines.slice(this.intact, at + 1).join('\n');
+      if (!line.endsWith(checksumOf(text.slice(0, -CHECKSUM_CHARS), this.checkpointLine))) {
+        const isTorn = at > 0 && at === lines.length - 1 && !/"crc":.*\}$/.test(line);
+        const where = at === this.intact ? `at line ${at + 1}` : `in lines ${this.intact + 1} to ${at + 1}`;
+        return isTorn ? undefined : `is damaged ${where}: the checksum is wrong`;
+      }
+      [this.intact, this.checkpointLine] = [at + 1, line];
+      this.checkpoint = JSON.parse(line) as Checkpoint;
+      this.header ??= this.checkpoint as ChangesHeader;
+    }
+    return undefined;
+  }
+}
+
+/**
+ * The checksum of a checkpoint continues that of the previous one. It covers the lines between them, and the checkpoint's
+ * own text up to its last member, `crc`. Returns that member, with the final brace.
+ */
+export function checksumOf(text: string, previousCheckpoint: string): string {
+  const crc = crc32(text, Number.parseInt(previousCheckpoint.slice(-10, -2) || '0', 16));
+  return `,"crc":"${crc.toString(16).padStart(8, '0')}"}`;
+}
+
+export function blocksOfChange(change: ChangeRecord): string[] {
+  return 'hashlist' in change ? blocksOf(change.hashlist) : [];
+}
+
+export function changePathIn(directory: string, number: number): string {
+  return join(directory, CHANGES_FOLDER, `${String(number).padStart(10, '0')}.jsonl`);
+}
+
+export function isChangeFile(relativePath: string): boolean {
+  return dirname(relativePath) === CHANGES_FOLDER && NAME.test(basename(relativePath));
+}
+
+/** The numbers of the files of changes in a directory of backups, in order. Any other path has none. */
+export function changeNumbersIn(directory: string): number[] {
+  try {
+    const names = readdirSync(join(directory, CHANGES_FOLDER)).filter((name) => NAME.test(name));
+    return names.sort().map((name) => Number.parseInt(name, 10));
+  } catch (error) {
+    ifMissing(error);
+    return [];
+  }
+}
+
+function beginningOf(path: string): Buffer {
+  const [file, bytes] = [openSync(path, 'r'), Buffer.alloc(HEADER_BYTES_MAX)];
+  try {
+    return bytes.subarray(0, readSync(file, bytes));
+  } finally {
+    closeSync(file);
+  }
+}

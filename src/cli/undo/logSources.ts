@@ -1,0 +1,51 @@
+// What `log` reads: the history of a cluster, or the changes in a continuous backup.
+import { hasRecordedChanges } from '../../backup/backupAt.js';
+import { readRecording } from '../../backup/changes/periods.js';
+import { recordedActivity, recordedVersions } from '../../backup/changes/recordedLog.js';
+import { kindOf } from '../../client/cluster/errors.js';
+import type { MetadataClient, Moment, NameSpace } from '../../client/index.js';
+import type { Activity } from '../../protocol/activity.js';
+import { type Version, versionsOf } from '../../protocol/pagedReads.js';
+import type { Scope } from '../../revert/plan.js';
+import { CommandError, EXIT, warn } from '../shared/command.js';
+import { otherSpaceHint } from '../shared/hints.js';
+
+export interface LogSource {
+  /** For messages. */
+  readonly title: string;
+  activity(query: Omit<Parameters<typeof recordedActivity>[1], 'warn'>): Activity | Promise<Activity>;
+  versions(of: NameSpace, name: string, since: Moment): AsyncIterable<Version> | Iterable<Version>;
+  /** The versions before this revision have no time. */
+  oldest(of: NameSpace): number | Promise<number>;
+  /** See {@link otherSpaceHint}. */
+  hint(scope: Pick<Scope, 'of' | 'name' | 'isPrefix'>, remedy: string): string | Promise<string>;
+}
+
+export function historySource(client: MetadataClient): LogSource {
+  return {
+    title: 'the history',
+    activity: ({ byKind, byNote, ...rest }) => {
+      const query = { ...rest, by_kind: byKind, by_note: byNote };
+      return client.getActivity(query).catch((error: unknown) => {
+        if (kindOf(error) !== 'lacksAuthors') throw error;
+        throw new CommandError('a server runs an older version, which knows no authors; upgrade all servers');
+      });
+    },
+    versions: (of, name) => versionsOf(client, of, name),
+    oldest: async (of) => (await client.getHistory())[of].oldest,
+    hint: (scope, remedy) => otherSpaceHint(client, scope, remedy),
+  };
+}
+
+export function backupSource(directory: string): LogSource {
+  if (!hasRecordedChanges(directory))
+    throw new CommandError(`${directory} is not a directory of backup follow`, EXIT.usage);
+  const recording = readRecording(directory);
+  return {
+    title: 'the backup',
+    activity: (query) => recordedActivity(recording, { ...query, warn }),
+    versions: (of, prefix, since) => recordedVersions(recording, { of, prefix, since, warn }),
+    oldest: () => 0,
+    hint: ({ of }, remedy) => `; for ${of === 'files' ? 'keys' : 'files'}, ${remedy}`,
+  };
+}
