@@ -28,6 +28,7 @@ sync-plans   | sources | tsx lab/sim/sync/plansMain.ts                      | th
 sync-sim     | sources | tsx lab/sim/sync/main.ts                           | folders, clients, cluster and blocks on the simulator
 sync-folders | build   | tsx lab/system/foldersMain.ts                      | two real folders, with killed clients and crashed servers
 sync-speed   | build   | bash scripts/radosgw.sh tsx lab/bench/syncSpeed.ts | the time of a sync, beside rclone and rsync
+follow-cost  | build   | tsx lab/bench/followCost.ts                        | the cost of a continuous backup, and the time of its restore
 watch-cost   | build   | tsx lab/bench/watchCost.ts                         | the cost of one change in a watched folder, beside Syncthing
 grade-matrix | build   | tsx test/chaos/grade/matrixMain.ts                 | grades right and broken servers, and checks the grades
 browser-runs | sources | tsx test/lab/playground/chromiumRunsMain.ts        | the Raft page gives the same runs in Chromium and Node.js

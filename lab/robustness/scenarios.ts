@@ -83,6 +83,16 @@ export const scenarios = {
     run: { workloads: ['authors'], faults: ['upgrade', 'kill'], secure: true, flags: ['--level-after', '0'] },
     isLong: true,
   },
+  follow: {
+    about:
+      'a continuous backup restores what readers saw, while servers and its follower are killed, and gc and prune run',
+    run: {
+      workloads: ['follow'],
+      faults: ['kill', 'collection', 'partition', 'snapshot'],
+      rounds: 2,
+      secure: true,
+    },
+  },
   mutexes: {
     about: "fair locks exclude etcdctl, Go's mutex and plain locks, while servers fail",
     run: { workloads: ['mutexes'], faults: ['kill', 'pause', 'partition'] },

@@ -8,6 +8,7 @@ import { isUnfinished, refuseDataDirectory, removeAbandoned, timeOf } from './ba
 import { summarizeBackup } from './backupSummary.js';
 import { BackupError } from '../protocol/backupFormat.js';
 import { ChangeFile, CHANGES_FOLDER, isChangeFile, blocksOfChange } from './changes/changeFile.js';
+import { readRecording } from './changes/periods.js';
 import { expiredWithChanges } from './changes/retention.js';
 import { hasBackupName, kindOfFile } from './packedBackups.js';
 import { PruneFence } from './pruneFence.js';
@@ -36,6 +37,8 @@ interface PruneResult {
   readonly kept: number;
   /** The relative paths that may hold a backup which cannot be read. While there are any, no block is deleted. */
   readonly unreadable: readonly string[];
+  /** Names a damaged or missing file of a continuous backup, which also keeps all blocks. */
+  readonly damage?: string;
 }
 
 /**
@@ -57,20 +60,27 @@ export async function pruneBackups(directory: string, options: PruneOptions): Pr
   const present = new Set(names.filter((name) => existsSync(join(directory, name))));
   const dispensable = new Set(expiredAmong([...present], options));
   const old = expiredAmong(names, options).filter((name) => dispensable.has(name) || !present.has(name));
-  const [expired, changes] = expiredWithChanges(directory, old, options.keepWithin ?? 0);
+  const { periods, problems } = readRecording(directory);
+  const [expired, changes] = expiredWithChanges(directory, periods, old, options.keepWithin ?? 0);
   const files = expired.map((name) => join(directory, name));
   const result = { files, changes: changes.length, kept: names.length - files.length };
   if (options.dryRun !== true) await removeAbandoned(directory);
-  const references = new BlockReferences(directory);
+  const references = new BlockReferences(directory, problems[0]);
   await references.update([...expired, ...changes.map((path) => relative(directory, path))]);
   const saved = new SavedBlocks(directory);
-  const unused =
-    references.unreadable.size > 0 ? new Map<string, number>() : await saved.sizesExcept(references.hashes);
+  const unused = references.isIncomplete
+    ? new Map<string, number>()
+    : await saved.sizesExcept(references.hashes);
   if (options.dryRun !== true) for (const file of [...files, ...changes]) await rm(file, { force: true });
   if (options.dryRun !== true && changes.length > 0) await syncDirectory(join(directory, CHANGES_FOLDER));
   const sizes =
     options.dryRun === true ? [...unused.values()] : await deleteBlocks(saved, unused, references);
-  return { ...result, ...totalOf(sizes), unreadable: [...references.unreadable] };
+  return {
+    ...result,
+    ...totalOf(sizes),
+    unreadable: [...references.unreadable],
+    ...(references.damage !== undefined && { damage: references.damage }),
+  };
 }
 
 function expiredAmong(names: readonly string[], { keepLast = 1, keepWithin = 0 }: PruneOptions): string[] {
@@ -94,7 +104,7 @@ async function deleteBlocks(
     const fence = await PruneFence.create(saved.folder);
     try {
       await references.update();
-      if (references.unreadable.size > 0) break;
+      if (references.isIncomplete) break;
       // After a power failure, a deleted backup must not reappear without its blocks.
       await syncDirectory(references.directory);
       for (const [hash, size] of unused) {
@@ -126,7 +136,14 @@ class BlockReferences {
   private readonly visited = new Set<string>();
   private ignored: ReadonlySet<string> = new Set();
 
-  constructor(readonly directory: string) {}
+  constructor(
+    readonly directory: string,
+    public damage: string | undefined,
+  ) {}
+
+  get isIncomplete(): boolean {
+    return this.unreadable.size > 0 || this.damage !== undefined;
+  }
 
   /** Reads the files that are new or have changed. @throws BackupError if a backup is corrupt */
   async update(ignored: readonly string[] = []): Promise<void> {
@@ -175,7 +192,7 @@ class BlockReferences {
 
   private blocksOfChanges(relativePath: string): string[] {
     const file = new ChangeFile(join(this.directory, relativePath));
-    if (file.damage !== undefined) this.unreadable.add(relativePath);
+    if (file.damage !== undefined) this.damage ??= `${file.path} ${file.damage}`;
     return [...file.changes('files')].flatMap(blocksOfChange);
   }
 

@@ -80,8 +80,10 @@ export function* recordedPages(
     yield page;
   }
   yield [...new Set([...latest.keys(), ...present.records.keys()])].flatMap((name): Version[] => {
-    const [recorded, current] = [latest, present.records].map((records) => liveRecord(records.get(name)));
-    if (recorded?.revision === current?.revision && contentOf(recorded) === contentOf(current)) return [];
+    const [recorded, current] = [latest.get(name), present.records.get(name)];
+    // A name without a record may have a tombstone that was purged.
+    const isRewritten = recorded && current && recorded.revision !== current.revision;
+    if (!isRewritten && contentOf(liveRecord(recorded)) === contentOf(liveRecord(current))) return [];
     return [current ?? { name, revision: present.revision, removed: true }];
   });
 }

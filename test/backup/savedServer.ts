@@ -11,6 +11,8 @@ import { ServiceError } from '../../src/protocol/errors.js';
 import { CutLinks } from '../../src/node/cutLinks.js';
 import { BackupHttp } from '../../src/server/api/http/backupHttp.js';
 import { BlocksHttp } from '../../src/server/api/http/blocksHttp.js';
+import { RevisionHttp } from '../../src/server/api/http/revisionHttp.js';
+import { jsonOperations } from '../../src/server/api/jsonOperations.js';
 import { HttpListener } from '../../src/server/listener/listener.js';
 import { MemoryBlockStore } from '../../src/server/blocks/blockStore.js';
 import { type BlockPeer, ClusterBlocks } from '../../src/server/blocks/clusterBlocks.js';
@@ -18,6 +20,7 @@ import { CollectedStore } from '../../src/server/blocks/collectedStore.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import { BackupService } from '../../src/server/service/backupService.js';
 import { BlockService } from '../../src/server/service/blockService.js';
+import { HistoryService } from '../../src/server/service/historyService.js';
 import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { freePorts } from '../../lab/cluster/ports.js';
@@ -27,6 +30,10 @@ const cleanups: (() => unknown)[] = [];
 /** Closes the servers and removes the folders of a test: for `afterEach`. */
 export async function cleanUp(): Promise<void> {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+}
+
+export function atCleanUp(cleanup: () => unknown): void {
+  cleanups.push(cleanup);
 }
 
 export function newFolder(): string {
@@ -59,14 +66,11 @@ export class SavedServer {
       },
     };
     const own = new CollectedStore(server.store);
+    const log = { linearizableRead: () => server.confirm() };
+    const history = new HistoryService(replica as never, {} as never, log as never);
     const routes = [
-      new BackupHttp(
-        new BackupService(
-          replica,
-          { linearizableRead: () => server.confirm() },
-          { program: '0.1.0', bucket: false },
-        ),
-      ),
+      new RevisionHttp(jsonOperations({ history } as never, 'any' as never), 1_000),
+      new BackupHttp(new BackupService(replica, log, { program: '0.1.0', bucket: false })),
       new BlocksHttp(new BlockService(replica, new ClusterBlocks(0, own, peers), own), replica.node.cutLinks),
     ];
     const front = new HttpListener({ xmlrpc: { dispatch: () => true }, routes });

@@ -13,6 +13,9 @@ const restore = 'src/backup/restore.ts';
 const directory = 'src/backup/newDirectory.ts';
 const history = 'src/backup/newTimeline.ts';
 const extract = 'src/backup/extract.ts';
+const changeFile = 'src/backup/changes/changeFile.ts';
+const changeWriter = 'src/backup/changes/changeWriter.ts';
+const follower = 'src/backup/changes/follower.ts';
 
 type Row = readonly [title: string, file: string, find: string, replace: string];
 
@@ -118,6 +121,26 @@ const rows: readonly Row[] = [
     'false ?',
   ],
   ['a recovered cluster keeps versions of the lost one', history, 'state.frozenView(', 'state.snapshot('],
+  [
+    'a change counts without its checksum',
+    changeFile,
+    'if (!line.endsWith(',
+    'if (at < 0 && !line.endsWith(',
+  ],
+  [
+    'a follower keeps the torn end of its last file',
+    changeWriter,
+    'if (isOpen) await truncate(path, bytes);',
+    '',
+  ],
+  [
+    'a restarted follower forgets the blocks that it had not fetched',
+    follower,
+    'this.fetcher.add(jobsFor(pending, before));',
+    '',
+  ],
+  ['a collected block is listed as absent', follower, 'revision < page.collected', 'revision < 0'],
+  ['prune deletes the blocks of recorded changes', prune, '.flatMap(blocksOfChange)', '.flatMap(() => [])'],
 ];
 
 /** Saving, checking and restoring backups. */

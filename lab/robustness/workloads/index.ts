@@ -3,6 +3,7 @@ import { authors } from './authors.js';
 import { blocks } from './blocks.js';
 import { etcd } from './etcd.js';
 import { files } from './files.js';
+import { follow } from './follow.js';
 import { locks } from './locks.js';
 import { mutexes } from './mutexes.js';
 import { revisions } from './revisions.js';
@@ -23,5 +24,6 @@ export const workloads: Readonly<Record<string, Workload>> = {
   sync,
   undo,
   authors,
+  follow,
   writes,
 };

@@ -1,7 +1,7 @@
 // Copies the blocks of recorded changes in the background, so that a large file delays neither keys nor small files.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChangeRecord, Timestamp } from '../../protocol/allChanges.js';
-import type { BlockStore } from '../../server/blocks/blockStore.js';
+import { type BlockStore, BlockStoreFullError } from '../../server/blocks/blockStore.js';
 import { HASHES_MAX } from '../../server/blocks/clusterBlocks.js';
 import { forEachOf } from '../../util/concurrency.js';
 import type { BackupSource } from '../backupSource.js';
@@ -11,7 +11,7 @@ import { blocksOfChange } from './changeFile.js';
 /** Each of these blocks may have 8 MiB, and both queues run at the same time. */
 const BLOCKS_AT_ONCE = 4;
 const SMALL_FILE_BLOCKS = 4;
-const RETRY_MS = 1_000;
+const RETRY_MS = { first: 1_000, most: 30_000 };
 
 /** The blocks of some changes. */
 export interface BlockJob {
@@ -60,7 +60,7 @@ export class BlockFetcher {
   }
 
   /** A job that fails goes to the end of its queue, because its block may be on a server that stays down. */
-  private enqueue(job: BlockJob): void {
+  private enqueue(job: BlockJob, retryMs = RETRY_MS.first): void {
     this.queues[job.size] = this.queues[job.size].then(async () => {
       try {
         await this.run(job);
@@ -68,7 +68,10 @@ export class BlockFetcher {
       } catch (error) {
         if (!this.jobs.has(job)) return;
         this.report(error);
-        void sleep(RETRY_MS, undefined, { ref: false }).then(() => this.enqueue(job));
+        const again = (): void => this.enqueue(job, Math.min(2 * retryMs, RETRY_MS.most));
+        void sleep(retryMs, undefined, { ref: false }).then(again);
+        // Each further job would download blocks in vain.
+        if (error instanceof BlockStoreFullError) await sleep(RETRY_MS.first);
       }
     });
   }

@@ -1,6 +1,6 @@
 // Appends to the files of changes. A failed write leaves them as they were, so the caller may try again.
 import { existsSync } from 'node:fs';
-import { open, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
+import { copyFile, open, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ChangesHeader, Checkpoint } from '../../protocol/allChanges.js';
 import { BackupError } from '../../protocol/backupFormat.js';
@@ -34,12 +34,13 @@ export class ChangeWriter {
     return Object.assign(writer, { createdAt: performance.now() });
   }
 
-  /** Reopens the last file of an earlier process, without the lines that have no checkpoint. A damaged file stays as it is. */
+  /** Reopens the last file of an earlier process, and cuts it after its last intact checkpoint. A damaged file is copied first. */
   static async reopen(directory: string, file: ChangeFile): Promise<ChangeWriter | undefined> {
     const { path, header, checkpoint, checkpointLine: line, damage } = file;
     if (header === undefined || checkpoint === undefined) return undefined;
     const at = (await readFile(path)).lastIndexOf(`${line}\n`);
-    const [bytes, isOpen] = [at + Buffer.byteLength(line) + 1, at >= 0 && !damage && !checkpoint.closed];
+    const [bytes, isOpen] = [at + Buffer.byteLength(line) + 1, at >= 0 && !checkpoint.closed];
+    if (isOpen && damage !== undefined) await copyFile(path, `${path}.damaged`);
     if (isOpen) await truncate(path, bytes);
     return new ChangeWriter(
       directory,

@@ -13,22 +13,22 @@ const SHOWN_MAX = 10;
 /** Reads every file of changes, every base and every block. A damaged base is removed from its period. */
 export async function checkRecording(directory: string, progress: Progress): Promise<Recording> {
   const [oldest] = changeNumbersIn(directory);
-  /** By block: the first change that needs it, and the number of that change's file. */
-  const uses = new Map<string, readonly [revision: number, number: number | undefined]>();
+  /** By file: the first revision that needs each block. The files between two gaps share one map. */
+  const uses = new Map<number | undefined, Map<string, number>>();
+  let current = new Map<string, number>();
   const recording = readRecording(directory, (file) => {
+    if (file.header?.gap !== undefined) current = new Map();
+    uses.set(file.header?.number, current);
     for (const change of file.changes('files'))
-      for (const hash of blocksOfChange(change))
-        if (!uses.has(hash)) uses.set(hash, [change.revision, file.header?.number]);
-    for (const hash of file.absent()) uses.delete(hash);
+      for (const hash of blocksOfChange(change)) if (!current.has(hash)) current.set(hash, change.revision);
+    for (const hash of file.absent()) current.delete(hash);
   });
   const [saved, problems] = [new SavedBlocks(directory, progress), [...recording.problems]];
   /** By block: the first revision that needs it. */
   const needs = new Map<string, number>();
   for (const { headers, bases, end } of recording.periods) {
-    const numbers = new Set<number | undefined>(headers.map(({ number }) => number));
-    for (const [hash, [revision, number]] of uses)
-      if (numbers.has(number) && revision <= completeOf(end).revision && !needs.has(hash))
-        needs.set(hash, revision);
+    for (const [hash, revision] of uses.get(headers[0]?.number) ?? [])
+      if (revision <= completeOf(end).revision && !needs.has(hash)) needs.set(hash, revision);
     for (const base of [...bases])
       try {
         const { referenced, absent } = await summarizeBackup(join(directory, base.file));

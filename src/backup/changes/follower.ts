@@ -3,10 +3,17 @@ import { existsSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AllChangesPage, Base, ChangesHeader } from '../../protocol/allChanges.js';
-import { completeOf, GAPS, momentText } from '../../protocol/allChanges.js';
+import {
+  type AllChangesPage,
+  type Base,
+  type ChangesHeader,
+  completeOf,
+  GAPS,
+  momentText,
+} from '../../protocol/allChanges.js';
 import { BackupError } from '../../protocol/backupFormat.js';
 import { EMPTY_BLOCK } from '../../protocol/hashLists.js';
+import { BlockStoreFullError } from '../../server/blocks/blockStore.js';
 import { DirectoryBlockStore } from '../../server/blocks/directoryBlockStore.js';
 import { DirectoryLock } from '../../server/storage/directoryLock.js';
 import { makeDirectory } from '../../server/storage/directory.js';
@@ -18,6 +25,7 @@ import { SavedBlocks } from '../savedBlocks.js';
 import { BlockFetcher, type BlockJob, jobsFor } from './blockFetcher.js';
 import { ChangeFile, changeNumbersIn, changePathIn, CHANGES_FOLDER } from './changeFile.js';
 import { ChangeWriter } from './changeWriter.js';
+import { isLastPeriodIntact } from './periods.js';
 
 const POLL_MS = 250;
 /** How often the follower records that an idle store is unchanged. */
@@ -64,7 +72,7 @@ export async function follow(source: BackupSource, directory: string, options: F
   try {
     const { folder } = new SavedBlocks(directory);
     const store = await DirectoryBlockStore.open(folder, { isShared: true });
-    const report = reporter('save blocks', source, options);
+    const report = reporter(`save blocks in ${directory}`, source, options);
     await new Follower(source, directory, new BlockFetcher(source, { store, folder }, report), options).run();
   } finally {
     lock.release();
@@ -76,6 +84,8 @@ class Follower {
   private number = 0;
   /** Why the recording must begin again at the current revision. */
   private gap: ChangesHeader['gap'];
+  /** Whether damage separates the last base from the present. */
+  private isBaseCutOff = false;
   private confirmedAt = -Infinity;
   private hasWarnedOfRetention = false;
   /** The base that is being saved. A gap replaces the attempt, and its backup then stays an ordinary one. */
@@ -90,12 +100,12 @@ class Follower {
     private readonly fetcher: BlockFetcher,
     private readonly options: FollowOptions,
   ) {
-    this.reportBase = reporter('save a base', source, options);
+    this.reportBase = reporter(`save a base in ${directory}`, source, options);
   }
 
   async run(): Promise<void> {
     const { signal } = this.source;
-    const report = reporter('record changes', this.source, this.options);
+    const report = reporter(`record changes in ${this.directory}`, this.source, this.options);
     try {
       await this.resume();
       for (;;) {
@@ -123,6 +133,7 @@ class Follower {
       return;
     }
     this.options.print(`resuming after revision ${this.writer.checkpoint.through.revision}`);
+    this.isBaseCutOff = !isLastPeriodIntact(directory);
     const before = completeOf(this.writer.checkpoint);
     for (let each = file; ; each = new ChangeFile(changePathIn(directory, each.header.number - 1))) {
       const pending = [...each.changes('files')].filter(({ revision }) => revision > before.revision);
@@ -207,13 +218,14 @@ class Follower {
     const { header, checkpoint, bytes } = writer;
     if (saved !== undefined && saved.revision <= completeOf(checkpoint).revision) {
       await this.nextFile(writer, saved);
-      this.attempt = undefined;
+      [this.attempt, this.isBaseCutOff] = [undefined, false];
       this.options.print(`${saved.file} is the base from revision ${saved.revision} on`);
     }
     if (saved !== undefined || this.attempt !== undefined || this.saving !== undefined) return;
     const { base } = header;
     const isDue =
       base === undefined ||
+      this.isBaseCutOff ||
       base.forgotten !== page.forgotten ||
       Math.abs(Date.now() - Date.parse(base.time)) >= this.options.baseEveryMs ||
       header.bytes + bytes > Math.max(base.bytes, OUTWEIGHING_BYTES_MIN) ||
@@ -262,6 +274,7 @@ function reporter(doing: string, { signal }: BackupSource, to: FollowOptions): (
     isFailing &&= error !== undefined;
     if (error === undefined || performance.now() - warnedAt < 60_000) return;
     [warnedAt, isFailing] = [performance.now(), true];
-    to.warn(`warning: cannot ${doing}, and will try again: ${messageOf(error)}`);
+    const reason = error instanceof BlockStoreFullError ? 'its disk is nearly full' : messageOf(error);
+    to.warn(`warning: cannot ${doing}, and will try again: ${reason}`);
   };
 }

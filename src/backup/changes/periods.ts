@@ -14,6 +14,8 @@ export interface Period {
   end: Checkpoint;
   /** The bases that exist, and from which these files continue; oldest first. */
   readonly bases: Base[];
+  /** Whether a later period follows. */
+  isFollowed?: true;
   /** Names the damaged or missing file that ends the period. */
   damage?: string | undefined;
 }
@@ -67,11 +69,11 @@ export function readRecording(directory: string, visit?: (file: ChangeFile) => v
   // This is no damage of the period: a copy that is made while the follower begins a file can lack that file.
   const next = changePathIn(directory, (last?.number ?? 0) + 1);
   if (newest?.end.closed === true && !existsSync(next)) problems.push(`${next} is missing`);
+  for (const period of periods.slice(0, -1)) period.isFollowed = true;
   for (const period of periods) problems.push(...findBases(period, period === periods[0]));
   return { periods, problems };
 }
 
-/** A follower that finds its last file damaged records the lost changes again, in the next file. */
 function continues(header: ChangesHeader, previous: ChangeFile | undefined): boolean {
   return previous?.checkpoint?.through.revision === header.through.revision;
 }
@@ -104,6 +106,20 @@ export function* filesOf({ directory, headers }: Period, after: number): Iterabl
     yield file;
     if (next === undefined ? file.damage !== undefined : !continues(next, file))
       throw damageError(`${file.path} ${file.damage ?? 'is cut off'}`, completeOf(file.checkpoint ?? header));
+  }
+}
+
+/** Whether the files of changes lead from the newest base to the end. Reads them all. */
+export function isLastPeriodIntact(directory: string): boolean {
+  const period = readRecording(directory).periods.at(-1);
+  const base = period?.bases.at(-1);
+  try {
+    if (period === undefined || base === undefined) return false;
+    for (const file of filesOf(period, base.revision)) if (file.header === undefined) return false;
+    return true;
+  } catch (error) {
+    if (error instanceof BackupError) return false;
+    throw error;
   }
 }
 

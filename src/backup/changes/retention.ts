@@ -1,7 +1,9 @@
 // Which bases and files of changes a prune must keep.
-import type { Timestamp } from '../../protocol/allChanges.js';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ChangesHeader, Timestamp } from '../../protocol/allChanges.js';
 import { changeNumbersIn, changePathIn } from './changeFile.js';
-import { readRecording } from './periods.js';
+import type { Period } from './periods.js';
 
 /**
  * Narrows the expired backups, and adds the files of changes that no remaining base needs. The newest base always stays.
@@ -12,10 +14,10 @@ import { readRecording } from './periods.js';
  */
 export function expiredWithChanges(
   directory: string,
+  periods: readonly Period[],
   expired: string[],
   keepWithinMs: number,
 ): [string[], string[]] {
-  const { periods } = readRecording(directory);
   const isOld = ({ time }: Timestamp): boolean =>
     keepWithinMs === 0 || Date.parse(time) < Date.now() - keepWithinMs;
   const all = periods.flatMap(({ bases }) => bases);
@@ -25,14 +27,18 @@ export function expiredWithChanges(
   ];
   const kept = all.slice(all.findIndex((base) => !expired.includes(base.file) || needed.includes(base)));
   const [oldest] = kept;
-  if (oldest === undefined) return [expired, []];
+  const backups = expired.filter((name) => !kept.some(({ file }) => file === name));
+  // A damaged or missing file cuts a base off from its changes, but the file may still be copied back.
+  const isCutOff = ({ base }: ChangesHeader): boolean =>
+    base !== undefined &&
+    !expired.includes(base.file) &&
+    !all.some(({ file }) => file === base.file) &&
+    existsSync(join(directory, base.file));
+  if (oldest === undefined || periods.some(({ headers }) => headers.some(isCutOff))) return [backups, []];
   const headers = periods.find(({ bases }) => bases.includes(oldest))?.headers ?? [];
   // The first file that stays has the changes after that base, or names the base.
   const endOf = (at: number): number => headers[at + 1]?.through.revision ?? Infinity;
   const first = headers.find(({ base }, at) => endOf(at) > oldest.revision || base?.file === oldest.file);
   const numbers = changeNumbersIn(directory).filter((number) => number < (first?.number ?? 0));
-  return [
-    expired.filter((name) => !kept.some(({ file }) => file === name)),
-    numbers.map((number) => changePathIn(directory, number)),
-  ];
+  return [backups, numbers.map((number) => changePathIn(directory, number))];
 }

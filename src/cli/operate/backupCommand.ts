@@ -219,14 +219,18 @@ async function extract(path: string, prefix: string, to: string, at: Moment | un
 async function prune(folder: string, flags: PruneFlags): Promise<void> {
   if (flags.keepLast === undefined && flags.keepWithin === undefined)
     throw new CommandError('say which backups to keep: give --keep-last, --keep-within or both', EXIT.usage);
-  const { files, changes, blocks, bytes, kept, unreadable } = await pruneBackups(folder, flags);
+  const { files, changes, blocks, bytes, kept, unreadable, damage } = await pruneBackups(folder, flags);
   const deleted = flags.dryRun === true ? 'would delete' : 'deleted';
   for (const file of files) print(`${deleted} ${file}`);
-  if (changes > 0) print(`${deleted} ${counted(changes, 'file')} of changes`);
+  if (changes > 0) print(`${deleted} ${counted(changes, 'file')} of changes that no kept moment needs`);
   print(
     `${deleted} ${counted(files.length, 'backup')} and ${counted(blocks, 'block')} (${counted(bytes, 'byte')}); ` +
       `${counted(kept, 'backup')} kept`,
   );
+  if (damage !== undefined)
+    throw new CommandError(
+      `the blocks are kept, because ${damage}; copy that file back, or prune again after it has expired`,
+    );
   const [first, ...others] = unreadable;
   if (first !== undefined)
     warn(

@@ -1,4 +1,5 @@
 // The commands of a continuous backup: `backup follow`, `backup check` of its directory, and the choice of a moment.
+import { statSync } from 'node:fs';
 import { type FoundBackup, readBackupAt } from '../../backup/backupAt.js';
 import { BackupSource } from '../../backup/backupSource.js';
 import { checkRecording } from '../../backup/changes/check.js';
@@ -15,6 +16,8 @@ import { withProgress } from '../shared/progress.js';
 
 /** The follower reports a longer outage, and then keeps trying. */
 const RETRY_MS = 3_000;
+const REPAIR_ADVICE =
+  'copy the named files back, or restart backup follow, which then saves a base if it needs one';
 const STALE_ADVICE = 'check that backup follow runs, what it reports, and the clock';
 
 export async function followCluster(
@@ -44,7 +47,9 @@ export async function checkDirectory(directory: string, maxAgeMs = Infinity, isQ
   const last = lastMomentOf(isQuick || problems.length > 0 ? periods : readRecording(directory).periods);
   if (last === undefined) throw new CommandError(`${directory} has no moment that can be restored yet`);
   if (problems.length > 0)
-    throw new CommandError(`${directory} is damaged; its last period ends at ${momentText(last)}`);
+    throw new CommandError(
+      `${directory} is damaged; its last period ends at ${momentText(last)}; ${REPAIR_ADVICE}`,
+    );
   if (Math.abs(Date.now() - Date.parse(last.time)) > maxAgeMs)
     throw new CommandError(`the store was last confirmed at ${timeText(last.time)}; ${STALE_ADVICE}`);
   if (!isQuick) print(`${directory} is whole`);
@@ -57,6 +62,8 @@ export async function readMoment(
   flag: string,
   needsBlocks: boolean,
 ): Promise<FoundBackup> {
+  if (flag === '--at' && at !== undefined && statSync(path, { throwIfNoEntry: false })?.isFile() === true)
+    throw new CommandError(`${path} has only one moment; with --at, name its directory`, EXIT.usage);
   const read = (): Promise<FoundBackup> => readBackupAt(path, at, { needsBlocks, warn });
   const backup = await withProgress('reading the backup', '', read);
   if ('period' in backup || typeof at !== 'string' || backup.header.time <= at) return backup;

@@ -6,6 +6,7 @@ import { withLimits } from '../../client/api/collection.js';
 import { MetadataClient, type Moment } from '../../client/index.js';
 import { revertStore } from '../../client/api/revertStore.js';
 import { shellWord } from '../../config/ownCommand.js';
+import { momentText } from '../../protocol/allChanges.js';
 import { isFiltering, type AuthorFilter, revertNote } from '../../protocol/authors.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../../revert/request.js';
@@ -93,6 +94,10 @@ async function revertToBackup(
       );
     const advice = '; if that is after the damage, select an earlier backup with --to';
     warn(foundText(backup) + (to === undefined && file !== fromBackup ? advice : ''));
+    if ('period' in backup && backup.period.isFollowed === true && isFiltering(flags))
+      warn(
+        `warning: a gap follows ${momentText(backup.period.end.through)}, so the later changes of this author stay`,
+      );
     const source = 'period' in backup ? { to: backup.revision } : { fromBackup: file, to: undefined };
     await withReverter(config, request, { ...flags, ...source }, (reverter, { blocks }) =>
       reverter.revertToBackup(backupPast(backup, saved, blocks, request)),
