@@ -60,14 +60,12 @@ export async function follow(source: BackupSource, directory: string, options: F
   if (first !== undefined && 'refusal' in first) throw new BackupError('failed', first.refusal);
   await makeBackupDirectory(directory);
   await makeDirectory(join(directory, CHANGES_FOLDER));
-  const lock = await DirectoryLock.acquire(join(directory, CHANGES_FOLDER)).catch((error: Error) => {
-    const holder = /in use by another process(.*?);/.exec(error.message)?.[1];
-    throw new BackupError(
-      'usage',
-      holder === undefined
-        ? `cannot lock ${directory}: ${messageOf(error.cause ?? error)}; name a writable directory on a local disk`
-        : `another follower${holder} writes to ${directory}; stop it, or name another directory`,
-    );
+  const inUse = (holder: string): Error =>
+    new BackupError('usage', `another follower${holder} writes to ${directory}; stop that one first`);
+  const lock = await DirectoryLock.acquire(join(directory, CHANGES_FOLDER), inUse).catch((error: unknown) => {
+    if (error instanceof BackupError) throw error;
+    const reason = messageOf(errorOf(error).cause ?? error);
+    throw new BackupError('usage', `cannot lock ${directory}: ${reason}; name a writable local directory`);
   });
   try {
     const { folder } = new SavedBlocks(directory);

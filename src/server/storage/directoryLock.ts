@@ -29,14 +29,14 @@ export class DirectoryLock {
     private readonly path: string,
   ) {}
 
-  /** @throws StorageError when the directory is in use */
-  static async acquire(directory: string): Promise<DirectoryLock> {
+  /** @throws StorageError when the directory is in use, or else what `inUse` makes of the words that describe its holder */
+  static async acquire(directory: string, inUse?: (holder: string) => Error): Promise<DirectoryLock> {
     const name = lockNameOf(randomBytes(NAME_BYTES).toString('hex'));
     const server = await atShortPath(directory, (short) => listen(directory, join(short, name)));
     const lock = new DirectoryLock(server, join(directory, name));
     try {
       for (const other of readdirSync(directory))
-        if (isLockName(other) && other !== name) await refuseOwner(directory, other);
+        if (isLockName(other) && other !== name) await refuseOwner(directory, other, inUse);
       return lock;
     } catch (error) {
       lock.release();
@@ -54,12 +54,17 @@ export class DirectoryLock {
  * Throws if a process listens on the socket, and otherwise deletes it. A socket without a listener was left behind by a
  * killed process; some programs turn it into an empty file when they copy the directory.
  */
-async function refuseOwner(directory: string, name: string): Promise<void> {
+async function refuseOwner(
+  directory: string,
+  name: string,
+  inUse?: (holder: string) => Error,
+): Promise<void> {
   const path = join(directory, name);
   const status = lstatSync(path, { throwIfNoEntry: false });
   if (status === undefined) return;
   if (status.isSocket()) {
     const holder = await atShortPath(directory, (short) => holderOf(join(short, name)));
+    if (holder !== null && inUse !== undefined) throw inUse(holder);
     if (holder !== null)
       throw unusable(
         directory,
