@@ -93,6 +93,7 @@ lists_are_new=
 install_system_packages() {
   local missing=()
   command -v python3 >/dev/null || missing+=(python3)
+  python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
   command -v xmlrpc >/dev/null || missing+=(libxmlrpc-core-c3-dev)
   command -v chromium >/dev/null || missing+=(chromium)
   [ "${#missing[@]}" -gt 0 ] || return 0

@@ -34,6 +34,7 @@ const counters: readonly Counter[] = [
     command: async () => shellWord(await buildGo('counter')),
   },
   { name: 'library', command: () => 'node --import tsx lab/applications/counter.ts' },
+  { name: 'shared', command: () => 'node --import tsx lab/applications/sharedCounter.ts' },
 ];
 
 /** The share of seeds with which a wrong counter must fail. A correct one must pass with all. */

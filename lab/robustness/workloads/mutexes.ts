@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { ClientError, connect } from '../../../src/client/index.js';
 import { temporaryFile } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import { Program } from '../../cluster/program.js';
+import { PYTHON_ENV } from '../../cluster/python.js';
 import { install } from '../../etcd/installation.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
@@ -12,6 +14,7 @@ import { slowdown, type Counts, type Load, type Workload } from './workload.js';
 /** A plain lock does not exclude etcd's clients, so the two meet fair locks under different names. */
 const CONTENDERS = [
   ['library', 'queued'],
+  ['python', 'queued'],
   ['fair', 'queued'],
   ['etcdctl', 'queued'],
   ['go', 'queued'],
@@ -35,6 +38,7 @@ class Contenders implements Load {
   private readonly accessFile = temporaryFile('access.json', '');
   private readonly counts = {
     library: 0,
+    python: 0,
     fair: 0,
     etcdctl: 0,
     go: 0,
@@ -90,6 +94,16 @@ class Contenders implements Load {
     ];
     const lock = [name, '--ttl', String(TTL_SECONDS), '--', ...section];
     if (kind === 'library') return this.underLibraryLock(name, section);
+    if (kind === 'python') {
+      const script = [
+        join(import.meta.dirname, 'underLock.py'),
+        cluster.configFile,
+        name,
+        String(TTL_SECONDS),
+      ];
+      const env = { ...PYTHON_ENV, SURFSTORE_TOKEN: access.tokens.write, SURFSTORE_CA: access.ca };
+      return outputOf(new Program(['python3', ...script, ...section], { env }));
+    }
     if (kind === 'go') return outputOf(new Program(section));
     if (kind !== 'etcdctl')
       return outputOf(

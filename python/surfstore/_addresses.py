@@ -1,0 +1,101 @@
+"""Reads the addresses of a cluster from text or from a cluster file."""
+
+from __future__ import annotations
+
+import os
+import re
+import unicodedata
+from collections.abc import Iterable
+from typing import NamedTuple, Union
+
+from ._errors import ConfigError
+
+Location = Union[str, "os.PathLike[str]", Iterable[str]]
+
+_ADDRESS = re.compile(
+    r"(?:(?P<scheme>https?)://)?(?:\[(?P<six>[0-9a-f:.]+(?:%\w+)?)\]|(?P<name>[\w.-]+))"
+    r"(?::(?P<port>[0-9]{1,5}))?(?:/(?:RPC2/?|ui(?:/[^?#]*)?)?)?(?:[?#]\S*)?",
+    re.IGNORECASE,
+)
+#: The host of a line in a cluster file whose number no server has.
+_PLACEHOLDER = "unused.invalid"
+
+
+class Address(NamedTuple):
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+def parse_address(text: str) -> Address | None:
+    """Parses ``HOST:PORT``, ``[::1]:9001`` or a URL."""
+    found = _ADDRESS.fullmatch(text.strip())
+    if found is None:
+        return None
+    port = int(found["port"] or {"http": 80, "https": 443}.get((found["scheme"] or "").lower(), 0))
+    return Address((found["six"] or found["name"]).lower(), port) if 0 < port < 65_536 else None
+
+
+def without_placeholders(addresses: Iterable[Address | None]) -> list[Address]:
+    return [each for each in addresses if each is not None and each.host != _PLACEHOLDER]
+
+
+def resolve(location: Location | None) -> tuple[list[Address], bool]:
+    """Returns the addresses, and whether one of them demands TLS."""
+    if location is None:
+        location = os.environ.get("SURFSTORE_CLUSTER", "").strip()
+    if isinstance(location, os.PathLike) or (isinstance(location, str) and os.path.exists(location)):
+        return _read_cluster_file(os.fspath(location)), False
+    texts = (location if isinstance(location, str) else ",".join(location)).split(",")
+    if texts == [""]:
+        raise ConfigError("give connect() an address or a cluster file, or set SURFSTORE_CLUSTER")
+    if any("@" in text for text in texts):
+        raise ConfigError("remove the user and the password from the address, and pass token= instead")
+    addresses = [parse_address(text) for text in texts]
+    if None in addresses:
+        wrong = texts[addresses.index(None)].split("?")[0]
+        raise ConfigError(f"{wrong!r} is neither a cluster file nor an address such as 'localhost:9001'")
+    is_tls = any(text.strip().lower().startswith("https:") for text in texts)
+    return [each for each in addresses if each is not None], is_tls
+
+
+def read_text(path: str) -> str:
+    """Reads a file as editors and shells save it: in UTF-8, UTF-16 or Windows-1252."""
+    try:
+        with open(path, "rb") as file:
+            data = file.read()
+    except OSError as error:
+        raise ConfigError(f"{path} cannot be read: {error.strerror}") from None
+    if data[:2] == b"\xff\xfe" or data[1:2] == b"\0":
+        return data.decode("utf-16-le", "replace").lstrip("\ufeff")
+    if data[:2] == b"\xfe\xff" or data[:1] == b"\0":
+        return data.decode("utf-16-be", "replace").lstrip("\ufeff")
+    try:
+        return data.decode("utf-8-sig")
+    except UnicodeDecodeError:
+        return data.removeprefix(b"\xef\xbb\xbf").decode("cp1252", "replace")
+
+
+def _read_cluster_file(path: str) -> list[Address]:
+    """As for the servers, only the first M lines of servers count, and other labels are skipped."""
+    sizes, servers = [], []
+    text = "".join(char for char in read_text(path) if unicodedata.category(char) != "Cf" and char != "\x1a")
+    for number, line in enumerate(re.split(r"\r\n|[\r\n]", text), 1):
+        label, colon, value = (part.strip() for part in line.split("#")[0].partition(":"))
+        if bool(label) != bool(colon):
+            raise ConfigError(f'{path}:{number}: expected "M: N" or "metadataI: host:port"')
+        if label.lower() == "m":
+            sizes.append(value)
+        elif re.fullmatch(r"metadata\s*\d*", label, re.IGNORECASE):
+            servers.append((number, re.sub(r"\s*:\s*(?=\d+$)", ":", value)))
+    if len(sizes) != 1 or not re.fullmatch(r"[0-9]{1,9}", sizes[0]) or not 0 < int(sizes[0]) <= len(servers):
+        raise ConfigError(f'{path} needs one line "M: N", and N lines "metadataI: host:port"')
+    addresses = []
+    for number, value in servers[: int(sizes[0])]:
+        address = None if "/" in value else parse_address(value)
+        if address is None:
+            raise ConfigError(f"{path}:{number}: expected host:port, as in localhost:9001")
+        addresses.append(address)
+    return without_placeholders(addresses) or addresses

@@ -1,0 +1,95 @@
+"""The entry point of the package."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterable
+
+from ._addresses import Location, resolve
+from ._connection import Connection
+from ._entries import Json
+from ._files import Files
+from ._keys import Keys
+from ._lease import Lease
+from ._lock import Lock, acquire
+from ._records import transact
+from ._transport import Token, Transport
+
+
+def connect(
+    cluster: Location | None = None,
+    *,
+    token: Token | None = None,
+    ca: str | os.PathLike[str] | None = None,
+    note: str = "",
+    timeout: float = 30,
+) -> Client:
+    """Returns a client, which connects at its first call and may be shared by threads.
+
+    :param cluster: a cluster file, or addresses such as ``"a:9001,b:9001"``; by default SURFSTORE_CLUSTER.
+        One address is enough, because the client asks that server for the others.
+    :param token: text, or a function that is called before each request; by default SURFSTORE_TOKEN.
+    :param ca: the cluster's ``ca.crt``, as a path or as PEM text; by default SURFSTORE_CA. It turns TLS on.
+    :param note: a text that the history keeps with each change of this client.
+    :param timeout: the seconds that a request may take, including its retries.
+    """
+    servers, is_tls = resolve(cluster)
+    return Client(Connection(servers, Transport(token, ca, is_tls), timeout, note))
+
+
+class Client:
+    """The result of ``connect``. ``with`` closes it."""
+
+    def __init__(self, connection: Connection) -> None:
+        if not isinstance(connection, Connection):
+            raise TypeError("call surfstore.connect() to get a client")
+        self._connection = connection
+        self.keys = Keys(connection)
+        self.files = Files(connection)
+
+    def transact(
+        self,
+        steps: Iterable[Json],
+        *,
+        lock: Lock | None = None,
+        note: str | None = None,
+        timeout: float | None = None,
+    ) -> int:
+        """Applies up to 1,000 steps under one revision, and returns it; or none, and raises ConflictError."""
+        return transact(self._connection, steps, lock, note, timeout)
+
+    def lease(
+        self, ttl: float, *, on_lost: Callable[[], object] | None = None, timeout: float | None = None
+    ) -> Lease:
+        """Grants a lease of ``ttl`` seconds that renews itself. ``on_lost`` runs in a thread of its own."""
+        return Lease(self._connection, ttl, timeout, on_lost)
+
+    def lock(
+        self,
+        name: str,
+        *,
+        ttl: float = 10,
+        value: str | None = None,
+        on_lost: Callable[[], object] | None = None,
+        timeout: float | None = None,
+    ) -> Lock:
+        """Acquires a fair lock, which renews itself. It is not re-entrant.
+
+        Without ``timeout``, the call waits for other holders and through outages; with 0, it tries once.
+        If the lock is still held at the end, ConflictError is raised.
+        """
+        if not isinstance(name, str) or name == "":
+            raise TypeError("a lock needs a name, such as 'locks/deploy'")
+        return acquire(self._connection, name, ttl, value, timeout, on_lost)
+
+    def close(self) -> None:
+        """Ends all calls and watches, also in other threads. Locks and leases that are held then expire."""
+        for stop in list(self._connection.on_close):
+            stop()
+        self._connection.transport.close()
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

@@ -1,0 +1,201 @@
+"""Repeats a call on the servers of a cluster until it has an answer, so that a write takes effect once."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import itertools
+import json
+import os
+import random
+import re
+import ssl
+import time
+from collections.abc import Callable, Mapping
+from typing import Any
+from urllib.parse import quote
+
+from ._addresses import Address, parse_address, without_placeholders
+from ._entries import Json, parse_json
+from ._errors import (
+    ClosedError,
+    CompactedError,
+    DeadlineError,
+    DeniedError,
+    Error,
+    NotFoundError,
+    RefusedError,
+)
+from ._transport import Answer, NotSentError, Transport
+
+#: How long the first attempts wait for a server. Later rounds wait longer, because the cluster may be slow.
+PATIENCE = 3.0
+_SECONDS_PER_BYTE = 4 / 2**20
+_WITHOUT_EFFECT = {"notLeader", "noLeader", "overloaded", "superseded"}
+_ERRORS = {"notAllowed": DeniedError, "compacted": CompactedError, "leaseNotFound": NotFoundError}
+_MEMBERS_HEADER = "Surfstore-Members"
+#: The least time between two attempts to read the members.
+_DISCOVERY_SECONDS = 5
+
+
+class Connection:
+    """Safe in threads, and after a fork."""
+
+    def __init__(self, servers: list[Address], transport: Transport, timeout: float, note: str) -> None:
+        self.transport, self.timeout, self._note = transport, timeout, note
+        #: What ends with the client: the functions that stop the renewals of leases and locks.
+        self.on_close: set[Callable[[], None]] = set()
+        self._given = self._servers = servers
+        self._current = servers[0]
+        #: The configuration whose members are in the list, as a header names it.
+        self._configuration: str | None = None
+        self._next_discovery = time.monotonic()
+        #: The idle sessions, each with its last sequence number. A session has one write in flight.
+        self._sessions: list[tuple[str, int]] = []
+        self._pid = os.getpid()
+
+    def deadline(self, timeout: float | None) -> float:
+        return time.monotonic() + (self.timeout if timeout is None else timeout)
+
+    def pause(self, attempt: int, deadline: float) -> None:
+        """An exponential backoff with jitter, from 50 ms to 1 s."""
+        seconds = min(1.0, 0.05 * 2 ** min(attempt, 5)) * (0.5 + random.random() / 2)
+        self.transport.closed.wait(max(0, min(seconds, deadline - time.monotonic())))
+
+    def call(self, path: str, members: Json, timeout: float | None, patience: float = PATIENCE) -> Json:
+        """For a read, or a write that may be repeated."""
+        return parse_json(self.request(f"POST {path}", members, self.deadline(timeout), patience=patience))
+
+    def write(self, path: str, members: Json, timeout: float | None, note: str | None = None) -> Json:
+        self._notice_fork()
+        deadline = self.deadline(timeout)
+        text = (self._note if note is None else note).strip()[:100]
+        headers = {"SurfStore-Note": quote(text, errors="replace")} if text else {}
+        while True:
+            try:
+                session, sequence = self._sessions.pop()
+            except IndexError:
+                session, sequence = parse_json(self.request("POST /sessions", None, deadline))["clientId"], 0
+            numbered = {**members, "request": {"clientId": session, "sequence": sequence + 1}}
+            try:
+                return parse_json(self.request(f"POST {path}", numbered, deadline, headers))
+            except Error as error:
+                if error.code != "sessionExpired":
+                    raise
+                session = ""
+                self._sessions.clear()
+                if error.may_have_applied:
+                    raise
+            finally:
+                if session:
+                    self._sessions.append((session, sequence + 1))
+
+    def request(
+        self,
+        request: str,
+        content: Json | bytes | None,
+        deadline: float,
+        headers: Mapping[str, str] | None = None,
+        patience: float = PATIENCE,
+    ) -> bytes:
+        """Returns the body of the first successful answer."""
+        self._notice_fork()
+        is_write = isinstance(content, dict) and "request" in content
+        is_in_doubt, reason = False, "no time was left to ask a server"
+        try:
+            for attempt in itertools.count():
+                servers, denials = self._servers, 0
+                first = servers.index(self._current) if self._current in servers else 0
+                for server in servers[first:] + servers[:first]:
+                    if self.transport.closed.is_set():
+                        raise ClosedError("the client is closed")
+                    if time.monotonic() >= deadline:
+                        raise DeadlineError(f"no server has answered in time; {reason}")
+                    seconds = min(patience * (1 + min(attempt, 3)), deadline - time.monotonic())
+                    outcome = self._attempt(server, request, content, headers or {}, max(seconds, 0.001))
+                    if isinstance(outcome, bytes):
+                        self._current = server
+                        return outcome
+                    denials += isinstance(outcome, DeniedError)
+                    # While tokens or certificates are rotated, the other servers may accept this client.
+                    if not isinstance(outcome, (DeadlineError, DeniedError)) or 2 * denials > len(servers):
+                        raise outcome
+                    is_in_doubt |= outcome.may_have_applied
+                    reason = str(outcome)
+                    self._current = servers[(servers.index(server) + 1) % len(servers)]
+                self.pause(attempt, deadline)
+        except Error as error:
+            error.may_have_applied = is_write and is_in_doubt
+            raise
+        raise AssertionError
+
+    def _attempt(
+        self, server: Address, request: str, content: Any, headers: Mapping[str, str], seconds: float
+    ) -> bytes | Error:
+        """A failure that another server, or a later attempt, may not have is a DeadlineError."""
+        if isinstance(content, dict):
+            members = {**content, "timeout_ms": max(1, int(seconds * 700))}
+            text = json.dumps(members, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+            seconds += content.get("wait_ms", 0) / 1000
+            # This error handler writes the lone surrogates of a binary name as escapes of JSON.
+            content = text.encode("utf-8", "backslashreplace")
+            headers = {**headers, "Content-Type": "application/json"}
+        try:
+            seconds += len(content or b"") * _SECONDS_PER_BYTE
+            answer = self.transport.send(server, request, content, headers, seconds)
+        except (OSError, http.client.HTTPException) as cause:
+            if isinstance(cause.__cause__, ssl.SSLCertVerificationError):
+                return DeniedError(f"{server}: {cause}; check ca= or SURFSTORE_CA")
+            error = DeadlineError(f"{server}: {cause or type(cause).__name__}")
+            error.may_have_applied = not isinstance(cause, NotSentError)
+            return error
+        if answer.status >= 300:
+            return _error_of(server, answer)
+        configuration = answer.headers.get(_MEMBERS_HEADER, "")
+        is_new = self._configuration is None or configuration not in ("", self._configuration)
+        if is_new and time.monotonic() >= self._next_discovery:
+            self._discover(server, configuration)
+        return answer.body
+
+    def _discover(self, server: Address, configuration: str) -> None:
+        """Adds the members that a server names, unless their addresses do not lead to that cluster."""
+        self._next_discovery = time.monotonic() + _DISCOVERY_SECONDS
+        status = self._status_of(server)
+        if status is None:
+            return
+        self._configuration = configuration
+        own = parse_address(str(status.get("self")))
+        # Behind a proxy or outside a container, the server's own address may lead nowhere, or elsewhere.
+        other = status if own == server else own and self._status_of(own)
+        if other and abs(other.get("uptime", -9) - status.get("uptime", 9)) <= 5:
+            is_same = all(other.get(name) == status.get(name) for name in ("id", "cluster"))
+            members = [parse_address(each["address"]) for each in status.get("members", []) if is_same]
+            self._servers = list(dict.fromkeys(self._given + without_placeholders(members)))
+
+    def _status_of(self, server: Address) -> Json | None:
+        """Empty if the server gives no status, and None if it does not answer."""
+        with contextlib.suppress(OSError, http.client.HTTPException, ClosedError):
+            answer = self.transport.send(server, "GET /admin/status", None, {}, 2)
+            return parse_json(answer.body) if answer.status == 200 and answer.body[:1] == b"{" else {}
+        return None
+
+    def _notice_fork(self) -> None:
+        if self._pid != os.getpid():
+            self.transport.forget_connections()
+            self._sessions, self._pid = [], os.getpid()
+
+
+def _error_of(server: Address, answer: Answer) -> Error:
+    text = answer.body[:2_000].decode(errors="replace").strip()
+    if not text or text.startswith("<"):
+        text = f"status {answer.status}, as from a proxy"
+    code = found[1] if (found := re.match(r"(\w+): ", text)) else ""
+    error: Error
+    if answer.status in (408, 429, 500, 502, 503, 504) and code != "levelTooLow":
+        error = DeadlineError(f"{server}: {text}")
+        error.may_have_applied = code not in _WITHOUT_EFFECT
+    else:
+        advice = "; check token= or SURFSTORE_TOKEN" if answer.status == 401 else ""
+        error = _ERRORS.get(code, RefusedError)(text.rstrip(".") + advice)
+    error.code = code
+    return error

@@ -1,0 +1,154 @@
+"""What reads return, and how values are converted from and to the JSON of the servers."""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any, Generic, Literal, TypeVar, Union
+
+from ._errors import RefusedError
+
+Json = dict[str, Any]
+#: A revision, or a time. A ``datetime`` without a zone is local; text needs ISO 8601 with a zone.
+Moment = Union[int, datetime, str]
+E = TypeVar("E")
+
+_SURROGATE = re.compile("[\ud800-\udfff]")
+
+
+@dataclass(frozen=True)
+class KeyEntry:
+    """A key with its value."""
+
+    name: str
+    #: The revision of the last write.
+    revision: int
+    #: The value as text, in which invalid UTF-8 appears as U+FFFD.
+    text: str
+    #: The exact value.
+    bytes: bytes = field(repr=False)
+    #: The time to live that the key was written with, in seconds.
+    ttl: float | None = None
+    #: The id of the key's lease.
+    lease: str | None = None
+
+    def json(self) -> Any:
+        """Parses the text."""
+        return json.loads(self.text.removeprefix("\ufeff"))
+
+
+@dataclass(frozen=True)
+class FileEntry:
+    """A file without its content."""
+
+    name: str
+    revision: int
+    version: int
+    hashlist: Any = field(repr=False)
+
+
+@dataclass(frozen=True)
+class Author:
+    """The credential with which a change was made."""
+
+    kind: str
+    name: str
+
+
+@dataclass(frozen=True)
+class Change(Generic[E]):
+    """A write, a deletion, or the mark that the changes so far equal the store at ``revision``."""
+
+    type: Literal["set", "delete", "progress"]
+    name: str
+    revision: int
+    #: The new entry; None unless the type is ``set``.
+    entry: E | None = None
+    author: Author | None = None
+    note: str | None = None
+    #: Only in ``versions``, and only from about a second after the write.
+    time: datetime | None = None
+
+
+class _Float(float):
+    """Keeps the server's spelling of a number, which differs from Python's, as in ``1e-7``."""
+
+    def __init__(self, text: str) -> None:
+        self.text = text
+
+
+def parse_json(body: bytes) -> Json:
+    try:
+        members = json.loads(body, parse_float=_Float)
+    except ValueError:
+        members = None
+    if not isinstance(members, dict):
+        raise RefusedError("the answer is not that of a SurfStore server; check the address")
+    return members
+
+
+def _json_text(value: Any) -> str:
+    if isinstance(value, list):
+        return f"[{','.join(map(_json_text, value))}]"
+    if isinstance(value, dict):
+        return "{" + ",".join(f"{_json_text(name)}:{_json_text(each)}" for name, each in value.items()) + "}"
+    if isinstance(value, _Float):
+        return value.text
+    return json.dumps(value, ensure_ascii=False).encode("utf-8", "backslashreplace").decode()
+
+
+def key_entry(record: Json) -> KeyEntry:
+    """A value that was written as JSON, and is not a string, reads as its JSON text."""
+    value = record["value"]
+    if "encoding" in record:
+        data = base64.b64decode(value)
+        text = data.decode(errors="replace")
+    else:
+        text = value if isinstance(value, str) else _json_text(value)
+        data = _SURROGATE.sub("\ufffd", text).encode()
+    ttl = record["ttl_ms"] / 1000 if "ttl_ms" in record else None
+    return KeyEntry(record["name"], record["revision"], text, data, ttl, record.get("lease"))
+
+
+def items_of(hashlist: Any) -> list[Any]:
+    """Other clients may have stored a single item instead of a list."""
+    return hashlist if isinstance(hashlist, list) else [hashlist]
+
+
+def is_live(record: Json) -> bool:
+    """False for a missing name, and for the tombstone of a file."""
+    return "removed" not in record and items_of(record.get("hashlist")) not in (["0"], [0])
+
+
+def bytes_of_name(name: str) -> bytes:
+    try:
+        return name.encode("utf-8", "surrogateescape")
+    except UnicodeError:
+        return name.encode("utf-8", "surrogatepass")
+
+
+def encode_moment(at: Moment | None) -> int | str | None:
+    return at.astimezone().isoformat() if isinstance(at, datetime) else at
+
+
+def encode_step(step: Json) -> Json:
+    """Lets a step have bytes as its value, a Lease as its lease, and a binary name as its key."""
+    if not isinstance(step, dict):
+        raise TypeError(f"a step must be a dict such as {{'key': 'a', 'value': '1'}}, not {step!r}")
+    step = dict(step)
+    if isinstance(step.get("value"), (bytes, bytearray, memoryview)):
+        step.update(value=base64.b64encode(step["value"]).decode(), encoding="base64")
+    if "lease" in step:
+        step["lease"] = getattr(step["lease"], "id", step["lease"])
+    if isinstance(step.get("key"), str) and _SURROGATE.search(step["key"]):
+        step["binary_name"] = True
+    return step
+
+
+def ttl_ms(seconds: float) -> int:
+    if not isinstance(seconds, (int, float)) or not 1 <= seconds <= 86_400:
+        raise ValueError(f"ttl must be from 1 to 86400 seconds, not {seconds!r}")
+    return round(seconds * 1000)

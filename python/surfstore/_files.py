@@ -1,0 +1,180 @@
+"""The files of a cluster."""
+
+from __future__ import annotations
+
+import io
+import os
+import warnings
+from collections.abc import Iterable, Iterator
+from typing import IO, Any, Union
+
+from . import _attributes
+from ._blocks import BLOCK_BYTES, BlockReader, Blocks, hash_of, hashes_in, split
+from ._collection import Collection, require_name
+from ._entries import FileEntry, Json, Moment, is_live
+from ._errors import ConflictError, DeniedError, NotFoundError, RefusedError
+from ._records import Fenced, conditional, transact
+
+Content = Union[str, bytes, IO[bytes], IO[str], Iterable[bytes], Iterable[str]]
+
+
+class Files(Collection[FileEntry]):
+    """These are the files of ``put``, ``cat`` and ``sync``. ``timeout`` applies to each block."""
+
+    _of = "files"
+
+    def read(self, name: str, *, at: Moment | None = None, timeout: float | None = None) -> bytes | None:
+        """Returns the verified content of a file, or None if the file does not exist."""
+        entry = self.entry(name, at=at, timeout=timeout)
+        return None if entry is None else b"".join(self._blocks_of(entry, timeout))
+
+    def open(self, name: str, *, at: Moment | None = None, timeout: float | None = None) -> io.BufferedReader:
+        """Opens one version of a file for reading in bounded memory. Raises NotFoundError."""
+        entry = self.entry(name, at=at, timeout=timeout)
+        if entry is None:
+            raise NotFoundError(f"there is no file {name!r}")
+        return io.BufferedReader(BlockReader(self._blocks_of(entry, timeout)), BLOCK_BYTES)
+
+    def write(
+        self,
+        name: str,
+        content: Content,
+        *,
+        size: int | None = None,
+        if_revision: int | None = None,
+        lock: Fenced | None = None,
+        note: str | None = None,
+        timeout: float | None = None,
+    ) -> int:
+        """Replaces a file atomically, and returns its new revision. After a failure, the old version stays.
+
+        The content is text, bytes, a file object from its current position, or an iterable of text or bytes.
+        More than 3 GiB from a pipe or an iterable need ``size``, the approximate number of bytes.
+        """
+        if isinstance(content, (str, bytes, bytearray, memoryview)):
+            content = io.BytesIO(content.encode() if isinstance(content, str) else content)
+        if not hasattr(content, "read") and not isinstance(content, Iterable):
+            raise TypeError(f"the content must be str, bytes or an open file, not {type(content).__name__}")
+        # Reports an outage or an invalid name before the content is consumed.
+        self.entry(name, timeout=timeout)
+
+        def commit(hashes: list[str], epoch: int | None) -> int:
+            step = conditional({"file": name, "hashlist": hashes}, if_revision)
+            return transact(self._connection, [step], lock, note, timeout, epoch)
+
+        blocks = split(_chunks_of(content), _size_of(content) if size is None else size)
+        return Blocks(self._connection, timeout).write(blocks, commit)
+
+    def move(
+        self,
+        source: str,
+        target: str,
+        *,
+        if_revision: int | None = None,
+        lock: Fenced | None = None,
+        note: str | None = None,
+        timeout: float | None = None,
+    ) -> int:
+        """Renames a file atomically, with its permissions and time. Raises ConflictError if target exists."""
+        connection, names = self._connection, [require_name(source), require_name(target)]
+
+        def commit(_hashes: list[str], epoch: int | None) -> int:
+            return transact(connection, steps + updates, lock, note, timeout, epoch)
+
+        attempt = 0
+        while True:
+            old, new = connection.call("/records", {"files": names}, timeout)["files"]
+            if not is_live(old):
+                raise NotFoundError(f"there is no file {source!r}")
+            if if_revision not in (None, old["revision"]):
+                raise ConflictError(f"{source!r} has changed; nothing was renamed")
+            # The condition on the old name also keeps the blocks safe from garbage collection.
+            steps = [
+                {"file": source, "ifRevision": old["revision"], "delete": True},
+                {"file": target, "ifRevision": 0, "hashlist": old["hashlist"]},
+            ]
+            try:
+                try:
+                    updates, blocks = self._moved_attributes(old, new, timeout)
+                    return Blocks(connection, timeout).write(blocks, commit)
+                except DeniedError as error:
+                    # The token does not cover the attributes of the folder.
+                    if error.may_have_applied:
+                        raise
+                    return transact(connection, steps, lock, note, timeout)
+            except ConflictError as error:
+                # Otherwise another client has changed the attributes.
+                if error.failed == 1:
+                    error.args = (f"{target!r} exists; nothing was renamed",)
+                if error.failed < len(steps):
+                    raise
+            connection.pause(attempt, connection.deadline(None))
+            attempt += 1
+
+    def _moved_attributes(
+        self, old: Json, new: Json, timeout: float | None
+    ) -> tuple[list[Json], list[bytes]]:
+        """The steps that move a file's line of attributes, and their blocks."""
+        if not (_attributes.is_synced(old["name"]) and _attributes.is_synced(new["name"])):
+            return [], []
+        names = list(dict.fromkeys(_attributes.entry_beside(each["name"]) for each in (old, new)))
+        records = self._connection.call("/records", {"files": names}, timeout)["files"]
+        texts = dict.fromkeys(names, "")
+        for record in filter(is_live, records) if is_live(records[0]) else []:
+            try:
+                blocks = self._blocks_of(self._entry_of(record), timeout)
+            except RefusedError:
+                return [], []
+            data = io.BufferedReader(BlockReader(blocks)).read(_attributes.ENTRY_BYTES_MAX + 1)
+            if len(data) > _attributes.ENTRY_BYTES_MAX:
+                return [], []
+            texts[record["name"]] = data.decode(errors="replace")
+        moved = (old["name"], old["version"]), (new["name"], new.get("version", 0) + 1)
+        steps, all_blocks = [], []
+        for record, text in zip(records, _attributes.move_line(texts, *moved).values()):
+            parts = list(split([text.encode()])) if text else []
+            hashlist = [hash_of(part) for part in parts] or ["0"]
+            steps.append(
+                {"file": record["name"], "version": record.get("version", 0) + 1, "hashlist": hashlist}
+            )
+            all_blocks += parts
+        return steps, all_blocks
+
+    def _blocks_of(self, entry: FileEntry, timeout: float | None) -> Iterator[bytes]:
+        return Blocks(self._connection, timeout).read(entry.name, hashes_in(entry.name, entry.hashlist))
+
+    def _entry_of(self, record: Json) -> FileEntry:
+        return FileEntry(record["name"], record["revision"], record["version"], record["hashlist"])
+
+    def _shows(self, name: str) -> bool:
+        return not _attributes.is_entry(name)
+
+
+def _chunks_of(content: Any) -> Iterator[bytes]:
+    def reads() -> Iterator[Any]:
+        while (chunk := content.read(BLOCK_BYTES)) not in (b"", ""):
+            yield chunk
+
+    for chunk in reads() if hasattr(content, "read") else content:
+        if not isinstance(chunk, (str, bytes, bytearray, memoryview)):
+            raise TypeError(f"each part of the content must be str or bytes, not {type(chunk).__name__}")
+        yield chunk.encode() if isinstance(chunk, str) else bytes(chunk)
+
+
+def _size_of(content: Any) -> int:
+    """The number of bytes that are left, or 0 if that is unknown. Seeking would decompress a gzip file."""
+    if (
+        not isinstance(content, (io.BytesIO, io.BufferedReader, io.BufferedRandom, io.FileIO))
+        or not content.seekable()
+    ):
+        return 0
+    position = content.tell()
+    end = (
+        content.seek(0, os.SEEK_END)
+        if isinstance(content, io.BytesIO)
+        else os.fstat(content.fileno()).st_size
+    )
+    content.seek(position)
+    if 0 < end <= position:
+        warnings.warn("the file object is at its end, so an empty file is stored; call seek(0)", stacklevel=3)
+    return max(0, end - position)

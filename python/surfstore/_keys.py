@@ -1,0 +1,102 @@
+"""The keys of a cluster."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+from ._collection import Collection, require_name
+from ._entries import Json, KeyEntry, Moment, key_entry, ttl_ms
+from ._errors import ConflictError, LockLostError
+from ._lease import Lease
+from ._records import Fenced, conditional, transact
+
+Value = TypeVar("Value", str, bytes)
+
+
+class Keys(Collection[KeyEntry]):
+    """A value is text or bytes, and is the same as for ``kv set``, the TypeScript client and etcd's."""
+
+    _of = "keys"
+
+    def get(self, key: str, *, at: Moment | None = None, timeout: float | None = None) -> str | None:
+        """Returns the value as text, or None if the key does not exist."""
+        entry = self.entry(key, at=at, timeout=timeout)
+        return None if entry is None else entry.text
+
+    def get_bytes(self, key: str, *, at: Moment | None = None, timeout: float | None = None) -> bytes | None:
+        """Like ``get``, for the exact bytes."""
+        entry = self.entry(key, at=at, timeout=timeout)
+        return None if entry is None else entry.bytes
+
+    def get_json(self, key: str, *, at: Moment | None = None, timeout: float | None = None) -> Any:
+        """Like ``get``, and parses the text."""
+        entry = self.entry(key, at=at, timeout=timeout)
+        return None if entry is None else entry.json()
+
+    def set(
+        self,
+        key: str,
+        value: str | bytes,
+        *,
+        if_revision: int | None = None,
+        ttl: float | None = None,
+        lease: Lease | str | None = None,
+        lock: Fenced | None = None,
+        note: str | None = None,
+        timeout: float | None = None,
+    ) -> int:
+        """Stores a value, and returns the new revision. ``if_revision=0`` requires that the key is new."""
+        if not isinstance(value, (str, bytes, bytearray, memoryview)):
+            raise TypeError(
+                f"a value must be str or bytes, not {type(value).__name__}; use str() or json.dumps()"
+            )
+        step = conditional({"key": require_name(key), "value": value}, if_revision)
+        if ttl is not None:
+            step["ttl_ms"] = ttl_ms(ttl)
+        if lease is not None:
+            step["lease"] = lease
+        return transact(self._connection, [step], lock, note, timeout)
+
+    def update(
+        self,
+        key: str,
+        change: Callable[[str | None], Value],
+        *,
+        lock: Fenced | None = None,
+        note: str | None = None,
+        timeout: float | None = None,
+    ) -> Value:
+        """Replaces a value atomically, and returns the new value. The key keeps its lease and time to live.
+
+        ``change`` gets the current text, or None. It is called again if another client writes the key first,
+        so it should have no side effects. If that goes on for the whole timeout, ConflictError is raised.
+        """
+        deadline, attempt = self._connection.deadline(timeout), 0
+        while True:
+            old = self.entry(key, timeout=timeout)
+            value = change(None if old is None else old.text)
+            revision, ttl, lease = (0, None, None) if old is None else (old.revision, old.ttl, old.lease)
+            try:
+                self.set(
+                    key,
+                    value,
+                    if_revision=revision,
+                    ttl=ttl,
+                    lease=lease,
+                    lock=lock,
+                    note=note,
+                    timeout=timeout,
+                )
+                return value
+            except LockLostError:
+                raise
+            except ConflictError:
+                if time.monotonic() >= deadline:
+                    raise ConflictError(f"other clients keep changing the key {key!r}") from None
+            self._connection.pause(attempt, deadline)
+            attempt += 1
+
+    def _entry_of(self, record: Json) -> KeyEntry:
+        return key_entry(record)

@@ -1,0 +1,149 @@
+"""A fair lock, with the protocol of docs/reference/locks.md."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import time
+import warnings
+from collections.abc import Callable
+
+from ._connection import Connection
+from ._entries import Json
+from ._errors import ConflictError, DeadlineError, Error, LockLostError, NotFoundError, RefusedError
+from ._lease import BRIEF_SECONDS, Renewed
+from ._records import POLL_SECONDS, list_records, transact
+
+
+class Lock(Renewed):
+    """A held lock. Pass it as ``lock=`` to each write that it protects; ``with`` releases it."""
+
+    #: The fencing token, which is higher for each later holder.
+    revision = 0
+
+    def __init__(self, connection: Connection, name: str, ttl: float, wait: _Wait) -> None:
+        self.name, self._wait = name, wait
+        #: The conditions that ``lock=`` adds to a write. They are true for as long as the lock is held.
+        self.fence: list[Json] = []
+        super().__init__(connection, ttl, wait.timeout)
+
+    def release(self, *, timeout: float | None = None) -> bool:
+        """Returns False if the lock had already expired. If the call fails, the lock expires by itself."""
+        return self._revoke(timeout)
+
+    def _contend(self, value: str | None) -> None:
+        """Queues with the key NAME/LEASE, and takes the key NAME once no older key is left in the queue."""
+        connection, wait = self._connection, self._wait
+        # A plain lock recognizes etcd's own contenders by their empty value.
+        step = {
+            "key": f"{self.name}/{int(self._id):x}",
+            "ifRevision": 0,
+            "value": value or None,
+            "lease": self._id,
+        }
+        queued = transact(connection, [step], timeout=wait.timeout)
+        self.fence = [{"key": step["key"], "ifRevision": queued}]
+        while True:
+            queue = list_records(connection, {"of": "keys", "prefix": f"{self.name}/"}, wait.timeout)
+            ahead = sorted((key["created"], key["name"], key) for key in queue if key["created"] < queued)
+            foreign = next((name for _, name, key in ahead if "lease" not in key), None)
+            if foreign is not None:
+                advice = "choose a name that has no other keys below it"
+                raise RefusedError(
+                    f"the lock would wait for the key {foreign!r}, which has no lease; {advice}"
+                )
+            if ahead:
+                # Each waiter follows only its predecessor, so a release wakes only the next waiter.
+                self._wait_for_change(ahead[-1][1], ahead[-1][2]["revision"])
+                continue
+            try:
+                steps = [{**step, "key": self.name, "value": value}]
+                revision = transact(connection, steps, self, timeout=wait.timeout)
+            except LockLostError:
+                raise
+            except ConflictError:
+                self._wait_for_change(self.name, None)
+            else:
+                self.fence = [{"key": self.name, "ifRevision": revision}, *self.fence]
+                self.revision = revision
+                return
+
+    def _wait_for_change(self, key: str, revision: int | None) -> None:
+        """Returns when the key has been removed, or no longer has this revision."""
+        query: Json = {"of": "keys", "name": key, "binary_names": True}
+        while True:
+            if not self.is_held:
+                raise LockLostError("the place in the queue is lost")
+            if self._wait.seconds_left <= 0:
+                raise ConflictError(f"the lock {self.name!r} has another holder")
+            try:
+                page = self._connection.call("/feed", query, max(self._wait.seconds_left, 1))
+            except Error as error:
+                if error.code == "cursorRefused" or isinstance(error, DeadlineError):
+                    return
+                raise
+            [*_, record] = page["records"] or [{} if "cursor" in query else {"removed": True}]
+            if "removed" in record or (revision is not None and record.get("revision", revision) != revision):
+                return
+            if record and "lease" not in record and "ttl_ms" not in record:
+                warnings.warn(f"the lock waits until the ordinary key {key!r} is deleted", stacklevel=5)
+            seconds = min(POLL_SECONDS, self._ttl, max(0, self._wait.seconds_left))
+            query.update(cursor=page["cursor"], wait_ms=math.ceil(seconds * 1000))
+
+    def _renew(self, timeout: float, patience: float) -> bool:
+        fence = self.fence if self.revision else []
+        if not super()._renew(timeout, patience):
+            return False
+        query = {"keys": [step["key"] for step in fence]}
+        keys = (
+            self._connection.call("/records", query, self._seconds_left(), patience)["keys"] if fence else []
+        )
+        return all(key["revision"] == step["ifRevision"] for key, step in zip(keys, fence))
+
+
+class _Wait:
+    """The deadline of the wait for a lock."""
+
+    def __init__(self, seconds: float | None) -> None:
+        self._is_one_attempt = seconds is not None and seconds <= 0
+        self._deadline = time.monotonic() + (math.inf if seconds is None else seconds)
+
+    @property
+    def seconds_left(self) -> float:
+        return self._deadline - time.monotonic()
+
+    @property
+    def timeout(self) -> float | None:
+        """For one request, which gets a moment even at the deadline. A single attempt has the client's."""
+        return None if self._is_one_attempt else max(self.seconds_left, 1)
+
+
+def acquire(
+    connection: Connection,
+    name: str,
+    ttl: float,
+    value: str | None,
+    timeout: float | None,
+    on_lost: Callable[[], object] | None,
+) -> Lock:
+    """A waiter that loses its lease, as in an outage, queues again."""
+    wait = _Wait(timeout)
+    while True:
+        lock = None
+        try:
+            lock = Lock(connection, name, ttl, wait)
+            lock._contend(value)
+            lock._on_lost = on_lost
+            if lock.is_held:
+                held, lock = lock, None
+                return held
+        except (DeadlineError, LockLostError, NotFoundError) as error:
+            if isinstance(error, DeadlineError) and wait.seconds_left <= 0:
+                raise
+        finally:
+            # This also removes a key whose write is still in flight, because that write then fails.
+            if lock is not None:
+                with contextlib.suppress(Error):
+                    lock._revoke(BRIEF_SECONDS)
+        if wait.seconds_left <= 0:
+            raise DeadlineError(f"the cluster answers too slowly for a time to live of {ttl} s")

@@ -1,0 +1,74 @@
+"""Transactions, listings and change feeds, on the records of the HTTP API."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator
+from typing import Protocol
+
+from ._connection import Connection
+from ._entries import Json, encode_step
+from ._errors import ConflictError, Error, LockLostError
+
+POLL_SECONDS = 10
+
+
+class Fenced(Protocol):
+    """A held lock."""
+
+    @property
+    def fence(self) -> list[Json]: ...
+
+
+def transact(
+    connection: Connection,
+    steps: Iterable[Json],
+    lock: Fenced | None = None,
+    note: str | None = None,
+    timeout: float | None = None,
+    epoch: int | None = None,
+) -> int:
+    fence = [] if lock is None else lock.fence
+    encoded = [encode_step(step) for step in (*fence, *steps)]
+    outcome = connection.write("/transactions", {"steps": encoded, "epoch": epoch}, timeout, note)
+    if outcome["applied"]:
+        return int(outcome["revision"])
+    if outcome["failed"] < len(fence):
+        raise LockLostError("the lock is no longer held; nothing was changed")
+    step = encoded[outcome["failed"]]
+    error = ConflictError(
+        f"the condition on {step.get('key', step.get('file'))!r} has failed; nothing was changed"
+    )
+    error.failed = outcome["failed"] - len(fence)
+    raise error
+
+
+def conditional(step: Json, if_revision: int | None) -> Json:
+    return step if if_revision is None else {**step, "ifRevision": if_revision}
+
+
+def list_records(connection: Connection, query: Json, timeout: float | None) -> list[Json]:
+    """The records as of one revision, in no order."""
+    records: dict[str, Json] = {}
+    query = {**query, "binary_names": True, "limit": 10_000}
+    while True:
+        page = connection.call("/feed", query, timeout)
+        records.update((record["name"], record) for record in page["records"])
+        if not page["more"]:
+            return [record for record in records.values() if "removed" not in record]
+        query["cursor"] = page["cursor"]
+
+
+def follow(connection: Connection, query: Json) -> Iterator[tuple[Json, bool]]:
+    """Yields the pages of a listing and its change feed for ever, each with whether it begins a listing."""
+    position: Json = {}
+    while True:
+        try:
+            page = connection.call("/feed", {**query, **position, "binary_names": True}, math.inf)
+        except Error as error:
+            if error.code != "cursorRefused" or query.get("every_change"):
+                raise
+            position = {}
+            continue
+        yield page, not position
+        position = {"cursor": page["cursor"], "wait_ms": 0 if page["more"] else POLL_SECONDS * 1000}

@@ -1,0 +1,90 @@
+// Gives the TypeScript and the Python client one interface, so that the same scenarios run against both.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { atEnd } from '../../lab/cluster/cluster.js';
+import { PYTHON_ENV } from '../../lab/cluster/python.js';
+import {
+  ClientError,
+  connect,
+  isCompacted,
+  isConflict,
+  isLeaseNotFound,
+  isNotFound,
+} from '../../src/client/index.js';
+
+/**
+ * Calls a method such as `keys.set` of a client, lease, lock or iterator. The result has no null members. A failure is
+ * an error whose message begins with its kind, such as `conflict`.
+ */
+export type Driver = (target: unknown, path: string, args: unknown[], options: object) => Promise<unknown>;
+
+function normalized(value: unknown): unknown {
+  if (value instanceof Uint8Array) return Buffer.from(value);
+  if (Array.isArray(value)) return value.map(normalized);
+  if (typeof value !== 'object' || value === null) return value ?? undefined;
+  const members = Object.entries(value).filter(
+    ([name, each]) => name !== 'time' && typeof each !== 'function',
+  );
+  return Object.fromEntries(
+    members.flatMap(([name, each]) => ((each ?? null) === null ? [] : [[name, normalized(each)]])),
+  );
+}
+
+export function pythonDriver(): Driver {
+  const env = { PATH: process.env['PATH'], ...PYTHON_ENV };
+  const child = spawn('python3', [join(import.meta.dirname, 'driver.py')], {
+    env,
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  const lines = createInterface({ input: child.stdout });
+  atEnd(() => child.kill());
+  const revive = (_name: string, value: { $bytes?: string } | null): unknown =>
+    value?.$bytes === undefined ? value : Buffer.from(value.$bytes, 'hex');
+  return async (...call) => {
+    const args = call[2].map((each) => (Buffer.isBuffer(each) ? { $bytes: each.toString('hex') } : each));
+    child.stdin.write(`${JSON.stringify([call[0], call[1], args, call[3]])}\n`);
+    const [line] = (await once(lines, 'line')) as [string];
+    const { value, error } = JSON.parse(line, revive) as { value?: unknown; error?: string };
+    if (error !== undefined) throw new Error(error);
+    return normalized(value);
+  };
+}
+
+type Methods = Record<string, (...args: unknown[]) => unknown>;
+
+function kindOf(error: unknown): string {
+  if (!(error instanceof ClientError)) return error instanceof TypeError ? 'usage' : 'crash';
+  if (isConflict(error)) return 'conflict';
+  if (isNotFound(error) || isLeaseNotFound(error)) return 'notFound';
+  return isCompacted(error) ? 'compacted' : error.code;
+}
+
+async function callInTypeScript(...[target, path, args, options]: Parameters<Driver>): Promise<unknown> {
+  if (path === 'connect') return connect(args[0] as string, options);
+  if (path === 'next') return normalized((await (target as AsyncIterator<unknown, unknown>).next()).value);
+  if (path === 'isHeld') return !(target as { signal: AbortSignal }).signal.aborted;
+  const [first = '', second] = path.split('.');
+  const owner = (second === undefined ? target : (target as Methods)[first]) as Methods;
+  const method = owner[second ?? first];
+  if (typeof method !== 'function') return method;
+  const given = path === 'keys.update' ? [args[0], (text = '') => text + (args[1] as string)] : args;
+  const result = await method.call(owner, ...given, options);
+  if (['lock', 'lease', 'keys.watch', 'files.watch'].includes(path)) return result;
+  if (path === 'transact') {
+    const { applied, revision } = result as { applied: boolean; revision?: number };
+    return applied ? revision : Promise.reject(new Error('conflict: a step has failed'));
+  }
+  if (!/\.(?:list|versions)$/.test(path)) return normalized(result);
+  const items = [];
+  for await (const item of result as AsyncIterable<unknown>) items.push(item);
+  return normalized(items);
+}
+
+export const typeScriptDriver: Driver = (...call) =>
+  callInTypeScript(...call).catch((error: unknown) => {
+    throw String(error).startsWith('Error: conflict: a step')
+      ? error
+      : new Error(`${kindOf(error)}: ${String(error)}`);
+  });

@@ -1,0 +1,222 @@
+// What only the Python client has: its own retries, threads, file objects, signals and parsers.
+import { writeFileSync } from 'node:fs';
+import { createServer, type AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import {
+  atEnd,
+  Cluster,
+  LONG_TIMEOUT_MS,
+  stopEverything,
+  temporaryFolder,
+} from '../../lab/cluster/cluster.js';
+import { Program } from '../../lab/cluster/program.js';
+import { PYTHON_ENV } from '../../lab/cluster/python.js';
+import { within } from '../../lab/cluster/waiting.js';
+import { connect } from '../../src/client/index.js';
+import { addressOf, readClusterFile } from '../../src/config/clusterFile.js';
+
+function python(script: string, cluster = '', ...args: readonly string[]): Program {
+  const prelude = `
+import io, os, sys, threading, time, surfstore
+def failure(call, *args, **options):
+    try:
+        call(*args, **options)
+    except Exception as error:
+        return error
+`;
+  return new Program(['python3', '-u', '-c', prelude + script, ...args], {
+    env: { ...PYTHON_ENV, SURFSTORE_CLUSTER: cluster },
+  });
+}
+
+describe('the Python client', function () {
+  this.timeout(2 * LONG_TIMEOUT_MS);
+
+  describe('on a cluster', () => {
+    let cluster: Cluster;
+    const run = (script: string): Promise<string> =>
+      python(`client = surfstore.connect()\n${script}`, cluster.configFile).output();
+    before(async () => (cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS })));
+    after(stopEverything);
+
+    it('counts exactly from threads and forked processes that share a client', async () => {
+      const output = await run(`
+def count():
+    for _ in range(10):
+        client.keys.update("count", lambda text: str(int(text or 0) + 1))
+count()
+child = os.fork()
+threads = [threading.Thread(target=count) for _ in range(4)]
+for thread in threads: thread.start()
+for thread in threads: thread.join()
+os._exit(0) if child == 0 else os.waitpid(child, 0)
+print(client.keys.get("count"))`);
+      expect(output).to.equal('90');
+    });
+
+    it('applies a write once if its answer is lost, and says when the outcome is unknown', async () => {
+      const output = await run(`
+transport, losses = client._connection.transport, [1]
+send = transport.send
+def lossy(server, request, *rest):
+    answer = send(server, request, *rest)
+    if request == "POST /transactions" and losses[0] > 0:
+        losses[0] -= 1
+        raise ConnectionResetError()
+    return answer
+transport.send = lossy
+client.keys.set("once", "v", if_revision=0)
+losses[0] = 1e9
+error = failure(client.keys.set, "unknown", "v", timeout=2)
+print(len(list(client.keys.versions("once"))), type(error).__name__, error.may_have_applied)`);
+      expect(output).to.equal('1 DeadlineError True');
+    });
+
+    it('streams file objects, and keeps the old version if the source fails', async () => {
+      const output = await run(`
+client.files.write("f", io.StringIO("é\\n" * 50000))
+def failing():
+    yield os.urandom(2_000_000)
+    raise OSError("the source")
+print(failure(client.files.write, "f", failing()))
+with client.files.open("f") as file:
+    print(sum(line == "é\\n" for line in io.TextIOWrapper(file, "utf-8")))
+client.transact([{"file": "broken", "hashlist": ["0" * 64]}])
+file = client.files.open("broken")
+print([type(failure(file.read)).__name__ for _ in range(2)], type(failure(client.files.open, "none")).__name__)`);
+      expect(output).to.equal("the source\n50000\n['RefusedError', 'RefusedError'] NotFoundError");
+    });
+
+    it('ends the watches and leases of other threads when it is closed', async () => {
+      const output = await run(`
+watch, lost = client.keys.watch("quiet/", progress=True), threading.Event()
+lease = client.lease(60, on_lost=lost.set)
+next(watch)
+threading.Timer(0.2, client.close).start()
+print(list(watch), lost.wait(60), lease.is_held, type(failure(client.keys.get, "k")).__name__)`);
+      expect(output).to.equal('[] True False ClosedError');
+    });
+
+    it('has its fenced writes refused after a pause in which it lost its lock', async () => {
+      const holder = python(
+        `
+client = surfstore.connect()
+with client.lock("paused", ttl=2) as lock:
+    print("held")
+    lock.wait_lost()
+    print(type(failure(client.keys.set, "fenced", "stale", lock=lock)).__name__)`,
+        cluster.configFile,
+      );
+      await holder.firstLine(LONG_TIMEOUT_MS);
+      holder.signal('SIGSTOP');
+      const client = connect(cluster.addresses);
+      atEnd(() => client.close());
+      await client.keys.set('fenced', 'fresh', { lock: await client.lock('paused') });
+      holder.signal('SIGCONT');
+      expect([await holder.output(), await client.keys.get('fenced')]).to.deep.equal([
+        'held\nLockLostError',
+        'fresh',
+      ]);
+    });
+
+    it('goes on with the other servers after the only address that it was given has failed', async () => {
+      const leader = await cluster.leader(LONG_TIMEOUT_MS);
+      const program = python(
+        `
+client = surfstore.connect()
+for change in client.keys.watch("failover", progress=True):
+    print(change.type)
+    if change.entry: break
+client.keys.set("failover", "answered")`,
+        cluster.addresses[leader],
+      );
+      await program.firstLine(LONG_TIMEOUT_MS);
+      await cluster.kill(leader);
+      const client = connect(cluster.addresses);
+      atEnd(() => client.close());
+      await client.keys.set('failover', 'asked');
+      expect([await program.output(), await client.keys.get('failover')]).to.deep.equal([
+        'progress\nset',
+        'answered',
+      ]);
+    });
+  });
+
+  describe('without a cluster', () => {
+    afterEach(stopEverything);
+
+    for (const call of [
+      'keys.get("k")',
+      'lock("k")',
+      'files._blocks_of(surfstore.FileEntry("f", 1, 1, ["0" * 64]), 1e6).__next__()',
+    ])
+      it(`ends ${call.split('(')[0]} on Ctrl-C while the server is silent`, async () => {
+        const server = createServer((socket) =>
+          socket.on('error', () => undefined).once('data', () => program.signal('SIGINT')),
+        );
+        await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+        atEnd(() => server.close());
+        const script = `import signal; signal.signal(2, signal.default_int_handler); surfstore.connect(timeout=1e6).${call}`;
+        const program = python(script, `127.0.0.1:${(server.address() as AddressInfo).port}`);
+        await within(program.closed, LONG_TIMEOUT_MS, 'the exit');
+        expect(program.stderr).to.match(/KeyboardInterrupt\n$/);
+      });
+
+    it('reads the cluster files that TypeScript reads, and refuses those that it refuses', async () => {
+      const text =
+        '# für uns\nM: 2\nblock: b:1\nmetadata0: Localhost:9001 # first\n\nMETADATA 7 : [::1] : 9002\nmetadata2: c:1\n';
+      const contents = [
+        ...[
+          text,
+          `\ufeff${text}`,
+          text.replaceAll('\n', '\r\n'),
+          text.replaceAll('\n', '\r'),
+          text.replace('M', '\u200bM'),
+        ],
+        ...[
+          Buffer.from(`\ufeff${text}`, 'utf16le'),
+          Buffer.from(text, 'utf16le').swap16(),
+          Buffer.from(text, 'latin1'),
+        ],
+        ...[
+          '',
+          text.replace('M: 2', 'M: 4'),
+          text.replace(':9001', ''),
+          text.replace('9001', '99999'),
+          `${text}M: 1`,
+          `${text}stray`,
+        ],
+      ];
+      const folder = temporaryFolder();
+      const files = contents.map((content, at) => {
+        writeFileSync(join(folder, String(at)), content);
+        return join(folder, String(at));
+      });
+      const expected = files.map((file) => {
+        try {
+          return readClusterFile(file).servers.map(addressOf).join().toLowerCase();
+        } catch {
+          return 'ConfigError';
+        }
+      });
+      const script = `
+for path in sys.argv[1:]:
+    error = failure(surfstore.connect, path)
+    print(type(error).__name__ if error else ",".join(map(str, surfstore.connect(path)._connection._servers)))`;
+      expect((await python(script, '', ...files).output()).trimEnd().split('\n')).to.deep.equal(expected);
+      expect(new Set(expected)).to.deep.equal(new Set(['localhost:9001,[::1]:9002', 'ConfigError']));
+    });
+
+    it('says what is wrong with its settings, and prints no secret', async () => {
+      const script = `
+print(failure(surfstore.connect))
+print(failure(surfstore.connect, "http://user:secret@localhost:1"))
+print(failure(surfstore.connect, "localhost:1", token="write secret"))
+print(failure(surfstore.connect, "localhost:1", ca=os.devnull))`;
+      expect(await python(script).output())
+        .to.match(/SURFSTORE_CLUSTER\n.*token=.*\n.*level and name\n.*ca\.crt.*$/)
+        .and.not.include('secret');
+    });
+  });
+});
