@@ -44,6 +44,7 @@ const sections = {
   'Type Parameters': () => '',
   'Extended by': () => '',
   Overrides: () => '',
+  'Call Signature': (body) => body,
   Extends: (body) => (/^- \[/.test(body) ? `Extends ${body.slice(2)}.` : ''),
   Constructors: (body) => body,
   Methods: (body) => body,
@@ -62,6 +63,30 @@ function condensed(text) {
       return sections[title]?.(body.trim()) ?? section.replace(/^#{5}/, '####');
     })
     .join('\n\n');
+}
+
+/** TypeDoc's anchors count headings that this page lacks. So each link is resolved again, by its text and its class. */
+function relinked(text) {
+  const parts = text.split(/^(?=#+ )/m);
+  const [anchors, counts] = [new Map(), new Map()];
+  let owner = '';
+  const owners = parts.map((part) => {
+    const [, level, title] = /^(#+) (.*)/.exec(part);
+    const name = title.replace('()', '');
+    const slug = name.toLowerCase().replaceAll(' ', '-').replaceAll(/[^\w-]/g, '');
+    const count = counts.get(slug) ?? 0;
+    counts.set(slug, count + 1);
+    if (level.length <= 3) owner = name;
+    anchors.set(level.length <= 3 ? name : `${owner}.${name}`, count === 0 ? slug : `${slug}-${count}`);
+    return owner;
+  });
+  const resolved = (part, at) =>
+    part.replaceAll(/\[(`?)([\w.]+)\1\]\(#[\w-]+\)/g, (link, quote, name) => {
+      // A property has no heading, so its link leads to its type.
+      const anchor = [`${owners[at]}.${name}`, name, name.split('.')[0]].map((each) => anchors.get(each)).find(Boolean);
+      return anchor === undefined ? link : `[${quote}${name}${quote}](#${anchor})`;
+    });
+  return parts.map(resolved).join('');
 }
 
 /** Anchors are numbered in the order of the page, so that order must not depend on where a file is. */
@@ -84,6 +109,7 @@ try {
     skipErrorChecking: true,
     disableSources: true,
     excludeExternals: true,
+    excludeInternal: true,
     intentionallyNotExported: ['XmlRpcValue', 'ParsedValue', 'XmlRpcDouble', 'XmlRpcDateTime'],
     jsDocCompatibility: { defaultTag: false },
     groupOrder: ['The client', 'Classes', 'Functions', 'Type Aliases', 'Interfaces', '*'],
@@ -114,7 +140,7 @@ try {
   await app.generateOutputs(project);
   const text = onePage(project.children.map(({ name }) => readFileSync(join(out, `${name}.md`), 'utf8')));
   const options = { ...(await resolveConfig(page)), filepath: page, proseWrap: 'always', printWidth: 100 };
-  writeFileSync(target, await format(condensed(text), options));
+  writeFileSync(target, await format(relinked(condensed(text)), options));
 } finally {
   rmSync(out, { recursive: true });
 }

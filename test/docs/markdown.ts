@@ -38,11 +38,14 @@ export function blocksOf({ path, text }: Page): Block[] {
   const blocks: Block[] = [];
   const lines = text.split('\n');
   let remark: string | undefined;
+  /** A comment `<!-- first run: COMMAND -->` stands for what the reader does by eye before a console block. */
+  let first = '';
   for (let index = 0; index < lines.length; index += 1) {
     const line = lines[index] ?? '';
     const fence = /^( *)```(\w*)$/.exec(line);
     if (fence === null) {
       remark = /^ *<!-- not run: (.+) -->$/.exec(line)?.[1] ?? (line.trim() === '' ? remark : undefined);
+      if (line.startsWith('<!-- first run: ')) first = line.replace(/^<!-- first run: (.+) -->$/, '$$ $1\n');
       continue;
     }
     const [, indent = '', language = ''] = fence;
@@ -53,10 +56,10 @@ export function blocksOf({ path, text }: Page): Block[] {
       page: path,
       line: index + 1,
       language,
-      text: `${inside.join('\n')}\n`,
+      text: `${first}${inside.join('\n')}\n`,
       notRun: remark,
     });
-    remark = undefined;
+    [remark, first] = [undefined, ''];
     index = end;
   }
   return blocks;

@@ -25,6 +25,7 @@ const LINKED = [
   'dist',
   'docs',
   'node_modules',
+  'python',
   'test',
   'package.json',
   'LICENSE',
@@ -143,7 +144,7 @@ export class Workplace {
 
   private scriptOf(blocks: readonly Block[]): Script {
     const expectations: Expectation[] = [];
-    const lines = [prelude, 'export MACHINE=$PWD PATH=$PWD/bin:$PATH'];
+    const lines = [prelude, 'export MACHINE=$PWD PATH=$PWD/bin:$PATH PYTHONPATH=$PWD/python'];
     /** The command, with its output kept when the page shows it. */
     const add = (block: Block, command: string, expected: string | undefined): void => {
       if (expected === undefined) {

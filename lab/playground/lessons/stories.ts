@@ -30,7 +30,7 @@ const minority: readonly StoryStep[] = [
   },
 ];
 
-/** The number of stories, the first ones, that are the exercises of the assignment's task 1. */
+/** The number of stories, the first ones, that are the exercises of task 1 in a key/value assignment. */
 export const EXERCISES = 3;
 
 /** The exercises, two more about the same, then the others; the tour and the challenge stand apart. */
