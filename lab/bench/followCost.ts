@@ -76,8 +76,9 @@ async function measureLoad(cluster: Cluster): Promise<void> {
 async function measureRestore(cluster: Cluster, count: number): Promise<void> {
   const directory = temporaryFolder();
   await (await startFollower(cluster, directory)).kill();
-  const [{ headers, end, bases: [base] = [] } = {}] = readRecording(directory).periods;
-  if (headers === undefined || end === undefined) throw new Error('the follower has recorded nothing');
+  const [period] = readRecording(directory).periods;
+  if (period === undefined) throw new Error('the follower has recorded nothing');
+  const [{ headers, end }, [base]] = [period, period.bases];
   let { through } = end;
   const [{ timeline }, author] = [end, { kind: 'token', name: 'app' }];
   for (let [done, number] = [0, headers.length + 1]; done < count; number += 1) {

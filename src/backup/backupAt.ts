@@ -40,6 +40,8 @@ export async function readBackupAt(
   const last = lastMomentOf(recording.periods);
   const isEarly = first === undefined || (at !== undefined && at < first.time);
   if (file !== undefined && (isEarly || (await savedAt(file)) > Date.parse(last?.time ?? ''))) {
+    // The backup may be the base of a damaged file, which hides later changes. In that case this call throws.
+    if (at === undefined && recording.problems.length > 0) latestMoment(recording, () => undefined);
     for (const problem of recording.problems) warn(`warning: ${problem}`);
     return read(file);
   }

@@ -111,6 +111,16 @@ describe('a continuous backup', function () {
       expect([gaps(), await problems()]).to.deep.equal([['start'], []]);
     });
 
+  it('does not take the base for the latest moment when the file that follows the base is unreadable', async () => {
+    await store.follow();
+    store.put('k', 'after the base');
+    await store.recorded();
+    await store.stop();
+    const path = store.lastFile;
+    writeFileSync(path, '');
+    expect(await failureOf(store.read())).to.include(path);
+  });
+
   it('records the changes of its damaged last file again, and keeps a copy of that file', async () => {
     await store.follow();
     const revision = store.put('k', 'intact');

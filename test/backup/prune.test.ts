@@ -67,6 +67,7 @@ describe('pruning backups', () => {
         files: files.slice(0, deleted),
         kept: 4 - deleted,
         unreadable: [],
+        changes: 0,
         blocks: deleted,
         bytes: 6 * deleted,
       });

@@ -29,7 +29,10 @@ export class ChangeWriter {
     refuseSuccessor(directory, header.number - 1);
     await writeFile(unfinished, `${line}\n`, { mode: PRIVATE_FILE, flush: true });
     await rename(unfinished, path);
-    await syncDirectory(dirname(path)).catch((error: Error) => rm(path).then(() => Promise.reject(error)));
+    await syncDirectory(dirname(path)).catch(async (error: unknown) => {
+      await rm(path);
+      throw error;
+    });
     const writer = new ChangeWriter(directory, header, header, Buffer.byteLength(line) + 1, line);
     return Object.assign(writer, { createdAt: performance.now() });
   }

@@ -21,7 +21,7 @@ export function latestMoment({ periods, problems }: Recording, warn: (text: stri
     (each) => each.bases.length === 0 && each.headers.at(-1)?.base !== undefined,
   );
   const damage = later.find((each) => each.damage !== undefined)?.damage;
-  const problem = damage ?? (hasLostBase || period === undefined ? problems.at(-1) : undefined);
+  const problem = damage ?? (period === undefined ? problems[0] : hasLostBase ? problems.at(-1) : undefined);
   if (problem !== undefined) throw damageError(problem, lastMomentOf(periods));
   if (period === undefined)
     throw new BackupError('failed', 'backup follow has not finished its first base yet');

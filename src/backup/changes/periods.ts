@@ -1,9 +1,16 @@
 // Finds the periods that a directory with recorded changes can restore.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Base, ChangesHeader, Checkpoint, Timestamp } from '../../protocol/allChanges.js';
-import { completeOf, momentText } from '../../protocol/allChanges.js';
+import {
+  type Base,
+  type ChangesHeader,
+  type Checkpoint,
+  type Timestamp,
+  completeOf,
+  momentText,
+} from '../../protocol/allChanges.js';
 import { BackupError } from '../../protocol/backupFormat.js';
+import { pushAll } from '../../util/arrays.js';
 import { ChangeFile, changeNumbersIn, changePathIn } from './changeFile.js';
 
 /** Files of changes that continue each other. Every moment from the first base on can be restored. */
@@ -70,7 +77,7 @@ export function readRecording(directory: string, visit?: (file: ChangeFile) => v
   const next = changePathIn(directory, (last?.number ?? 0) + 1);
   if (newest?.end.closed === true && !existsSync(next)) problems.push(`${next} is missing`);
   for (const period of periods.slice(0, -1)) period.isFollowed = true;
-  for (const period of periods) problems.push(...findBases(period, period === periods[0]));
+  for (const period of periods) pushAll(problems, findBases(period, period === periods[0]));
   return { periods, problems };
 }
 

@@ -67,7 +67,7 @@ export async function replay(at: Selection, warn: Warn, observe?: FileObserver):
 /** Like {@link replay}, but goes back to the last moment whose blocks are all in the directory. */
 export async function replayComplete(at: Selection, warn: Warn): Promise<RecordedBackup> {
   const saved = new SavedBlocks(at.period.directory);
-  const [spans, current]: [Span[], Map<string, Span>] = [[], new Map()];
+  const [spans, current] = [[] as Span[], new Map<string, Span>()];
   let start = Infinity;
   const backup = await replay(at, warn, (names, { state: { files, revisions }, absent }) => {
     start = Math.min(start, revisions.current);

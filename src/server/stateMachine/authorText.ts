@@ -36,7 +36,7 @@ let last = { text: UNKNOWN_AUTHOR, ending: `${MEMBER}${UNKNOWN_AUTHOR}}` };
 
 /** The member `by` of a command, if it has one. */
 export function authorIn(command: string): AuthorText | undefined {
-  if (command.slice(-last.ending.length) === last.ending) return last.text;
+  if (command.endsWith(last.ending)) return last.text;
   if (!command.endsWith(']}')) return undefined;
   const ending = command.slice(-MEMBER_CHARS_MAX, -1);
   const at = ending.lastIndexOf(MEMBER);
