@@ -84,6 +84,7 @@ class Client:
 
     def close(self) -> None:
         """Ends all calls and watches, also in other threads. Locks and leases that are held then expire."""
+        self._connection.notice_fork()
         for stop in list(self._connection.on_close):
             stop()
         self._connection.transport.close()

@@ -10,6 +10,7 @@ import os
 import random
 import re
 import ssl
+import threading
 import time
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -67,7 +68,7 @@ class Connection:
         return parse_json(self.request(f"POST {path}", members, self.deadline(timeout), patience=patience))
 
     def write(self, path: str, members: Json, timeout: float | None, note: str | None = None) -> Json:
-        self._notice_fork()
+        self.notice_fork()
         deadline = self.deadline(timeout)
         text = (self._note if note is None else note).strip()[:100]
         headers = {"SurfStore-Note": quote(text, errors="replace")} if text else {}
@@ -99,7 +100,7 @@ class Connection:
         patience: float = PATIENCE,
     ) -> bytes:
         """Returns the body of the first successful answer."""
-        self._notice_fork()
+        self.notice_fork()
         is_write = isinstance(content, dict) and "request" in content
         is_in_doubt, reason = False, "no time was left to ask a server"
         try:
@@ -154,12 +155,14 @@ class Connection:
         configuration = answer.headers.get(_MEMBERS_HEADER, "")
         is_new = self._configuration is None or configuration not in ("", self._configuration)
         if is_new and time.monotonic() >= self._next_discovery:
-            self._discover(server, configuration)
+            self._next_discovery = time.monotonic() + _DISCOVERY_SECONDS
+            discovery = threading.Thread(target=self._discover, args=(server, configuration), daemon=True)
+            discovery.start()
+            discovery.join(min(seconds / 4, 0.5))
         return answer.body
 
     def _discover(self, server: Address, configuration: str) -> None:
         """Adds the members that a server names, unless their addresses do not lead to that cluster."""
-        self._next_discovery = time.monotonic() + _DISCOVERY_SECONDS
         status = self._status_of(server)
         if status is None:
             return
@@ -174,15 +177,15 @@ class Connection:
 
     def _status_of(self, server: Address) -> Json | None:
         """Empty if the server gives no status, and None if it does not answer."""
-        with contextlib.suppress(OSError, http.client.HTTPException, ClosedError):
+        with contextlib.suppress(OSError, http.client.HTTPException, Error):
             answer = self.transport.send(server, "GET /admin/status", None, {}, 2)
             return parse_json(answer.body) if answer.status == 200 and answer.body[:1] == b"{" else {}
         return None
 
-    def _notice_fork(self) -> None:
+    def notice_fork(self) -> None:
         if self._pid != os.getpid():
             self.transport.forget_connections()
-            self._sessions, self._pid = [], os.getpid()
+            self._sessions, self.on_close, self._pid = [], set(), os.getpid()
 
 
 def _error_of(server: Address, answer: Answer) -> Error:

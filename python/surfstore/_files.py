@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import os
 import warnings
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Set
 from typing import IO, Any, Union
 
 from . import _attributes
@@ -53,7 +53,9 @@ class Files(Collection[FileEntry]):
         """
         if isinstance(content, (str, bytes, bytearray, memoryview)):
             content = io.BytesIO(content.encode() if isinstance(content, str) else content)
-        if not hasattr(content, "read") and not isinstance(content, Iterable):
+        if isinstance(content, (Mapping, Set)) or not (
+            hasattr(content, "read") or isinstance(content, Iterable)
+        ):
             raise TypeError(f"the content must be str, bytes or an open file, not {type(content).__name__}")
         # Reports an outage or an invalid name before the content is consumed.
         self.entry(name, timeout=timeout)
@@ -163,18 +165,14 @@ def _chunks_of(content: Any) -> Iterator[bytes]:
 
 def _size_of(content: Any) -> int:
     """The number of bytes that are left, or 0 if that is unknown. Seeking would decompress a gzip file."""
-    if (
-        not isinstance(content, (io.BytesIO, io.BufferedReader, io.BufferedRandom, io.FileIO))
-        or not content.seekable()
-    ):
+    if not isinstance(content, (io.BytesIO, io.BufferedReader, io.BufferedRandom, io.FileIO)):
         return 0
-    position = content.tell()
-    end = (
-        content.seek(0, os.SEEK_END)
-        if isinstance(content, io.BytesIO)
-        else os.fstat(content.fileno()).st_size
-    )
-    content.seek(position)
+    try:
+        position = content.tell()
+        end = content.seek(0, os.SEEK_END)
+        content.seek(position)
+    except (OSError, AttributeError):
+        return 0
     if 0 < end <= position:
         warnings.warn("the file object is at its end, so an empty file is stored; call seek(0)", stacklevel=3)
     return max(0, end - position)

@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 from ._collection import Collection, require_name
 from ._entries import Json, KeyEntry, Moment, key_entry, ttl_ms
-from ._errors import ConflictError, LockLostError
+from ._errors import ConflictError, LockLostError, RefusedError
 from ._lease import Lease
 from ._records import Fenced, conditional, transact
 
@@ -76,6 +76,8 @@ class Keys(Collection[KeyEntry]):
         deadline, attempt = self._connection.deadline(timeout), 0
         while True:
             old = self.entry(key, timeout=timeout)
+            if old is not None and old.text.encode(errors="replace") != old.bytes:
+                raise RefusedError(f"{key!r} is not text; use entry(), and set() with if_revision")
             value = change(None if old is None else old.text)
             revision, ttl, lease = (0, None, None) if old is None else (old.revision, old.ttl, old.lease)
             try:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import threading
 import time
 from collections.abc import Callable
@@ -10,13 +11,13 @@ from typing import TypeVar
 
 from ._connection import PATIENCE, Connection
 from ._entries import ttl_ms
-from ._errors import DeadlineError, Error, NotFoundError
+from ._errors import DeadlineError, Error, NotFoundError, RefusedError
 
 #: A holder gives up after this share of the time to live, which leaves it the rest to stop its work.
 _USABLE_SHARE = 4 / 5
 _RENEWAL_SHARE = 1 / 6
-#: How long the clean-up after Ctrl-C or a failed wait may take.
-BRIEF_SECONDS = 0.25
+#: How long a caller waits for the clean-up after Ctrl-C or a failed wait.
+_BRIEF_SECONDS = 0.25
 
 Self = TypeVar("Self", bound="Renewed")
 
@@ -25,7 +26,7 @@ class Renewed:
     """A lease or a lock. A background thread renews it until it is released or lost."""
 
     def __init__(self, connection: Connection, ttl: float, timeout: float | None) -> None:
-        self._connection, self._ttl = connection, ttl
+        self._connection, self._ttl, self._pid = connection, ttl, os.getpid()
         self._on_lost: Callable[[], object] | None = None
         self._ended = threading.Event()
         self._once = threading.Lock()
@@ -38,7 +39,8 @@ class Renewed:
         else:
             raise DeadlineError(f"the cluster answers too slowly for a time to live of {ttl} s")
         connection.on_close.add(self._lose)
-        threading.Thread(target=self._keep_alive, name="surfstore renewal", daemon=True).start()
+        for work in (self._keep_alive, self._watch_expiry):
+            threading.Thread(target=work, name="surfstore renewal", daemon=True).start()
 
     @property
     def is_held(self) -> bool:
@@ -52,13 +54,26 @@ class Renewed:
         return self._ended.wait(timeout) or not self.is_held
 
     def __enter__(self: Self) -> Self:
+        if not self.is_held:
+            raise RefusedError("this lock or lease has ended, and cannot be used again; get a new one")
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        # What is lost is left to expire, and so is what cannot be revoked in time.
-        if self.is_held:
+        # What is lost is left to expire. A forked process must not release what its parent holds.
+        if self._pid == os.getpid() and self.is_held:
+            self._revoke_quietly(_BRIEF_SECONDS if kind is KeyboardInterrupt else None)
+
+    def _revoke_quietly(self, wait: float | None = _BRIEF_SECONDS) -> None:
+        """The revocation goes on after the wait, for as long as the lease can exist."""
+
+        def revoke() -> None:
             with contextlib.suppress(Error):
-                self._revoke(BRIEF_SECONDS if kind is KeyboardInterrupt else self._ttl)
+                self._revoke(self._ttl)
+
+        self._end()
+        thread = threading.Thread(target=revoke, name="surfstore revocation", daemon=True)
+        thread.start()
+        thread.join(wait)
 
     def _revoke(self, timeout: float | None) -> bool:
         self._end()
@@ -87,6 +102,11 @@ class Renewed:
                 # A refusal may be temporary, as while tokens are rotated.
                 pause = self._ttl / 10
         self._lose()
+
+    def _watch_expiry(self) -> None:
+        """A renewal can block beyond its timeout, as in a lookup of a name or in the token's function."""
+        while self.is_held:
+            self._ended.wait(max(0, self._seconds_left()))
 
     def _seconds_left(self) -> float:
         return self._sent_at + self._ttl * _USABLE_SHARE - time.monotonic()

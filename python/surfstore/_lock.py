@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import math
 import time
 import warnings
@@ -11,7 +10,7 @@ from collections.abc import Callable
 from ._connection import Connection
 from ._entries import Json
 from ._errors import ConflictError, DeadlineError, Error, LockLostError, NotFoundError, RefusedError
-from ._lease import BRIEF_SECONDS, Renewed
+from ._lease import Renewed
 from ._records import POLL_SECONDS, list_records, transact
 
 
@@ -28,8 +27,16 @@ class Lock(Renewed):
         super().__init__(connection, ttl, wait.timeout)
 
     def release(self, *, timeout: float | None = None) -> bool:
-        """Returns False if the lock had already expired. If the call fails, the lock expires by itself."""
-        return self._revoke(timeout)
+        """Returns False if the lock was no longer held. If the call fails, the lock expires by itself."""
+        was_held = self.is_held
+        self._end()
+        try:
+            if was_held:
+                transact(self._connection, [{**step, "delete": True} for step in self.fence], timeout=timeout)
+        except ConflictError:
+            was_held = False
+        self._revoke_quietly()
+        return was_held
 
     def _contend(self, value: str | None) -> None:
         """Queues with the key NAME/LEASE, and takes the key NAME once no older key is left in the queue."""
@@ -143,7 +150,6 @@ def acquire(
         finally:
             # This also removes a key whose write is still in flight, because that write then fails.
             if lock is not None:
-                with contextlib.suppress(Error):
-                    lock._revoke(BRIEF_SECONDS)
+                lock._revoke_quietly()
         if wait.seconds_left <= 0:
             raise DeadlineError(f"the cluster answers too slowly for a time to live of {ttl} s")

@@ -28,6 +28,8 @@ def transact(
     timeout: float | None = None,
     epoch: int | None = None,
 ) -> int:
+    if lock is not None and not hasattr(lock, "fence"):
+        raise TypeError(f"lock must be the result of client.lock(), not {type(lock).__name__}")
     fence = [] if lock is None else lock.fence
     encoded = [encode_step(step) for step in (*fence, *steps)]
     outcome = connection.write("/transactions", {"steps": encoded, "epoch": epoch}, timeout, note)

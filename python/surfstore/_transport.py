@@ -112,7 +112,10 @@ class Transport:
             return connection
 
     def _authorization(self) -> dict[str, str]:
-        token = (self._token if isinstance(self._token, str) else self._token()).strip()
+        try:
+            token = (self._token if isinstance(self._token, str) else self._token()).strip()
+        except OSError as error:
+            raise ConfigError(f"the function of the token has failed: {error}") from error
         if not re.fullmatch(r"[!-~]*", token):
             raise ConfigError("the token has a space or is not ASCII: give it without its level and name")
         return {"Authorization": f"Bearer {token}"} if token else {}

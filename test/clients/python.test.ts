@@ -55,6 +55,26 @@ print(client.keys.get("count"))`);
       expect(output).to.equal('90');
     });
 
+    it('keeps a lock when a forked process exits, and refuses to use a released lock again', async () => {
+      const output = await run(`
+with client, client.lock("forked") as lock:
+    if os.fork() == 0: sys.exit(0)
+    os.wait()
+    client.keys.set("forked-key", b"\\xff", lock=lock)
+    print(type(failure(client.keys.update, "forked-key", str)).__name__)
+print(type(failure(lock.__enter__)).__name__)`);
+      expect(output).to.equal('RefusedError\nRefusedError');
+    });
+
+    it('reports the loss of a lease while its renewal is blocked', async () => {
+      const output = await run(`
+lost, blocks = threading.Event(), []
+lease = surfstore.connect(token=lambda: blocks and time.sleep(1e6) or "").lease(3, on_lost=lost.set)
+blocks.append(True)
+print(lost.wait())`);
+      expect(output).to.equal('True');
+    });
+
     it('applies a write once if its answer is lost, and says when the outcome is unknown', async () => {
       const output = await run(`
 transport, losses = client._connection.transport, [1]
@@ -125,6 +145,7 @@ with client.lock("paused", ttl=2) as lock:
       const program = python(
         `
 client = surfstore.connect()
+while len(client._connection._servers) < 3: client.keys.get("failover")
 for change in client.keys.watch("failover", progress=True):
     print(change.type)
     if change.entry: break

@@ -212,12 +212,12 @@ const scenarios: Record<string, (a: Remote, b: Remote, p: string) => Promise<voi
     expect(await b.call('keys.get', [name])).to.equal('holder');
     await until(
       'the failed attempt has left the queue',
-      async () => (await a.call<[]>('keys.list', [`${name}/`])).length < 2,
+      async () => (await a.call<unknown[]>('keys.list', [`${name}/`])).length < 2,
     );
     const waiting = b.open('lock', [name]);
     await until(
       'the waiter has queued',
-      async () => (await a.call<[]>('keys.list', [`${name}/`])).length > 1,
+      async () => (await a.call<unknown[]>('keys.list', [`${name}/`])).length > 1,
     );
     await a.call('keys.set', [p, 'first'], { lock: first.handle });
     expect(await first.call('release')).to.equal(true);
@@ -234,6 +234,8 @@ const scenarios: Record<string, (a: Remote, b: Remote, p: string) => Promise<voi
     await b.call('keys.delete', [p]);
     expect(await a.failure('keys.set', [`${p}k`, 'v'], { lock: lock.handle })).to.equal('conflict');
     await until('the lock is lost', async () => !(await lock.call<boolean>('isHeld')));
+    expect(await lock.call('release')).to.equal(false);
+    expect(await a.failure('files.write', [p, { a: 1 }])).to.equal('usage');
   },
 
   async 'a token is limited to its prefix'(a) {
