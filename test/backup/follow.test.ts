@@ -93,8 +93,10 @@ describe('a continuous backup', function () {
     '{"of":"keys","na',
     '{"of":"keys","name":"k","revision":99}\n{"through":{"rev',
     '\0\0\0',
+    // Longer than what is written after the restart, which therefore does not overwrite all of it.
+    '{"of":"keys","name":"k","revision":99}\n'.repeat(100),
   ])
-    it(`resumes without a gap or a duplicate after the torn write ${JSON.stringify(torn)}`, async () => {
+    it(`resumes without a gap or a duplicate after the torn write ${JSON.stringify(torn.slice(0, 60))}`, async () => {
       await store.follow();
       const written = [store.put('k', '1')];
       await store.recorded();
