@@ -73,7 +73,10 @@ function relinked(text) {
   const owners = parts.map((part) => {
     const [, level, title] = /^(#+) (.*)/.exec(part);
     const name = title.replace('()', '');
-    const slug = name.toLowerCase().replaceAll(' ', '-').replaceAll(/[^\w-]/g, '');
+    const slug = name
+      .toLowerCase()
+      .replaceAll(' ', '-')
+      .replaceAll(/[^\w-]/g, '');
     const count = counts.get(slug) ?? 0;
     counts.set(slug, count + 1);
     if (level.length <= 3) owner = name;
@@ -83,7 +86,9 @@ function relinked(text) {
   const resolved = (part, at) =>
     part.replaceAll(/\[(`?)([\w.]+)\1\]\(#[\w-]+\)/g, (link, quote, name) => {
       // A property has no heading, so its link leads to its type.
-      const anchor = [`${owners[at]}.${name}`, name, name.split('.')[0]].map((each) => anchors.get(each)).find(Boolean);
+      const anchor = [`${owners[at]}.${name}`, name, name.split('.')[0]]
+        .map((each) => anchors.get(each))
+        .find(Boolean);
       return anchor === undefined ? link : `[${quote}${name}${quote}](#${anchor})`;
     });
   return parts.map(resolved).join('');
