@@ -101,6 +101,25 @@ describe('an incremental round', () => {
     expect(store.read('near/1')).to.equal('edited');
   });
 
+  for (const [what, change] of Object.entries<(machine: Machine) => unknown>({
+    'a new subfolder': (a) => a.files.makeDirectory('near/new'),
+    'a removed subfolder': (a) => a.files.removeDirectory('near/empty'),
+    'the permissions of a subfolder': (a) => a.files.setAttributes('near/empty', { mode: 0o750 }),
+  }))
+    it(`sends ${what} without another event, after the store has refused the attributes`, async () => {
+      const { store, a } = await watching();
+      await a.files.makeDirectory('near/empty');
+      await a.sync();
+      const before = store.read('near/.surfattributes');
+      store.refusals.set('near/.surfattributes', 'not now');
+      await change(a);
+      expect(await a.left()).to.have.keys('near/.surfattributes');
+      store.refusals.clear();
+      await a.sync();
+      expect(store.read('near/.surfattributes')).not.to.equal(before);
+      await stepsOfRound(a);
+    });
+
   it('compacts the base once it has doubled', async () => {
     const { a } = await watching(manyFiles(20, 'near/'));
     const size = () => a.files.all().get(BASE)?.length ?? NaN;

@@ -173,9 +173,7 @@ export class IncrementalState {
   /** The next round tries the skipped files again, except those that only a change can help. */
   end({ operations, left }: SyncResult, { profile, isIgnored }: SyncOptions): void {
     for (const { name, reason } of left) {
-      // The attributes of any file in that directory may be pending.
-      if (isAttributesEntry(name))
-        for (const path of this.state?.base.byDirectory.get(parentOf(name)) ?? []) this.changedHere(path);
+      if (isAttributesEntry(name)) this.retryAttributesIn(parentOf(name));
       const isPermanent =
         reason === NOT_A_FILE ||
         this.baseline?.closed.includes(name) === true ||
@@ -197,6 +195,19 @@ export class IncrementalState {
       for (const name of this.state?.base.keys() ?? []) this.indexBlocks(name);
     }
     return this.blocks.get(hash);
+  }
+
+  /** The attributes of any file may be pending. A subfolder needs a full round, so only changed subfolders are retried. */
+  private retryAttributesIn(directory: string): void {
+    const { state, baseline } = this;
+    if (state === undefined || baseline === undefined) return;
+    for (const path of state.base.byDirectory.get(directory)) this.changedHere(path);
+    const recorded = [...state.attributes.byDirectory.get(directory)].filter((path) => path.endsWith('/'));
+    for (const name of [
+      ...baseline.folders.byDirectory.get(directory),
+      ...recorded.map((path) => path.slice(0, -1)),
+    ])
+      if (baseline.folders.get(name) !== state.attributes.get(`${name}/`)?.seen.mode) this.changedHere(name);
   }
 
   private indexBlocks(name: string): void {
