@@ -277,4 +277,21 @@ describe('authors and notes', function () {
     for (const line of audited())
       expect(line).to.deep.include({ author: { kind: 'token', name: 'admin' }, note: 'line break' });
   });
+
+  it('are logged once for the polls of a continuous backup, over HTTP and XML-RPC', async () => {
+    const calls = () =>
+      logLinesOf(cluster.stderr).flatMap(({ note, call }) => (note === 'polls' ? [call] : []));
+    const headers = { Authorization: `Bearer ${tokens.admin}`, 'SurfStore-Note': 'polls' };
+    const port = cluster.port(follower);
+    const xmlrpc = new XmlRpcClient({ host: 'localhost', port, keepAlive: false, headers });
+    for (let polls = 0; polls < 2; polls += 1) {
+      await send('POST', '/history/changes', {}, headers);
+      await xmlrpc.call('getallchanges', [{}]);
+    }
+    await xmlrpc.call('restore');
+    await until('the last call is logged', () => calls().includes('surfstore.restore()'));
+    expect(calls()[0]).to.equal('POST /history/changes');
+    // The hour may end between two polls.
+    expect(calls().length).to.be.within(2, 3);
+  });
 });

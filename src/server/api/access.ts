@@ -15,6 +15,8 @@ import { addHeaders } from './addedHeaders.js';
 const WRONG = '(wrong)';
 const HOW = 'send it as the password of Basic, or as Bearer';
 const AUDITED_CHARS_MAX = 300;
+/** The call that `backup follow` repeats, as it is logged for HTTP and for XML-RPC. */
+const POLLS = [`POST ${ALL_CHANGES.path}`, `surfstore.${ALL_CHANGES.name}(...)`];
 const REALM = 'realm="surfstore"';
 
 /**
@@ -78,7 +80,7 @@ export class Access {
     { remoteAddress: from }: Connection,
   ): void {
     const fields = { author: author ?? ANONYMOUS, note, from, call: call.slice(0, AUDITED_CHARS_MAX) };
-    if (call.endsWith(ALL_CHANGES.path)) {
+    if (POLLS.includes(call)) {
       const [caller, hour] = [JSON.stringify([author, from]), Math.floor(Date.now() / 3_600_000)];
       if (this.polls.hour !== hour) this.polls = { hour, callers: new Set() };
       if (this.polls.callers.has(caller)) return;
