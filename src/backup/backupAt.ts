@@ -4,7 +4,7 @@ import type { Moment } from '../protocol/history.js';
 import { backupFileAt, savedAt } from './backupDirectory.js';
 import { type Backup, readBackup } from './backupFile.js';
 import { changeNumbersIn } from './changes/changeFile.js';
-import { findMoment, latestMoment, outsideError } from './changes/moments.js';
+import { findMoment, latestMoment, outsideError, requireLatestPeriod } from './changes/moments.js';
 import { boundsOf, lastMomentOf, readRecording } from './changes/periods.js';
 import { type RecordedBackup, replay, replayComplete } from './changes/replay.js';
 
@@ -40,8 +40,8 @@ export async function readBackupAt(
   const last = lastMomentOf(recording.periods);
   const isEarly = first === undefined || (at !== undefined && at < first.time);
   if (file !== undefined && (isEarly || (await savedAt(file)) > Date.parse(last?.time ?? ''))) {
-    // The backup may be the base of a damaged file, which hides later changes. In that case this call throws.
-    if (at === undefined && recording.problems.length > 0) latestMoment(recording, () => undefined);
+    // The backup may be the base of a damaged file, which hides later changes.
+    if (at === undefined && recording.problems.length > 0) requireLatestPeriod(recording);
     for (const problem of recording.problems) warn(`warning: ${problem}`);
     return read(file);
   }

@@ -110,7 +110,7 @@ class BackupReader {
   /** @throws BackupError */
   end(): BackupFrame {
     const { name, header, absent } = this;
-    if (header === undefined) throw new BackupError('damaged', `${name} is empty; use another backup`);
+    if (header === undefined) throw new BackupError('damaged', `${name} is empty`, 'use another backup');
     if (!this.isSealed)
       throw this.damaged(this.number, 'the line with the checksum is missing, as in a file that was cut off');
     if (this.unknownLine !== undefined)
@@ -164,7 +164,11 @@ class BackupReader {
   }
 
   private damaged(line: number, what: string): BackupError {
-    return new BackupError('damaged', `${this.name} is damaged at line ${line}: ${what}; use another backup`);
+    return new BackupError(
+      'damaged',
+      `${this.name} is damaged at line ${line}: ${what}`,
+      'use another backup',
+    );
   }
 }
 

@@ -72,8 +72,9 @@ export class BackupError extends Error {
 
   constructor(
     readonly kind: BackupErrorKind,
-    message: string,
+    readonly problem: string,
+    advice?: string,
   ) {
-    super(message);
+    super(advice === undefined ? problem : `${problem}; ${advice}`);
   }
 }

@@ -36,7 +36,7 @@ export async function checkRecording(directory: string, progress: Progress): Pro
           if (!absent.has(hash) && !needs.has(hash)) needs.set(hash, base.revision);
       } catch (error) {
         if (!(error instanceof BackupError)) throw error;
-        problems.push(error.message.replace('; use another backup', ''));
+        problems.push(error.problem);
         bases.splice(bases.indexOf(base), 1);
       }
   }

@@ -1,5 +1,5 @@
 // Selects the moment that a reader of a directory with recorded changes has asked for.
-import { GAPS, momentText, type Timestamp } from '../../protocol/allChanges.js';
+import { completeOf, GAPS, momentText, type Timestamp } from '../../protocol/allChanges.js';
 import { BackupError } from '../../protocol/backupFormat.js';
 import type { Moment } from '../../protocol/history.js';
 import { type DateMark, revisionAt } from '../../server/stateMachine/historyDates.js';
@@ -13,22 +13,27 @@ export interface Selection {
   readonly revision: number;
 }
 
-/** Includes the changes whose blocks are still being fetched. @throws BackupError if damage hides a later moment */
-export function latestMoment({ periods, problems }: Recording, warn: (text: string) => void): Selection {
+/** The last period that has a base. @throws BackupError if there is none, or if damage hides a later moment */
+export function requireLatestPeriod({ periods, problems }: Recording): Period {
   const at = periods.findLastIndex((each) => boundsOf(each) !== undefined);
   const [period, later] = [periods[at], periods.slice(Math.max(0, at))];
-  const hasLostBase = later.some(
-    (each) => each.bases.length === 0 && each.headers.at(-1)?.base !== undefined,
-  );
-  const damage = later.find((each) => each.damage !== undefined)?.damage;
-  const problem = damage ?? (period === undefined ? problems[0] : hasLostBase ? problems.at(-1) : undefined);
+  let problem = later.find((each) => each.damage !== undefined)?.damage;
+  if (period === undefined) problem ??= problems[0];
+  else if (later.some((each) => each.bases.length === 0 && each.headers.at(-1)?.base !== undefined))
+    problem ??= problems.at(-1);
   if (problem !== undefined) throw damageError(problem, lastMomentOf(periods));
   if (period === undefined)
     throw new BackupError('failed', 'backup follow has not finished its first base yet');
+  return period;
+}
+
+/** Includes the changes whose blocks are still being fetched. @throws BackupError */
+export function latestMoment(recording: Recording, warn: (text: string) => void): Selection {
+  const [{ periods, problems }, period] = [recording, requireLatestPeriod(recording)];
   for (const each of problems) warn(`warning: ${each}`);
-  if (later.length > 1)
+  if (period !== periods.at(-1))
     warn('warning: the changes after the last gap cannot be restored, for lack of a base');
-  const earlier = lastMomentOf(periods.slice(0, at));
+  const earlier = lastMomentOf(periods.slice(0, periods.indexOf(period)));
   if (period.headers[0]?.gap === 'cluster' && earlier !== undefined)
     warn(`warning: ${GAPS.cluster} after ${momentText(earlier)}; for the earlier cluster, give that time`);
   return { period, revision: period.end.through.revision };
@@ -69,8 +74,8 @@ function distance({ revision, time }: Timestamp, at: Moment): number {
 
 /** As in the history, a time selects the changes that have been timestamped by then. */
 function revisionAtTime(period: Period, at: string): number {
-  const { through, complete = through } = period.end;
-  const known = [...period.bases, complete, through].filter((each) => distance(each, at) >= 0);
+  const { through } = period.end;
+  const known = [...period.bases, completeOf(period.end), through].filter((each) => distance(each, at) >= 0);
   const [reached, marks]: [number, DateMark[]] = [Math.max(...known.map(({ revision }) => revision)), []];
   for (const file of reached === through.revision ? [] : filesOf(period, reached)) {
     for (const { revision, time } of file.timestamps()) marks.push([revision, Date.parse(time)]);

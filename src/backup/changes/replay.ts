@@ -102,7 +102,7 @@ async function readBase(period: Period, warn: Warn): Promise<Omit<RecordedBackup
     return { ...(await readBackup(file)), file };
   } catch (error) {
     if (!(error instanceof BackupError) || bases.length < 2) throw error;
-    warn(`warning: using an earlier base, because ${error.message.replace('; use another backup', '')}`);
+    warn(`warning: using an earlier base, because ${error.problem}`);
     return readBase({ ...period, bases: bases.slice(0, -1) }, warn);
   }
 }

@@ -13,6 +13,7 @@ import { type StoredValue, storedOf, withMetadata } from '../stateMachine/stored
 import type { Reserve } from './keyView.js';
 
 const SPACES = ['files', 'keys'] as const;
+const TIMESTAMP_BYTES = 64;
 const NO_HISTORY = 'a continuous backup needs a history of files and keys; run: surfstore history keep';
 
 /** The members `revision` and `timeline` of the previous page. */
@@ -52,11 +53,12 @@ export function* allChangesPage(
     records.push(record);
     bytes += size;
   }
-  reserve(bytes);
+  const timestamps = timestampsBetween(state, after, revision);
+  reserve(bytes + timestamps.length * TIMESTAMP_BYTES);
   const { forMs, completeAfter } = state.files.history.retention;
   return {
     records,
-    timestamps: timestampsBetween(state, after, revision),
+    timestamps,
     revision,
     timeline,
     more: revision < current,
@@ -136,9 +138,8 @@ function recordOf(
 
 /** One entry dates both histories, so a revision has one time. */
 function timestampsBetween(state: ServiceState, after: number, until: number): Timestamp[] {
-  const marks = SPACES.flatMap((of) => state[of].history.datesFrom(after + 1));
+  const marks = SPACES.flatMap((of) => state[of].history.datesFrom(after + 1, until));
   return [...new Map(marks.map(([revision, atMs]) => [revision, atMs]))]
-    .filter(([revision]) => revision <= until)
     .sort(([a], [b]) => a - b)
     .map(([revision, atMs]) => ({ revision, time: new Date(atMs).toISOString() }));
 }

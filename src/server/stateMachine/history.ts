@@ -165,8 +165,8 @@ export class History<Stored extends Revised> {
     return this.datesFrom(this.state.compactionRevision);
   }
 
-  datesFrom(revision: number): readonly DateMark[] {
-    return this.marks.slice(this.firstMarkFrom(revision));
+  datesFrom(revision: number, until = Infinity): readonly DateMark[] {
+    return this.marks.slice(this.firstMarkFrom(revision), this.firstMarkFrom(until + 1));
   }
 
   /** Records a change. @param exists false for a removal */
