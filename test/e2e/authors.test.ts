@@ -286,7 +286,7 @@ describe('authors and notes', function () {
     const xmlrpc = new XmlRpcClient({ host: 'localhost', port, keepAlive: false, headers });
     for (let polls = 0; polls < 2; polls += 1) {
       await send('POST', '/history/changes', {}, headers);
-      await xmlrpc.call('getallchanges', [{}]);
+      await xmlrpc.call('getallchanges', [new Map()]);
     }
     await xmlrpc.call('restore');
     await until('the last call is logged', () => calls().includes('surfstore.restore()'));
