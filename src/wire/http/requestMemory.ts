@@ -13,6 +13,8 @@ const BACKSLASH = 0x5c;
 const STRUCTURE_BYTES = new Uint8Array(256);
 for (const [character, bytes] of Object.entries({ '{': 112, '[': 96, ':': 48, ',': 24 }))
   STRUCTURE_BYTES[character.charCodeAt(0)] = bytes;
+/** A search for the end of a string costs as much as reading many bytes, so searches are at least this far apart. */
+const BYTES_BETWEEN_SEARCHES = 256;
 
 export const heapTooSmall =
   "the server's heap has no room for a request of this size now; send it again, split it, or give the server a larger heap";
@@ -53,11 +55,20 @@ function estimateStructure(body: Buffer): number {
   if (!body.includes('{') && !body.includes('[')) return 0;
   let bytes = 0;
   let isInString = false;
+  let nextSearch = 0;
   for (let at = 0; at < body.length; at += 1) {
     const byte = body[at] ?? 0;
     if (byte === QUOTE) isInString = !isInString;
     else if (!isInString) bytes += STRUCTURE_BYTES[byte] ?? 0;
     else if (byte === BACKSLASH) at += 1;
+    else if (at >= nextSearch) {
+      const quote = body.indexOf(QUOTE, at);
+      if (quote === -1) break;
+      nextSearch = quote + BYTES_BETWEEN_SEARCHES;
+      // The backslashes before the quote decide whether it ends the string, so they are not skipped.
+      at = quote - 1;
+      while (body[at] === BACKSLASH) at -= 1;
+    }
   }
   return bytes;
 }

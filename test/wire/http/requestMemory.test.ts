@@ -25,4 +25,13 @@ describe('the memory of requests', () => {
     expect(memoryOf(100_000).reserve(JSON.stringify([`"${objects}`]), 'json')).to.be.a('function');
     expect(memoryOf(100_000).reserve(objects, 'value')).to.be.a('function');
   });
+
+  it('finds the end of a long string, whatever escapes it ends with', () => {
+    for (const end of ['', '"', '\\', '\\"', '\\\\', '"\\', '"{,']) {
+      const request = JSON.stringify([`${'{'.repeat(5_000)}${end}`, {}]);
+      const bytes = request.length * 6 + 96 + 24 + 112;
+      expect(memoryOf(bytes).reserve(request, 'json'), end).to.be.a('function');
+      expect(memoryOf(bytes - 1).reserve(request, 'json'), end).to.equal(null);
+    }
+  });
 });
