@@ -8,6 +8,8 @@ exec </dev/null
 export CI=true
 
 test_seconds_max=2400
+# .ci/run runs the tests of test:compat that have this release in their titles, and .ci/nightly runs all the others.
+last_release=7bee055
 # By this status a check that was begun says that it cannot be done here. It counts neither as passed nor as failed.
 status_of_skipped=77
 passed=0
