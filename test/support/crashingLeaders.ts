@@ -1,3 +1,4 @@
+import { EventEmitter, once } from 'node:events';
 import type { Cluster } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 
@@ -15,11 +16,13 @@ export async function crashLeadersUnder(
   writesBetween = 20,
 ): Promise<number[]> {
   const counts = [0, 0, 0, 0];
+  const progress = new EventEmitter();
   let isOver = false;
   const writing = counts.map(async (_count, writer) => {
     for (let count = 1; !isOver; count += 1) {
       await write(writer, count);
       counts[writer] = count;
+      progress.emit('write');
     }
   });
   // A writer that fails is seen below.
@@ -29,7 +32,9 @@ export async function crashLeadersUnder(
     for (let crash = 1; crash <= CRASHES; crash += 1) {
       const leader = await cluster.leader();
       const before = total(counts);
-      await Promise.race([until('some writes', () => total(counts) > before + writesBetween), allWritten]);
+      // A write may start a process, so a deadline for these writes would test the speed of the machine.
+      while (total(counts) <= before + writesBetween)
+        await Promise.race([once(progress, 'write'), allWritten]);
       await cluster.crash(leader);
       await until('another leader', async () => (await cluster.leaders()).length === 1);
       await cluster.restore(leader);
