@@ -37,7 +37,7 @@ export class Program extends ProcessGroup {
     readonly command: readonly string[],
     { cwd = root, env }: ProgramOptions = {},
   ) {
-    super(command, { cwd, env: { ...cleanEnvironment(), ...env }, stdout: 'pipe', stderr: 'pipe' });
+    super(command, { cwd, env: { ...cleanEnvironment(command), ...env }, stdout: 'pipe', stderr: 'pipe' });
     this.child.stdout?.setEncoding('utf8').on('data', (text: string) => (this.stdout += text));
     this.child.stderr?.setEncoding('utf8').on('data', (text: string) => (this.stderr += text));
     tellReaper(`+${this.pid}`);
@@ -105,7 +105,7 @@ export function endProgramsWithTheirTest(): void {
 }
 
 /** The environment without settings from the shell of the test run: only tests set these variables. */
-function cleanEnvironment(): NodeJS.ProcessEnv {
+function cleanEnvironment(command: readonly string[]): NodeJS.ProcessEnv {
   const unwanted = [
     'NODE_OPTIONS',
     'NO_COLOR',
@@ -114,6 +114,8 @@ function cleanEnvironment(): NodeJS.ProcessEnv {
     'SURFSTORE_TOKEN',
     'SURFSTORE_CA',
   ];
+  // Node.js parses these certificates at every start, which can take longer than the command. Only npm needs them.
+  if (command.includes(process.execPath)) unwanted.push('NODE_EXTRA_CA_CERTS');
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !unwanted.includes(name)));
 }
 
