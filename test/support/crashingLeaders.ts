@@ -1,4 +1,3 @@
-import { EventEmitter, once } from 'node:events';
 import type { Cluster } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 
@@ -16,13 +15,11 @@ export async function crashLeadersUnder(
   writesBetween = 20,
 ): Promise<number[]> {
   const counts = [0, 0, 0, 0];
-  const progress = new EventEmitter();
   let isOver = false;
   const writing = counts.map(async (_count, writer) => {
     for (let count = 1; !isOver; count += 1) {
       await write(writer, count);
       counts[writer] = count;
-      progress.emit('write');
     }
   });
   // A writer that fails is seen below.
@@ -33,8 +30,8 @@ export async function crashLeadersUnder(
       const leader = await cluster.leader();
       const before = total(counts);
       // A write may start a process, so a deadline for these writes would test the speed of the machine.
-      while (total(counts) <= before + writesBetween)
-        await Promise.race([once(progress, 'write'), allWritten]);
+      const written = until('some writes', () => isOver || total(counts) > before + writesBetween, Infinity);
+      await Promise.race([written, allWritten]);
       await cluster.crash(leader);
       await until('another leader', async () => (await cluster.leaders()).length === 1);
       await cluster.restore(leader);
