@@ -9,7 +9,10 @@ export CI=true
 
 test_seconds_max=2400
 # .ci/run runs the tests of test:compat that have this release in their titles, and .ci/nightly runs all the others.
-last_release=7bee055
+last_release=$(grep -oP "^export const LAST_RELEASE = '\K\w+" lab/robustness/faults/upgrade.ts) || {
+  echo 'lab/robustness/faults/upgrade.ts does not define LAST_RELEASE' >&2
+  exit 1
+}
 # By this status a check that was begun says that it cannot be done here. It counts neither as passed nor as failed.
 status_of_skipped=77
 passed=0
