@@ -93,7 +93,6 @@ export const slowness: readonly Scenario[] = [
         await world.commit();
         await world.advanceBetween(0, 500);
       }
-      await world.allVoters();
       const term = world.termOf(first);
       world.expect((await world.leader()) === first, 'the leader stays');
       world.kill(first);

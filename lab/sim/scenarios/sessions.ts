@@ -285,7 +285,6 @@ export const sessions: readonly Scenario[] = [
     async play(world) {
       const opened = new Set<string>();
       await world.commit(world.ids.length);
-      await world.allVoters();
       for (let round = 0; round < 5; round += 1) {
         const leader = await world.leader();
         const openings = world.some(world.ids.length).map((id) => world.openSession(id, 'routed'));

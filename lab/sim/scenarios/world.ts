@@ -48,6 +48,7 @@ export class ScenarioWorld {
   readonly links: Links;
   private readonly calls: Calls;
   private isHealed = false;
+  private hasHadLeader = false;
 
   constructor(
     private readonly run: Run,
@@ -100,13 +101,6 @@ export class ScenarioWorld {
   /** Whether the call's command is in a server's log. */
   holds(id: NodeId, { command }: Pick<ScenarioCall, 'command'>): boolean {
     return this.server(id).log.some((entry) => entry.command === command);
-  }
-
-  /** Waits until no server is a learner. A server that the first leader has not heard from starts as a learner. */
-  async allVoters(): Promise<void> {
-    await this.until('all servers are voters', () =>
-      this.ids.every((id) => this.server(id).disk.durableMemberStatus !== 'learner'),
-    );
   }
 
   termOf(id: NodeId): number {
@@ -166,7 +160,10 @@ export class ScenarioWorld {
     return leaders.sort((a, b) => this.termOf(b) - this.termOf(a))[0];
   }
 
-  /** Waits for a leader that reaches a majority. */
+  /**
+   * Waits for a leader that reaches a majority. A server that the first leader has not heard from does not count until it
+   * is promoted, so the first call waits for that too, unless the scenario has begun with a fault.
+   */
   async leader(withinMs = TIMEOUT_MS): Promise<NodeId> {
     await this.until(
       'there is a leader where there is a majority',
@@ -175,7 +172,15 @@ export class ScenarioWorld {
     );
     const leader = this.presentLeader();
     if (leader === undefined) throw new Error('the leader is gone');
-    return leader;
+    if (this.hasHadLeader) return leader;
+    this.hasHadLeader = true;
+    const { index, members } = this.core(leader).configuration;
+    const hasVacantSlot = index > 0 && members.some(({ directory }) => directory === null);
+    if (!hasVacantSlot || this.reachableFrom(leader).length < this.ids.length) return leader;
+    await this.until('all servers are voters', () =>
+      this.ids.every((id) => this.server(id).disk.durableMemberStatus === 'voter'),
+    );
+    return this.leader(withinMs);
   }
 
   othersThan(...ids: readonly NodeId[]): NodeId[] {

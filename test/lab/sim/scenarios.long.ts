@@ -29,6 +29,15 @@ describe('scenarios on the simulator', function () {
     }
   });
 
+  it('inject no fault while the first leader has still to promote a server', async () => {
+    // Under this seed the first leader has not heard from server 0, and is cut off after its first commit.
+    const [scenario] = allScenarios.filter(({ name }) => name === 'sessions: a retry on other servers');
+    const lines: string[] = [];
+    const { violation } = await playScenario(scenario, 130_962_094, (line) => lines.push(line));
+    expect(lines.join('\n')).to.include('{"id":0,"isVoter":true,"directory":null}');
+    expect(violation).to.equal(null);
+  });
+
   it('fail when an expectation is not met', async () => {
     const { violation } = await playScenario(
       {
