@@ -121,6 +121,20 @@ describe('the etcd API of one server', () => {
     expect(await gateway.call('Lease/LeaseGrant', { TTL: 1, unknown: true })).to.include({ TTL: '2' });
   });
 
+  it('lists all keys of a lease on both transports, whether they fill one batch or several', async () => {
+    const ID = await grant(client);
+    const keys: string[] = [];
+    for (const count of [1, 100, 101, 200, 250]) {
+      while (keys.length < count) {
+        const key = `listed/${1000 + keys.length}\xff`;
+        await put(client, key, '', ID);
+        keys.push(key);
+      }
+      for (const by of [client, gateway])
+        expect(await by.call('Lease/LeaseTimeToLive', { ID, keys: true })).to.deep.include({ keys });
+    }
+  });
+
   it('deletes the keys of a lease in the order of their bytes', async () => {
     const keys = ['order/\xc3', 'order/\xef\xbf\xbd', 'order/\xf0\x9f\x8c\x8a'];
     const ID = await grant(client);

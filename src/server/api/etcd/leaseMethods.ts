@@ -5,7 +5,15 @@ import { type RequestContext, detached } from '../../service/context.js';
 import { pushAll } from '../../../util/arrays.js';
 import { etcdError } from './errors.js';
 import { leaseIn } from './kvRequests.js';
-import { type Int64, type EtcdParts, type EtcdMethod, keyField, type Outlet, type Inlet } from './method.js';
+import {
+  type Int64,
+  type EtcdParts,
+  type EtcdMethod,
+  keyField,
+  LongList,
+  type Outlet,
+  type Inlet,
+} from './method.js';
 
 interface LeaseRequest {
   readonly ID: Int64;
@@ -17,6 +25,7 @@ const TTL_MAX = 9_000_000_000;
 /** The renewals that one stream may have in flight. They share their log entries. */
 const RENEWALS_MAX = 1_000;
 const PAGE_LEASES = 10_000;
+const BATCH_KEYS = 100;
 
 export function leaseMethods(parts: EtcdParts): EtcdMethod[] {
   const { leases, ranges, header } = parts;
@@ -68,7 +77,7 @@ export function leaseMethods(parts: EtcdParts): EtcdMethod[] {
             ID,
             TTL: secondsOf(lease.left_ms),
             grantedTTL: secondsOf(lease.ttl_ms),
-            keys: lease.keys?.map(keyField) ?? [],
+            keys: keyListOf(lease.keys ?? []),
           };
         } catch (error) {
           if (!(error instanceof ServiceError) || error.kind !== 'leaseNotFound') throw error;
@@ -93,6 +102,14 @@ export function leaseMethods(parts: EtcdParts): EtcdMethod[] {
       },
     },
   ];
+}
+
+/** Converts many keys only as they are encoded: a buffer for each, in many answers at once, would delay heartbeats. */
+function keyListOf(names: readonly string[]): Buffer[] | LongList {
+  if (names.length <= BATCH_KEYS) return names.map(keyField);
+  const batchAt = (from: number) => (): Buffer[] => names.slice(from, from + BATCH_KEYS).map(keyField);
+  const length = Math.ceil(names.length / BATCH_KEYS);
+  return new LongList(Array.from({ length }, (_, at) => batchAt(at * BATCH_KEYS)));
 }
 
 /** Renews concurrently, and answers in the order of the requests. A lease that has ended is answered with TTL 0. */

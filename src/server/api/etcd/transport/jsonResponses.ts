@@ -45,12 +45,14 @@ function presentFields({ fieldsArray }: Type, message: object): Field[] {
 function messageText(type: Type, message: object): string {
   const members = presentFields(type, message).map((field) => {
     const value = (message as Fields)[field.name];
-    const text = Array.isArray(value)
-      ? `[${value.map((item) => valueText(field, item)).join()}]`
-      : valueText(field, value);
+    const text = Array.isArray(value) ? `[${listText(field, value)}]` : valueText(field, value);
     return `"${field.name}":${text}`;
   });
   return `{${members.join()}}`;
+}
+
+function listText(field: Field, items: readonly unknown[]): string {
+  return items.map((item) => valueText(field, item)).join();
 }
 
 function valueText({ resolvedType, long }: Field, value: unknown): string {
@@ -60,11 +62,9 @@ function valueText({ resolvedType, long }: Field, value: unknown): string {
 }
 
 const encodedEvent = oncePerEvent((type, event) => Buffer.from(messageText(type, event)));
-const eventBatches = new SharedBatches((type, events) => Buffer.from(listText(type, events)));
-
-function listText(type: Type, items: readonly object[]): string {
-  return items.map((item) => messageText(type, item)).join();
-}
+const eventBatches = new SharedBatches((type, events) =>
+  Buffer.from(events.map((event) => messageText(type, event)).join()),
+);
 
 function* partsOf(type: Type, message: object): Generator<string | Buffer> {
   yield '{';
@@ -75,8 +75,8 @@ function* partsOf(type: Type, message: object): Generator<string | Buffer> {
     if (value instanceof LongList)
       for (const [at, batch] of value.batches.entries()) {
         if (at > 0) yield ',';
-        const items = resolvedType as Type;
-        yield name === 'events' ? eventBatches.bytesOf(items, batch) : listText(items, batch());
+        if (name === 'events') yield eventBatches.bytesOf(resolvedType as Type, batch);
+        else yield listText(field, batch());
       }
     else
       for (const [at, item] of ((repeated ? value : [value]) as object[]).entries()) {
