@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { minVersion, satisfies } from 'semver';
 import ts from 'typescript';
@@ -15,22 +15,36 @@ interface PackResult {
   readonly files: readonly { readonly path: string }[];
 }
 
+function packedPathsOf(folder: string): string[] {
+  // Otherwise npm may ask the registry for a newer npm, and wait for an answer.
+  const alone = ['--offline', '--no-update-notifier'];
+  const text = execFileSync('npm', ['pack', '--dry-run', '--json', ...alone], {
+    cwd: folder,
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
+  const [packed] = JSON.parse(text) as [PackResult];
+  return packed.files.map(({ path }) => path);
+}
+
 describe('the package', function () {
   this.timeout(60_000);
 
   let paths: readonly string[] = [];
 
   before(() => {
-    // Otherwise npm may ask the registry for a newer npm, and wait for an answer.
-    const alone = ['--offline', '--no-update-notifier'];
-    const text = execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts', ...alone], {
-      cwd: root,
-      encoding: 'utf8',
-      stdio: ['ignore', 'pipe', 'ignore'],
-    });
-    const [packed] = JSON.parse(text) as [PackResult];
-    // The rest are the bundled dependencies.
-    paths = packed.files.map(({ path }) => path).filter((path) => !path.startsWith('node_modules/'));
+    // Even a dry run reads and compresses all files of the bundled dependencies, so this packs a copy without them.
+    const copy = mkdtempSync(join(tmpdir(), 'surfstore-pack-'));
+    try {
+      const leftOut = ['node_modules', '.git', '__pycache__'];
+      cpSync(root, copy, { recursive: true, filter: (path) => !leftOut.includes(basename(path)) });
+      const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as object;
+      // npm runs `prepare` in spite of --ignore-scripts.
+      writeFileSync(join(copy, 'package.json'), JSON.stringify({ ...manifest, scripts: {} }));
+      paths = packedPathsOf(copy);
+    } finally {
+      rmSync(copy, { recursive: true });
+    }
   });
 
   it('holds the program, its types, the documents, the files for operators and the licence, and nothing else', () => {
