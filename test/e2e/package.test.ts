@@ -34,17 +34,13 @@ describe('the package', function () {
 
   before(() => {
     // Even a dry run reads and compresses all files of the bundled dependencies, so this packs a copy without them.
-    const copy = mkdtempSync(join(tmpdir(), 'surfstore-pack-'));
-    try {
-      const leftOut = ['node_modules', '.git', '__pycache__'];
-      cpSync(root, copy, { recursive: true, filter: (path) => !leftOut.includes(basename(path)) });
-      const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as object;
-      // npm runs `prepare` in spite of --ignore-scripts.
-      writeFileSync(join(copy, 'package.json'), JSON.stringify({ ...manifest, scripts: {} }));
-      paths = packedPathsOf(copy);
-    } finally {
-      rmSync(copy, { recursive: true });
-    }
+    const copy = temporaryFolder();
+    const leftOut = ['node_modules', '.git', '__pycache__'];
+    cpSync(root, copy, { recursive: true, filter: (path) => !leftOut.includes(basename(path)) });
+    const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as object;
+    // The copy has no scripts, because npm would run `prepare` even with --ignore-scripts.
+    writeFileSync(join(copy, 'package.json'), JSON.stringify({ ...manifest, scripts: {} }));
+    paths = packedPathsOf(copy);
   });
 
   it('holds the program, its types, the documents, the files for operators and the licence, and nothing else', () => {
