@@ -84,8 +84,9 @@ class ApiServer {
     return this.expect(201, 'POST', resource, { metadata: { name } });
   }
 
-  watch(resource: string, { metadata }: ApiObject): Program {
-    return this.curl(`${NAMESPACE}/${resource}?watch=1&resourceVersion=${metadata.resourceVersion}`);
+  watch(resource: string, { metadata }: ApiObject, fieldSelector = ''): Program {
+    const query = `watch=1&resourceVersion=${metadata.resourceVersion}&fieldSelector=${fieldSelector}`;
+    return this.curl(`${NAMESPACE}/${resource}?${query}`);
   }
 
   waitFor(path: string): Promise<void> {
@@ -206,7 +207,8 @@ async function expiringEvent(api: ApiServer): Promise<void> {
   const { tookMs } = await timed(async () => {
     const involvedObject = { kind: 'ConfigMap', namespace: 'default', name: 'a' };
     const event = await api.expect(201, 'POST', 'events', { metadata: { name: 'brief' }, involvedObject });
-    await expectEvents(api.watch('events', event), ['DELETED brief']);
+    // kube-apiserver sometimes records an event of its own at startup, which expires too.
+    await expectEvents(api.watch('events', event, 'metadata.name=brief'), ['DELETED brief']);
   });
   await api.expect(404, 'GET', 'events/brief');
   assert.ok(tookMs >= EVENT_TTL_MS, `the event expired after only ${tookMs} ms`);
