@@ -4,13 +4,14 @@ import { expect } from 'chai';
 import { LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
 import { surfstoreCommand } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
+import { LAST_RELEASE } from '../../lab/robustness/faults/upgrade.js';
 import { twoFolders } from '../e2e/watchedFolders.js';
 
 describe('a watched folder', function () {
   this.timeout(180_000);
   afterEach(stopEverything);
 
-  for (const release of ['ff9663b', '617f28c', '28ad4da', '7bee055'])
+  for (const release of new Set(['ff9663b', '617f28c', '28ad4da', '7bee055', LAST_RELEASE]))
     it(`passes between this client and that of ${release}, also after kill -9`, async () => {
       const old = [process.execPath, join(import.meta.dirname, release, 'surfstore.mjs')];
       const { a, b, write, equal, sync } = await twoFolders();
