@@ -33,6 +33,13 @@ const RECORD_BYTES_MAX = 16 * 1024;
  */
 const HANDSHAKES_MAX = 2;
 
+/**
+ * If the event loop was busy for more than this share of a handshake, requests wait for the processor rather than for a
+ * connection, and further handshakes would delay them even more. The next handshake then waits for {@link BACKOFF_MS}.
+ */
+const BUSY_UTILIZATION = 0.75;
+const BACKOFF_MS = 150;
+
 export interface HttpClientOptions {
   /** Whether connections are kept for the next request. @default true */
   readonly keepAlive?: boolean;
@@ -296,6 +303,7 @@ class Pool {
   private readonly idle: Connection[] = [];
   private readonly waiting: Exchange[] = [];
   private readonly handshaking = new Set<Socket>();
+  private readonly maxSockets: number;
   private size = 0;
 
   constructor(
@@ -307,6 +315,7 @@ class Pool {
     // Headers are ASCII, so other characters are Punycode-encoded, as for the DNS lookup (RFC 5890).
     const name = /^[\x21-\x7e]+$/.test(host) ? host : domainToASCII(host);
     this.hostHeader = name === '' ? '' : addressOf({ host: name, port });
+    this.maxSockets = options.maxSockets ?? Infinity;
   }
 
   use(exchange: Exchange): void {
@@ -365,8 +374,7 @@ class Pool {
   }
 
   private get mayOpen(): boolean {
-    const { maxSockets = Infinity } = this.options;
-    return maxSockets === Infinity || (this.size < maxSockets && this.handshaking.size < HANDSHAKES_MAX);
+    return this.size < this.maxSockets && this.handshaking.size < HANDSHAKES_MAX;
   }
 
   private openForWaiting(): void {
@@ -397,12 +405,21 @@ class Pool {
     }
     this.size += 1;
     exchange.run(new Connection(socket, this));
-    if (!('encrypted' in socket)) return;
+    if ('encrypted' in socket && this.maxSockets !== Infinity) this.countHandshake(socket);
+  }
+
+  /** Counts a handshake towards {@link HANDSHAKES_MAX} until it and the backoff after it have ended. */
+  private countHandshake(socket: Socket): void {
+    const before = performance.eventLoopUtilization();
     this.handshaking.add(socket);
     const ended = (): void => {
       if (this.handshaking.delete(socket)) this.openForWaiting();
     };
-    socket.once('secureConnect', ended).once('close', ended);
+    socket.once('close', ended).once('secureConnect', () => {
+      const { utilization } = performance.eventLoopUtilization(before);
+      if (utilization > BUSY_UTILIZATION) setTimeout(ended, BACKOFF_MS).unref();
+      else ended();
+    });
   }
 }
 

@@ -293,6 +293,29 @@ describe('connections with TLS', function () {
       expect(connections).to.be.below(150);
     });
 
+    it('back off while the process is busy, and then open the connection that a request waits for', async () => {
+      const secureContext = tlsOfferOf(setupOf(folder)).context();
+      const acceptedAt: number[] = [];
+      let requests = 0;
+      // Answers no request, so each one needs its own connection.
+      const server = createServer((plain) => {
+        acceptedAt.push(performance.now());
+        const socket = new TLSSocket(plain, { isServer: true, secureContext });
+        socket.on('error', () => undefined).once('data', () => (requests += 1));
+      }).listen(0, '127.0.0.1');
+      await once(server, 'listening');
+      const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
+      const client = new XmlRpcClient({ ...address, credentials: trusting, maxSockets: 1000 });
+      closing.push(server, client);
+      let failures = 0;
+      for (let count = 0; count < 3; count += 1)
+        client.request('echo', [], { timeoutMs: 10_000 }, () => (failures += 1));
+      // Keeps the event loop from becoming idle.
+      while (requests < 3 && failures === 0) await nextTurn();
+      expect(requests).to.equal(3);
+      expect(acceptedAt[2] - acceptedAt[0]).to.be.above(140);
+    });
+
     it('never resume a session', async () => {
       const [port, client] = [await serve(setupOf(folder)), clientOf(trusting)];
       expect([await ask(client, port), await ask(client, port)]).to.deep.equal(['TLS', 'TLS']);
