@@ -262,24 +262,25 @@ describe('three durable servers with the heap of the Kubernetes manifests', func
     ]);
   });
 
-  it('report the deletion of 100,000 keys to 200 readers of the change feed', async () => {
-    await fill({ count: 100_000, valueBytes: 10 });
-    const query = { of: 'keys', prefix: 'k/', limit: 10_000 };
-    const pageAfter = async (cursor?: string): Promise<{ cursor: string; more: boolean }> =>
-      JSON.parse(
-        Buffer.concat(await (await post('/feed', { ...query, cursor })).toArray()).toString(),
-      ) as never;
-    let page = await pageAfter();
-    while (page.more) page = await pageAfter(page.cursor);
-    const statuses = times(200, async () => {
-      const answer = await post('/feed', { ...query, cursor: page.cursor, wait_ms: LONG_TIMEOUT_MS });
-      await once(answer.resume(), 'end');
-      return answer.statusCode;
+  for (const [title, every_change] of Object.entries({ 'the change feed': false, 'every change': true }))
+    it(`report the deletion of 100,000 keys to 200 readers of ${title}`, async () => {
+      await fill({ count: 100_000, valueBytes: 10 });
+      const query = { of: 'keys', prefix: 'k/', limit: 10_000, every_change };
+      const pageAfter = async (cursor?: string): Promise<{ cursor: string; more: boolean }> =>
+        JSON.parse(
+          Buffer.concat(await (await post('/feed', { ...query, cursor })).toArray()).toString(),
+        ) as never;
+      let page = await pageAfter();
+      while (page.more) page = await pageAfter(page.cursor);
+      const statuses = times(200, async () => {
+        const answer = await post('/feed', { ...query, cursor: page.cursor, wait_ms: LONG_TIMEOUT_MS });
+        await once(answer.resume(), 'end');
+        return answer.statusCode;
+      });
+      await call('KV/DeleteRange', ALL);
+      const all = await Promise.all(statuses);
+      // A reader whose turn does not come within its deadline is told to try again.
+      expect(all).to.include(200);
+      expect(all.filter((status) => status !== 200 && status !== 503)).to.deep.equal([]);
     });
-    await call('KV/DeleteRange', ALL);
-    const all = await Promise.all(statuses);
-    // A reader whose turn does not come within its deadline is told to try again.
-    expect(all).to.include(200);
-    expect(all.filter((status) => status !== 200 && status !== 503)).to.deep.equal([]);
-  });
 });

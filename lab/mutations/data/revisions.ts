@@ -22,7 +22,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   ],
   ['there is no horizon', feed, 'cursor.since < changes[query.of].horizon', 'false'],
   ['the horizon is too low by one', feed, 'cursor.since < changes', 'cursor.since + 1 < changes'],
-  ['a page splits a revision', feed, 'if (group?.revision !== revision) {', 'if (true) {'],
+  ['a page splits a revision', feed, 'if (revision !== current) {', 'if (true) {'],
   [
     'the feed starts at the last page of the listing',
     feed,

@@ -6,9 +6,9 @@ import { type CommandResult, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { LEVEL_OF } from '../../protocol/levels.js';
 import type { ChangePage, NameSpace } from '../../protocol/records.js';
-import type { Sliced } from '../../util/slices/sliced.js';
+import { completed, type Sliced } from '../../util/slices/sliced.js';
 import { InputError } from '../../protocol/inputError.js';
-import { changePage, needOf, readsHistory, type ChangeQuery } from '../stateMachine/changeFeed.js';
+import { changePageInSlices, needOf, readsHistory, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { IndexNeed } from '../stateMachine/changeIndex.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import { CursorError, isAtEnd } from '../stateMachine/cursor.js';
@@ -18,6 +18,8 @@ import type { Reserve } from './keyView.js';
 
 /** The memory of a record's object and of its text. Its name and value are shared with the state. */
 const RECORD_BYTES = 256;
+
+type PageOrNeed = ChangePage | IndexNeed | 'noTimeline';
 
 interface ReaderParts {
   readonly state: ServiceState;
@@ -107,7 +109,8 @@ export class ChangeReader {
     for (let isConfirmed = true; ;) {
       const asked = { ...query, cursor, unchangedUntil };
       const built =
-        this.parts.build?.(caller, (reserve) => this.pageInSlices(asked, reserve)) ?? this.pageNow(asked);
+        this.parts.build?.(caller, (reserve) => this.pageInTurn(asked, reserve)) ??
+        completed(this.pageNow(asked, () => true));
       const page = built instanceof Promise ? await deadline.limit(built, tooBusy) : built;
       if (page === 'noTimeline') {
         await this.beginTimeline(limits);
@@ -135,20 +138,21 @@ export class ChangeReader {
   }
 
   /** The page, or what it needs first. */
-  private pageNow(query: ChangeQuery): ChangePage | IndexNeed | 'noTimeline' {
+  private *pageNow(query: ChangeQuery, reserve: Reserve): Sliced<PageOrNeed> {
     const state = this.parts.state.requireContents();
     const need = withServiceErrors(() => needOf(state, query));
-    return state.changes[query.of].isPrepared(need) ? (changePage(state, query) ?? 'noTimeline') : need;
+    if (!state.changes[query.of].isPrepared(need)) return need;
+    return (
+      (yield* changePageInSlices(state, query, (count) => reserve(count * RECORD_BYTES))) ?? 'noTimeline'
+    );
   }
 
   /** One change can wake a thousand readers, and a page has a whole revision, so each reader waits for its turn. */
-  private *pageInSlices(query: ChangeQuery, reserve: Reserve): Sliced<ReturnType<ChangeReader['pageNow']>> {
+  private *pageInTurn(query: ChangeQuery, reserve: Reserve): Sliced<PageOrNeed> {
     const { state } = this.parts;
     do yield;
     while (readsHistory(query) && !state[query.of].history.linkSome());
-    const page = this.pageNow(query);
-    if (page !== 'noTimeline' && 'records' in page) reserve(page.records.length * RECORD_BYTES);
-    return page;
+    return yield* this.pageNow(query, reserve);
   }
 
   /** Opens a timeline, unless one is open. @throws ServiceError, always with the outcome `notDone` */

@@ -2,22 +2,30 @@
 import { isBinaryName } from '../../protocol/binaryNames.js';
 import type { Moment } from '../../protocol/history.js';
 import type { ChangePage, NamedChange, NamedRecord, NameSpace } from '../../protocol/records.js';
-import type { IndexNeed } from './changeIndex.js';
+import { completed, type Sliced } from '../../util/slices/sliced.js';
+import type { IndexNeed, Revised } from './changeIndex.js';
 import { CursorError, readCursor, writeCursor, type Cursor } from './cursor.js';
+import type { Change } from './history.js';
 import {
   revisionOfMoment,
   requireReadable,
   everyChangeAfter,
-  type Version,
   PAGE_BYTES,
   nearestVersion,
   requirePartlyReadable,
+  removalOf,
+  versionWrittenBy,
 } from './pastReads.js';
 import type { ServiceState } from './serviceState.js';
 import { mergedNames } from './sortedKeys.js';
 
 /** A page also ends after this many changes under other prefixes, which bounds its work. It may then be empty. */
 const SKIPPED_MAX = 10_000;
+const REMOVALS_PER_SLICE = 1_000;
+
+/** A record, or a removal in the history whose record is yet to be built. */
+type Selected = NamedRecord | Change<Revised>;
+type Selection = Omit<ChangePage, 'records'> & { readonly records: readonly Selected[] };
 
 export interface ChangeQuery {
   readonly of: NameSpace;
@@ -72,6 +80,33 @@ export function recordOf({ files, keys, revisions }: ServiceState, of: NameSpace
  * @throws CursorError
  */
 export function changePage(state: ServiceState, query: ChangeQuery): ChangePage | undefined {
+  return completed(changePageInSlices(state, query, () => true));
+}
+
+/**
+ * Like {@link changePage}. Only the first slice reads the state; the others build the records of a large deletion.
+ *
+ * @param admit is told the number of records. If it refuses them, the page has none and must be discarded.
+ */
+export function* changePageInSlices(
+  state: ServiceState,
+  query: ChangeQuery,
+  admit: (count: number) => boolean,
+): Sliced<ChangePage | undefined> {
+  const selection = selectPage(state, query);
+  if (selection === undefined) return undefined;
+  const records: NamedRecord[] = [];
+  let removals = 0;
+  if (admit(selection.records.length))
+    for (const each of selection.records) {
+      const isBuilt = !('previous' in each);
+      records.push(isBuilt ? each : removalOf(each));
+      if (!isBuilt && ++removals % REMOVALS_PER_SLICE === 0) yield;
+    }
+  return { ...selection, records };
+}
+
+function selectPage(state: ServiceState, query: ChangeQuery): Selection | undefined {
   const cursor = query.cursor === undefined ? undefined : usableCursor(state, query.cursor, query);
   const { timeline, current: revision } = state.revisions;
   if (timeline === undefined) return undefined;
@@ -95,7 +130,7 @@ function historyPage(
   query: ChangeQuery,
   cursor: Cursor | undefined,
   timeline: string,
-): ChangePage {
+): Selection {
   const { of, isEveryChange = false } = query;
   const { current } = state.revisions;
   const since =
@@ -149,7 +184,7 @@ function usableCursor({ revisions, changes }: ServiceState, text: string, query:
 }
 
 class PageBuilder {
-  readonly records: NamedRecord[] = [];
+  readonly records: Selected[] = [];
   private bytes = 0;
 
   constructor(
@@ -166,7 +201,7 @@ class PageBuilder {
       return undefined;
     }
     for (const name of this.state.changes[of].namesAfter(prefix, after, withBinary)) {
-      if (!this.fits(1)) return this.records.at(-1)?.name;
+      if (this.isFull) return this.records.at(-1)?.name;
       this.add(recordOf(this.state, of, name));
     }
     return undefined;
@@ -175,18 +210,20 @@ class PageBuilder {
   /** Continues the feed. Returns the last revision that was covered if the page is full, or undefined at the end. */
   addChanges(since: number): number | undefined {
     const { of } = this.query;
-    return this.addRevisions(since, this.state.changes[of].changesAfter(since), ({ name, revision }) => {
-      const record = recordOf(this.state, of, name);
-      // One revision may have 100,000 removals, for which a spread would be slow.
-      this.add('removed' in record ? { name, revision, removed: true } : { ...record, revision });
+    return this.addRevisions(since, this.state.changes[of].changesAfter(since), (change) => {
+      if ('removed' in change) this.add(change, change.name.length);
+      else this.add({ ...recordOf(this.state, of, change.name), revision: change.revision });
     });
   }
 
   /** Like {@link addChanges}, from the history. */
   addEveryChange(since: number): number | undefined {
-    return this.addRevisions(since, everyChangeAfter(this.state, this.query.of, since), ({ written }) =>
-      this.addVersion(written()),
-    );
+    const { state } = this;
+    const { of } = this.query;
+    return this.addRevisions(since, everyChangeAfter(state, of, since), (change) => {
+      const version = versionWrittenBy(state, of, change);
+      this.add(version.exists ? version.record() : change, version.bytes);
+    });
   }
 
   /** Like {@link addNames}, at a past revision. Returns the last name that was visited if the page is full. */
@@ -201,62 +238,50 @@ class PageBuilder {
         );
     let [last, skipped] = [after, 0];
     for (const name of names) {
-      if (!this.fits(1) || skipped === SKIPPED_MAX) return last;
+      if (this.isFull || skipped === SKIPPED_MAX) return last;
       const version = nearestVersion(state, of, name, revision);
-      if (version.exists) this.addVersion(version);
+      if (version.exists) this.add(version.record(), version.bytes);
       else skipped += 1;
       last = name;
     }
     return undefined;
   }
 
-  private addVersion({ record, bytes }: Version): void {
-    this.records.push(record());
-    this.bytes += bytes;
-  }
-
+  /** Makes a single pass and keeps no lists of its own, because one revision may have 100,000 removals. */
   private addRevisions<C extends NamedChange>(
     since: number,
     changes: Iterable<C>,
     add: (change: C) => void,
   ): number | undefined {
-    const { prefix, isExact = false, withBinary = false } = this.query;
-    let [covered, skipped] = [since, 0];
-    for (const { revision, names } of byRevision(changes)) {
-      const wanted = names.filter(({ name }) =>
-        isExact ? name === prefix : name.startsWith(prefix) && (withBinary || !isBinaryName(name)),
-      );
-      if (skipped >= SKIPPED_MAX || (wanted.length > 0 && !this.fits(wanted.length))) return covered;
-      wanted.forEach(add);
-      skipped += names.length - wanted.length;
-      covered = revision;
+    const { prefix, limit, isExact = false, withBinary = false } = this.query;
+    const { records } = this;
+    let [covered, current, skipped] = [since, since, 0];
+    /** The size of the page before the current revision. */
+    let [count, bytes] = [0, 0];
+    for (const change of changes) {
+      const { name, revision } = change;
+      if (revision !== current) {
+        [covered, current, count, bytes] = [current, revision, records.length, this.bytes];
+        if (skipped >= SKIPPED_MAX) return covered;
+      }
+      if (isExact ? name !== prefix : !name.startsWith(prefix) || (!withBinary && isBinaryName(name)))
+        skipped += 1;
+      else if (count === 0 || (records.length < limit && bytes < PAGE_BYTES)) add(change);
+      else {
+        // A page never has only a part of a revision.
+        records.length = count;
+        return covered;
+      }
     }
     return undefined;
   }
 
-  private fits(count: number): boolean {
-    const { length } = this.records;
-    return length === 0 || (length + count <= this.query.limit && this.bytes < PAGE_BYTES);
+  private get isFull(): boolean {
+    return this.records.length >= this.query.limit || this.bytes >= PAGE_BYTES;
   }
 
-  private add(record: NamedRecord): void {
+  private add(record: Selected, bytes = this.state[this.query.of].bytesAt(record.name)): void {
     this.records.push(record);
-    this.bytes += this.state[this.query.of].bytesAt(record.name) || record.name.length;
+    this.bytes += bytes || record.name.length;
   }
-}
-
-/** Groups consecutive changes with the same revision. */
-function* byRevision<C extends NamedChange>(
-  changes: Iterable<C>,
-): Generator<{ readonly revision: number; readonly names: readonly C[] }, void, undefined> {
-  let group: { revision: number; names: C[] } | undefined;
-  for (const change of changes) {
-    const { revision } = change;
-    if (group?.revision !== revision) {
-      if (group !== undefined) yield group;
-      group = { revision, names: [] };
-    }
-    group.names.push(change);
-  }
-  if (group !== undefined) yield group;
 }

@@ -1,5 +1,5 @@
 import { completed, type Sliced } from '../../util/slices/sliced.js';
-import type { NamedChange, NameSpace } from '../../protocol/records.js';
+import type { NamedChange, NameSpace, RemovedRecord } from '../../protocol/records.js';
 import { changeOrder, RemovedNames } from './removedNames.js';
 import { isWholeNumber, type Revisions } from './revisions.js';
 import { SortedKeys } from './sortedKeys.js';
@@ -191,7 +191,7 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
   }
 
   /** The names whose last change, which may be their removal, is after this revision; in the order of revisions. */
-  *changesAfter(revision: number): Generator<NamedChange, void, undefined> {
+  *changesAfter(revision: number): Generator<NamedChange | RemovedRecord, void, undefined> {
     this.catchUp(Infinity);
     const first = { name: '', revision: revision + 1 };
     const removals = this.removed.order.from(first);

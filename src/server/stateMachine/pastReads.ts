@@ -3,10 +3,16 @@ import { ServiceError } from '../../protocol/errors.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import type { HistoryStatus, HistoryUsage, Moment, VersionPage } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
-import type { NameSpace, NamedRecord, NamedChange, FileRecord } from '../../protocol/records.js';
+import type {
+  NameSpace,
+  NamedRecord,
+  NamedChange,
+  FileRecord,
+  RemovedRecord,
+} from '../../protocol/records.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Revised } from './changeIndex.js';
-import type { History } from './history.js';
+import type { Change, History } from './history.js';
 import type { SharedAuthor } from './historyAuthors.js';
 import { revisionAt } from './historyDates.js';
 import type { Revisions } from './revisions.js';
@@ -88,7 +94,7 @@ export function requirePartlyReadable(state: ServiceState, of: NameSpace, revisi
 }
 
 /** A stored version, with its size. Building the record copies a list, so a page first checks the size. */
-export interface Version {
+interface Version {
   readonly exists: boolean;
   readonly bytes: number;
   readonly record: () => NamedRecord;
@@ -117,12 +123,9 @@ function versionOf(
     exists: stored !== undefined,
     bytes: table.history.bytesToReplace(name, stored) + (by?.text.length ?? 0),
     record: () =>
-      Object.assign(
-        stored === undefined
-          ? { name, revision: removedAt, removed: true as const }
-          : table.named(name, stored, state.revisions.of(stored)),
-        by?.attribution,
-      ),
+      stored === undefined
+        ? removalOf({ name, revision: removedAt, by })
+        : Object.assign(table.named(name, stored, state.revisions.of(stored)), by?.attribution),
   };
 }
 
@@ -164,21 +167,23 @@ export function versionsBefore(history: ServiceState['files']['history'], revisi
   return count;
 }
 
-/** Every change after a revision, in order, with the version that it wrote. */
-export function* everyChangeAfter(
+/** Every change after a revision, in order. */
+export function everyChangeAfter(
   state: ServiceState,
   of: NameSpace,
   since: number,
-): Generator<NamedChange & { readonly written: () => Version }, void, undefined> {
-  const { history } = tableOf(state, of);
-  for (const change of history.changesFrom(since + 1)) {
-    const { name, revision, by } = change;
-    yield {
-      name,
-      revision,
-      written: () => versionOf(state, of, name, history.writtenBy(change), revision, by),
-    };
-  }
+): Iterable<Change<Revised>> {
+  return tableOf(state, of).history.changesFrom(since + 1);
+}
+
+export function versionWrittenBy(state: ServiceState, of: NameSpace, change: Change<Revised>): Version {
+  const { name, revision, by } = change;
+  return versionOf(state, of, name, tableOf(state, of).history.writtenBy(change), revision, by);
+}
+
+/** The record of a change that removed its name. Does not read the state, which may have changed since. */
+export function removalOf({ name, revision, by }: NamedChange & Pick<Change<Revised>, 'by'>): RemovedRecord {
+  return Object.assign({ name, revision, removed: true as const }, by?.attribution);
 }
 
 export interface VersionQuery {

@@ -1,4 +1,4 @@
-import type { NamedChange } from '../../protocol/records.js';
+import type { NamedChange, RemovedRecord } from '../../protocol/records.js';
 import { CopyOnWriteMap } from './copyOnWriteMap.js';
 import { bytesOfRecord } from './sizes.js';
 import { SortedSet } from './sortedSet.js';
@@ -14,6 +14,7 @@ export function changeOrder(): SortedSet<NamedChange> {
  */
 export class RemovedNames {
   readonly revisions = new CopyOnWriteMap<number>();
+  /** Holds the removals as the records of a change feed, so that the pages of all readers share them. */
   readonly order = changeOrder();
   /** The highest revision that was dropped from the list. A reader that is further behind may have missed a removal. */
   horizon = 0;
@@ -22,7 +23,8 @@ export class RemovedNames {
   /** @param name must not be in the list */
   add(name: string, revision: number): void {
     this.revisions.set(name, revision);
-    this.order.add({ name, revision });
+    const record: RemovedRecord = { name, revision, removed: true };
+    this.order.add(record);
     this.bytes += bytesOfRecord(name, 0);
   }
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { REMOVED_KEYS_MAX } from '../../../src/protocol/history.js';
-import { changePage } from '../../../src/server/stateMachine/changeFeed.js';
+import { changePage, changePageInSlices } from '../../../src/server/stateMachine/changeFeed.js';
 import { versionAt, versionPage } from '../../../src/server/stateMachine/pastReads.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { completed } from '../../../src/util/slices/sliced.js';
@@ -131,7 +131,7 @@ describe('the commands of feature level 3', () => {
     expect(allOf(lazy.snapshot(10_000))).to.deep.equal(allOf(eager.snapshot(10_000)));
     expect([...reading.changes.keys.changesAfter(3)]).to.deep.equal([
       { name: 'a9998', revision: 4 },
-      { name: 'a9999', revision: 5 },
+      { name: 'a9999', revision: 5, removed: true },
     ]);
   });
 
@@ -145,5 +145,47 @@ describe('the commands of feature level 3', () => {
     const results = apply(state, transact(leased(-1)), put('b', 1), deletion(''), deletion('a'));
     expect(results).to.deep.equal(['tooLarge', 'applied', 'tooLarge', `applied:${REMOVED_KEYS_MAX}`]);
     expect(allPages(state, { ...keys, prefix: 'b', cursor }).records).to.have.length(1);
+  });
+});
+
+describe('the page of a large deletion', () => {
+  const names = Array.from({ length: 3_000 }, (_, at) => `a${1_000 + at}`);
+
+  function afterDeletion(query: typeof keys) {
+    const state = stateWithHistory(10_000_000);
+    for (let from = 0; from < names.length; from += 1_000)
+      apply(state, transact(...names.slice(from, from + 1_000).map((key) => ({ key, value: 1 }))));
+    const { cursor } = allPages(state, { ...query, limit: 10_000 });
+    apply(state, { type: 'kvDeletePrefix', prefix: 'a' });
+    const { current: revision } = state.revisions;
+    const removals = names.map((name) => ({ name, revision, removed: true }));
+    return { state, next: { ...query, cursor }, revision, removals };
+  }
+
+  it('shares its records among the readers of the change feed', () => {
+    const { state, next, removals } = afterDeletion(keys);
+    const [first, second] = [changePage(state, next), changePage(state, next)];
+    expect(first?.records).to.deep.equal(removals);
+    expect(first?.records.every((record, at) => record === second?.records[at])).to.equal(true);
+  });
+
+  it('is built in slices for a reader of every change, and does not see the entries between them', () => {
+    const { state, next, revision, removals } = afterDeletion(everyChange);
+    const work = changePageInSlices(state, next, () => true);
+    expect(work.next().done).to.equal(false);
+    apply(state, put('a3999', 2));
+    apply(state, { type: 'compact', of: 'keys', revision: revision + 1 });
+    expect(completed(work)).to.deep.include({ records: removals, revision, more: false });
+  });
+
+  it('is only counted if there is no memory for it', () => {
+    const { state, next } = afterDeletion(everyChange);
+    const counts: number[] = [];
+    const refuse = (count: number) => {
+      counts.push(count);
+      return false;
+    };
+    expect(changePageInSlices(state, next, refuse).next().value?.records).to.deep.equal([]);
+    expect(counts).to.deep.equal([names.length]);
   });
 });
