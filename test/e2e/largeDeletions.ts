@@ -78,13 +78,14 @@ describe('three durable servers with the heap of the Kubernetes manifests', func
     expect(terms[0]).to.be.a('number');
   }
 
-  async function post(path: string, body: object): Promise<IncomingMessage> {
+  async function post(path: string, body: object, signal?: AbortSignal): Promise<IncomingMessage> {
     const sent = request({
       host: '127.0.0.1',
       port: cluster.port(leader),
       path,
       method: 'POST',
       agent: false,
+      signal,
     });
     atEnd(() => sent.destroy());
     sent.on('error', ignore).setHeader('Content-Type', 'application/json').end(JSON.stringify(body));
@@ -262,25 +263,42 @@ describe('three durable servers with the heap of the Kubernetes manifests', func
     ]);
   });
 
+  /** Fills the store, and returns the query for the changes that follow. */
+  async function feedAtEnd(every_change: boolean): Promise<object> {
+    await fill({ count: 100_000, valueBytes: 10 });
+    const query = { of: 'keys', prefix: 'k/', limit: 10_000, every_change };
+    const pageAfter = async (cursor?: string): Promise<{ cursor: string; more: boolean }> =>
+      JSON.parse(
+        Buffer.concat(await (await post('/feed', { ...query, cursor })).toArray()).toString(),
+      ) as never;
+    let page = await pageAfter();
+    while (page.more) page = await pageAfter(page.cursor);
+    return { ...query, cursor: page.cursor, wait_ms: LONG_TIMEOUT_MS };
+  }
+
+  async function statusOfFeed(query: object, signal?: AbortSignal): Promise<number | undefined> {
+    const answer = await post('/feed', query, signal);
+    await once(answer.resume(), 'end');
+    return answer.statusCode;
+  }
+
   for (const [title, every_change] of Object.entries({ 'the change feed': false, 'every change': true }))
     it(`report the deletion of 100,000 keys to 200 readers of ${title}`, async () => {
-      await fill({ count: 100_000, valueBytes: 10 });
-      const query = { of: 'keys', prefix: 'k/', limit: 10_000, every_change };
-      const pageAfter = async (cursor?: string): Promise<{ cursor: string; more: boolean }> =>
-        JSON.parse(
-          Buffer.concat(await (await post('/feed', { ...query, cursor })).toArray()).toString(),
-        ) as never;
-      let page = await pageAfter();
-      while (page.more) page = await pageAfter(page.cursor);
-      const statuses = times(200, async () => {
-        const answer = await post('/feed', { ...query, cursor: page.cursor, wait_ms: LONG_TIMEOUT_MS });
-        await once(answer.resume(), 'end');
-        return answer.statusCode;
-      });
+      const query = await feedAtEnd(every_change);
+      const statuses = times(200, () => statusOfFeed(query));
       await call('KV/DeleteRange', ALL);
       const all = await Promise.all(statuses);
       // A reader whose turn does not come within its deadline is told to try again.
       expect(all).to.include(200);
       expect(all.filter((status) => status !== 200 && status !== 503)).to.deep.equal([]);
     });
+
+  it('drop the pages of 200 readers of every change that hang up during a deletion', async () => {
+    const query = await feedAtEnd(true);
+    const readers = times(200, () => new AbortController());
+    for (const { signal } of readers) statusOfFeed(query, signal).catch(ignore);
+    await call('KV/DeleteRange', ALL);
+    for (const reader of readers) reader.abort();
+    expect(await statusOfFeed(query)).to.equal(200);
+  });
 });

@@ -8,7 +8,14 @@ import { LEVEL_OF } from '../../protocol/levels.js';
 import type { ChangePage, NameSpace } from '../../protocol/records.js';
 import { completed, type Sliced } from '../../util/slices/sliced.js';
 import { InputError } from '../../protocol/inputError.js';
-import { changePageInSlices, needOf, readsHistory, type ChangeQuery } from '../stateMachine/changeFeed.js';
+import {
+  needOf,
+  pageOf,
+  readsHistory,
+  selectPage,
+  type ChangeQuery,
+  type Selection,
+} from '../stateMachine/changeFeed.js';
 import type { IndexNeed } from '../stateMachine/changeIndex.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import { CursorError, isAtEnd } from '../stateMachine/cursor.js';
@@ -19,7 +26,7 @@ import type { Reserve } from './keyView.js';
 /** The memory of a record's object and of its text. Its name and value are shared with the state. */
 const RECORD_BYTES = 256;
 
-type PageOrNeed = ChangePage | IndexNeed | 'noTimeline';
+type SelectionOrNeed = Selection | IndexNeed | 'noTimeline';
 
 interface ReaderParts {
   readonly state: ServiceState;
@@ -93,10 +100,16 @@ export class ChangeReader {
 
   /**
    * The next page of a listing or change feed. With nothing to report, waits up to `waitMs` for a change.
-   * That wait and the first sorting of an index do not count towards the deadline.
+   * That wait and the first sorting of an index do not count towards the deadline. Nor does the building of a page
+   * that has been granted its memory: with many readers, every page might otherwise be abandoned halfway.
    * @throws ServiceError, always with the outcome `notDone`; InputError for an invalid cursor
    */
-  async page(query: ChangeQuery, waitMs: number, given: ReadLimits): Promise<ChangePage> {
+  async page(query: ChangeQuery, waitMs: number, limits: ReadLimits): Promise<ChangePage> {
+    const selection = await this.select(query, waitMs, limits);
+    return this.parts.build?.(limits.caller, () => pageOf(selection)) ?? completed(pageOf(selection));
+  }
+
+  private async select(query: ChangeQuery, waitMs: number, given: ReadLimits): Promise<Selection> {
     const { waiters, clock, membersIndex } = this.parts;
     const members = membersIndex?.();
     const { of, prefix, isExact } = query;
@@ -109,8 +122,7 @@ export class ChangeReader {
     for (let isConfirmed = true; ;) {
       const asked = { ...query, cursor, unchangedUntil };
       const built =
-        this.parts.build?.(caller, (reserve) => this.pageInTurn(asked, reserve)) ??
-        completed(this.pageNow(asked, () => true));
+        this.parts.build?.(caller, (reserve) => this.selectInTurn(asked, reserve)) ?? this.selectNow(asked);
       const page = built instanceof Promise ? await deadline.limit(built, tooBusy) : built;
       if (page === 'noTimeline') {
         await this.beginTimeline(limits);
@@ -138,21 +150,20 @@ export class ChangeReader {
   }
 
   /** The page, or what it needs first. */
-  private *pageNow(query: ChangeQuery, reserve: Reserve): Sliced<PageOrNeed> {
+  private selectNow(query: ChangeQuery): SelectionOrNeed {
     const state = this.parts.state.requireContents();
     const need = withServiceErrors(() => needOf(state, query));
-    if (!state.changes[query.of].isPrepared(need)) return need;
-    return (
-      (yield* changePageInSlices(state, query, (count) => reserve(count * RECORD_BYTES))) ?? 'noTimeline'
-    );
+    return state.changes[query.of].isPrepared(need) ? (selectPage(state, query) ?? 'noTimeline') : need;
   }
 
   /** One change can wake a thousand readers, and a page has a whole revision, so each reader waits for its turn. */
-  private *pageInTurn(query: ChangeQuery, reserve: Reserve): Sliced<PageOrNeed> {
+  private *selectInTurn(query: ChangeQuery, reserve: Reserve): Sliced<SelectionOrNeed> {
     const { state } = this.parts;
     do yield;
     while (readsHistory(query) && !state[query.of].history.linkSome());
-    return yield* this.pageNow(query, reserve);
+    const page = this.selectNow(query);
+    if (page !== 'noTimeline' && 'records' in page) reserve(page.records.length * RECORD_BYTES);
+    return page;
   }
 
   /** Opens a timeline, unless one is open. @throws ServiceError, always with the outcome `notDone` */

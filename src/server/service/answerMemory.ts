@@ -10,6 +10,7 @@ import type { Reserve } from '../revisions/keyView.js';
 interface Recipient extends Caller {
   readonly answerMemory?:
     { reserve(bytes: number): boolean; waitFor(bytes: number): Promise<boolean> } | undefined;
+  readonly isOver?: boolean;
 }
 
 const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
@@ -21,7 +22,7 @@ const RESERVED_STEP_BYTES = 64 * 1024;
  * for the whole amount while it holds none, and builds the answer again.
  *
  * @param reserved what an earlier attempt has waited for
- * @throws TooLargeError; ServiceError if no memory comes free
+ * @throws TooLargeError; ServiceError if no memory comes free, or if the call ends first
  */
 export function buildAnswer<Answer>(
   caller: Recipient,
@@ -50,5 +51,17 @@ export function buildAnswer<Answer>(
       );
     return buildAnswer(caller, build, attempt.bytes);
   };
-  return whenReady(alwaysInSlices(build(reserve)), (answer) => (attempt.fits ? answer : again()));
+  const work = untilOver(caller, build(reserve));
+  return whenReady(alwaysInSlices(work), (answer) => (attempt.fits ? answer : again()));
+}
+
+/** A call that is over has released its memory, so nothing would limit the answers that are still being built. */
+function* untilOver<Answer>(caller: Recipient, work: Sliced<Answer>): Sliced<Answer> {
+  for (;;) {
+    if (caller.isOver === true)
+      throw new ServiceError('overloaded', 'the call ended before its answer was ready');
+    const slice = work.next();
+    if (slice.done === true) return slice.value;
+    yield;
+  }
 }

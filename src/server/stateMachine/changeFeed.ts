@@ -7,6 +7,7 @@ import type { IndexNeed, Revised } from './changeIndex.js';
 import { CursorError, readCursor, writeCursor, type Cursor } from './cursor.js';
 import type { Change } from './history.js';
 import {
+  CHANGES_PER_SLICE,
   revisionOfMoment,
   requireReadable,
   everyChangeAfter,
@@ -21,11 +22,10 @@ import { mergedNames } from './sortedKeys.js';
 
 /** A page also ends after this many changes under other prefixes, which bounds its work. It may then be empty. */
 const SKIPPED_MAX = 10_000;
-const REMOVALS_PER_SLICE = 1_000;
 
 /** A record, or a removal in the history whose record is yet to be built. */
 type Selected = NamedRecord | Change<Revised>;
-type Selection = Omit<ChangePage, 'records'> & { readonly records: readonly Selected[] };
+export type Selection = Omit<ChangePage, 'records'> & { readonly records: readonly Selected[] };
 
 export interface ChangeQuery {
   readonly of: NameSpace;
@@ -80,33 +80,24 @@ export function recordOf({ files, keys, revisions }: ServiceState, of: NameSpace
  * @throws CursorError
  */
 export function changePage(state: ServiceState, query: ChangeQuery): ChangePage | undefined {
-  return completed(changePageInSlices(state, query, () => true));
+  const selection = selectPage(state, query);
+  return selection && completed(pageOf(selection));
 }
 
-/**
- * Like {@link changePage}. Only the first slice reads the state; the others build the records of a large deletion.
- *
- * @param admit is told the number of records. If it refuses them, the page has none and must be discarded.
- */
-export function* changePageInSlices(
-  state: ServiceState,
-  query: ChangeQuery,
-  admit: (count: number) => boolean,
-): Sliced<ChangePage | undefined> {
-  const selection = selectPage(state, query);
-  if (selection === undefined) return undefined;
+/** Builds the records of a large deletion in slices. Does not read the state, which may have changed since. */
+export function* pageOf(selection: Selection): Sliced<ChangePage> {
   const records: NamedRecord[] = [];
   let removals = 0;
-  if (admit(selection.records.length))
-    for (const each of selection.records) {
-      const isBuilt = !('previous' in each);
-      records.push(isBuilt ? each : removalOf(each));
-      if (!isBuilt && ++removals % REMOVALS_PER_SLICE === 0) yield;
-    }
+  for (const each of selection.records) {
+    const isBuilt = !('previous' in each);
+    records.push(isBuilt ? each : removalOf(each));
+    if (!isBuilt && ++removals % CHANGES_PER_SLICE === 0) yield;
+  }
   return { ...selection, records };
 }
 
-function selectPage(state: ServiceState, query: ChangeQuery): Selection | undefined {
+/** The part of {@link changePage} that reads the state. @throws CursorError */
+export function selectPage(state: ServiceState, query: ChangeQuery): Selection | undefined {
   const cursor = query.cursor === undefined ? undefined : usableCursor(state, query.cursor, query);
   const { timeline, current: revision } = state.revisions;
   if (timeline === undefined) return undefined;

@@ -87,6 +87,11 @@ export class ClientCall implements Caller {
     this.openCalls.push(this);
   }
 
+  /** Whether the call has been answered, or its client has disconnected. */
+  get isOver(): boolean {
+    return this.state !== 'waiting';
+  }
+
   /** Starts counting the call. */
   begin(surface: string, method: string): void {
     this.surface = surface;

@@ -7,10 +7,16 @@ import { ChangeReader } from '../../../src/server/revisions/changeReader.js';
 import { ChangeWaiters } from '../../../src/server/revisions/changeWaiters.js';
 import type { ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { completed } from '../../../src/util/slices/sliced.js';
+import { completed, type Sliced } from '../../../src/util/slices/sliced.js';
 import { ManualClock } from '../../support/manualParts.js';
 import { turn } from '../api/service.js';
-import { enableRevisions, keepingRemoved, newState, transact } from '../stateMachine/revisedStates.js';
+import {
+  allPages,
+  enableRevisions,
+  keepingRemoved,
+  newState,
+  transact,
+} from '../stateMachine/revisedStates.js';
 import { allOf, apply, install, put, remove } from '../stateMachine/serviceStates.js';
 
 /** A server whose reads and proposals end as the test says. */
@@ -31,6 +37,7 @@ class Server {
     clock: this.clock,
     generateId: () => `timeline ${this.proposals}`,
     inSlices: completed,
+    build: (_, work) => this.build?.(work) ?? completed(work(() => true)),
     log: simLogOf({
       read: () => this.pending(this.readError, () => (this.reads += 1)),
       propose: (command) =>
@@ -41,6 +48,7 @@ class Server {
         }),
     }),
   });
+  build: (<Result>(work: (reserve: () => boolean) => Sliced<Result>) => Promise<Result>) | undefined;
   isCrashed = false;
   readError: Error | undefined;
   proposalError: Error | undefined;
@@ -97,6 +105,25 @@ describe('a waiting reader of every change', () => {
 
   it('is told when a change under its own prefix is compacted', async () => {
     expect(await errorOf(answerAfter(put('a', 1), put('b', 2)))).to.contain('compacted');
+  });
+
+  it('gets a large deletion even if its deadline passes while the records are built', async () => {
+    const server = new Server({ type: 'raiseLevel', level: 3, historyBytes: 10_000_000 });
+    await server.page();
+    apply(server.state, ...Array.from({ length: 5_000 }, (_, at) => put(`a${at}`, 1)));
+    const { cursor } = allPages(server.state, { of: 'keys', prefix: 'a', limit: 1_000, isEveryChange: true });
+    apply(server.state, { type: 'kvDeletePrefix', prefix: 'a' });
+    let isGranted = false;
+    server.build = async (begin) => {
+      const work = begin(() => (isGranted = true));
+      for (let slice = work.next(); ; slice = work.next()) {
+        if (slice.done === true) return slice.value;
+        await turn();
+        if (isGranted) server.clock.pass(40);
+      }
+    };
+    expect((await server.page({ isEveryChange: true, cursor })).records).to.have.length(5_000);
+    expect(server.clock.now()).to.be.above(100);
   });
 });
 

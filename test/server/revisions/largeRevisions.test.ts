@@ -1,3 +1,4 @@
+import { Socket } from 'node:net';
 import { expect } from 'chai';
 import { Deadline } from '../../../src/node/deadline.js';
 import { KeyView } from '../../../src/server/revisions/keyView.js';
@@ -10,6 +11,7 @@ import { LargeEntries } from '../../../src/server/service/largeEntries.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import type { KeyRange } from '../../../src/server/stateMachine/keyRange.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
+import { ClientCall, noCallEvents } from '../../../src/wire/http/httpCall.js';
 import { OpenReplies, UnfinishedReply } from '../../../src/wire/http/limits.js';
 import { counted } from '../../support/slices.js';
 import { stateWithHistory } from '../stateMachine/revisedStates.js';
@@ -178,6 +180,26 @@ describe('a revision that deletes many keys', () => {
     await Promise.all(calls);
     expect(started).to.deep.equal(['first', 'small', 'second']);
   });
+});
+
+describe('the building of an answer', () => {
+  const endings = {
+    'its client hangs up': (call: ClientCall) => call.hangUp(),
+    'its call has timed out': (call: ClientCall) => call.answered('503'),
+  };
+  for (const [title, end] of Object.entries(endings))
+    it(`stops when ${title}`, async () => {
+      const call = new ClientCall(new Socket(), noCallEvents);
+      let slices = 0;
+      const answer = buildAnswer(call, function* () {
+        while (++slices < 10) {
+          if (slices === 3) end(call);
+          yield;
+        }
+      });
+      expect(await Promise.resolve(answer).then(String, String)).to.contain('the call ended');
+      expect(slices).to.equal(3);
+    });
 });
 
 describe('concurrent reads that do not fit into memory together', () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { REMOVED_KEYS_MAX } from '../../../src/protocol/history.js';
-import { changePage, changePageInSlices } from '../../../src/server/stateMachine/changeFeed.js';
+import { changePage, pageOf, selectPage } from '../../../src/server/stateMachine/changeFeed.js';
 import { versionAt, versionPage } from '../../../src/server/stateMachine/pastReads.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { completed } from '../../../src/util/slices/sliced.js';
@@ -171,21 +171,10 @@ describe('the page of a large deletion', () => {
 
   it('is built in slices for a reader of every change, and does not see the entries between them', () => {
     const { state, next, revision, removals } = afterDeletion(everyChange);
-    const work = changePageInSlices(state, next, () => true);
+    const work = pageOf(selectPage(state, next) ?? expect.fail('no timeline'));
     expect(work.next().done).to.equal(false);
     apply(state, put('a3999', 2));
     apply(state, { type: 'compact', of: 'keys', revision: revision + 1 });
     expect(completed(work)).to.deep.include({ records: removals, revision, more: false });
-  });
-
-  it('is only counted if there is no memory for it', () => {
-    const { state, next } = afterDeletion(everyChange);
-    const counts: number[] = [];
-    const refuse = (count: number) => {
-      counts.push(count);
-      return false;
-    };
-    expect(changePageInSlices(state, next, refuse).next().value?.records).to.deep.equal([]);
-    expect(counts).to.deep.equal([names.length]);
   });
 });
