@@ -1,4 +1,4 @@
-import type { NodeId } from './types.js';
+import type { Entry, NodeId } from './types.js';
 
 /** Everything that shapes a core's behaviour. Times are counted in ticks of the driver's clock. */
 export interface RaftConfig {
@@ -43,9 +43,10 @@ export interface RaftConfig {
    * The time for which a live peer may currently be paused. A follower waits this much longer for a silent leader, and
    * so does a leader with check-quorum for a majority. Elections themselves keep their timeouts.
    *
+   * @param unapplied the entries that this server has not applied yet, and that the leader may be applying now
    * @default 0
    */
-  readonly peerPauseTicks?: () => number;
+  readonly peerPauseTicks?: (unapplied: readonly Entry[]) => number;
   /** The length of an election slot: when a leader is lost, its followers campaign this many ticks apart. */
   readonly turnTicks: number;
   /**

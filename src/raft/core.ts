@@ -292,9 +292,12 @@ export class RaftCore {
     state.leaderContactTicks += 1;
     if (leader === null) return this.election.tick();
     // The leader has not counted this tick yet.
+    const ticks = state.config.electionMaxTicks - 1;
+    // The pause is computed only when it matters, because that reads the log.
     if (
       !state.config.checkQuorum ||
-      leader.hasQuorumWithin(state.config.electionMaxTicks + state.peerPauseTicks - 1)
+      leader.hasQuorumWithin(ticks) ||
+      leader.hasQuorumWithin(ticks + state.peerPauseTicks)
     )
       return leader.tick();
     this.roles.stepDown();

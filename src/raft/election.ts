@@ -145,8 +145,9 @@ export class Elections {
 
   /** Whether the election timeout has passed so recently that a pause of the leader would explain its silence. */
   private get mayLeaderBePaused(): boolean {
-    const { leaderId, electionTimer, peerPauseTicks } = this.state;
-    return leaderId !== null && !electionTimer.isShortened && -electionTimer.ticksLeft < peerPauseTicks;
+    const { leaderId, electionTimer } = this.state;
+    if (leaderId === null || electionTimer.isShortened) return false;
+    return -electionTimer.ticksLeft < this.state.peerPauseTicks;
   }
 
   /** Campaigns without waiting for the election timeout. */

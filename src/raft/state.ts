@@ -94,7 +94,7 @@ export class RaftState {
   }
 
   get peerPauseTicks(): number {
-    return this.config.peerPauseTicks?.() ?? 0;
+    return this.config.peerPauseTicks?.(this.log.slice(this.applyingIndex + 1, this.log.lastIndex)) ?? 0;
   }
 
   /** Number of the storage batch that this step would write. */

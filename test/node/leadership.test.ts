@@ -79,6 +79,23 @@ describe('servers whose peers may pause for two seconds', () => {
   });
 });
 
+describe('a leader that may pause while it applies an entry', () => {
+  it('is not replaced during that time, even if only one follower has the entry', async () => {
+    const cluster = new ManualCluster(3, { raft: { peerPauseTicks: ({ length }) => 200 * length } });
+    await cluster.campaign(0);
+    await cluster.advance(1000);
+    cluster.cut(0, 2);
+    cluster.server(0).disk.hold();
+    cluster.update(0, 'a', 1);
+    await cluster.until(() => cluster.server(1).status.lastIndex === 2, 100);
+    cluster.isolate(0);
+    await cluster.advance(2300);
+    expect(cluster.servers.map(({ status }) => status.term)).to.deep.equal([1, 1, 1]);
+    await cluster.advance(1000);
+    expect(cluster.server(1).node.isLeader).to.equal(true);
+  });
+});
+
 describe('a leader whose disk hangs', () => {
   it('steps down for a server that can commit', async () => {
     const cluster = new ManualCluster(3);

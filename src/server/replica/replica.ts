@@ -16,7 +16,7 @@ import { RaftReceiver } from '../peers/raftReceiver.js';
 import { nameHashOf } from '../peers/serverClaim.js';
 import { defaultRaftConfig, type RaftConfig } from '../../raft/config.js';
 import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
-import { collectionPauseMs } from './collectionPause.js';
+import { PeerPause } from './peerPause.js';
 import { ElectionLog } from '../../health/electionLog.js';
 import type { MemoryLimit } from './memoryLimit.js';
 import { MembershipLog } from './membershipLog.js';
@@ -105,6 +105,7 @@ export function buildReplica(
   const trace = new TraceRing(TRACED_EVENTS_MAX, options.tickMs, Date.now);
   const elections = new ElectionLog();
   const slowDisks = new SlowDisks(options.electionMaxMs);
+  const peerPause = new PeerPause(options, state, systemClock);
   const followers = [(): void => node.raiseIfBootstrapping(), (): void => router.reconsider()];
   const changed = (): void => followers.forEach((follow) => follow());
   const listener = listeners(
@@ -116,6 +117,7 @@ export function buildReplica(
       trace,
       elections,
       slowDisks,
+      peerPause,
       stored.listener,
       {
         roleChanged: changed,
@@ -126,7 +128,7 @@ export function buildReplica(
     ],
     (error) => log.error({ err: error }, 'an observer threw'),
   );
-  const raft = raftConfig(setup, stored);
+  const raft = raftConfig(setup, stored, peerPause);
   const levels = levelsOf(setup, raft, state);
   const checksums = new ChecksumComparison(state.results, log);
   const wallClock = new WallClock();
@@ -274,8 +276,11 @@ function statusSource(
  * The Raft configuration, with times in ticks. A server without stored state delays voting, because it may have lost
  * the record of an earlier vote.
  */
-function raftConfig({ cluster, server, options }: ServerSetup, stored: StateAndStorage): RaftConfig {
-  const { state } = stored;
+function raftConfig(
+  { cluster, server, options }: ServerSetup,
+  stored: StateAndStorage,
+  peerPause: PeerPause,
+): RaftConfig {
   const ticks = (ms: number): number => ms / options.tickMs;
   const electionMaxTicks = ticks(options.electionMaxMs);
   return {
@@ -292,7 +297,7 @@ function raftConfig({ cluster, server, options }: ServerSetup, stored: StateAndS
     stickyTicks: Math.ceil((ticks(options.electionMinMs) * 5) / 6),
     electionMinTicks: ticks(options.electionMinMs),
     electionMaxTicks,
-    peerPauseTicks: () => Math.floor(ticks(collectionPauseMs(options, state.bytesWithHistory))),
+    peerPauseTicks: (unapplied) => Math.floor(ticks(peerPause.ms(unapplied))),
     turnTicks: Math.max(1, ticks(TURN_MS)),
     voteDelayTicks: stored.isEmpty && cluster.servers.length > 1 ? electionMaxTicks : 0,
     checkQuorum: options.checkQuorum,

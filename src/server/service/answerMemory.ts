@@ -3,7 +3,7 @@ import type { Caller } from '../../node/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { TooLargeError } from '../../protocol/inputError.js';
 import { alwaysInSlices, whenReady } from '../../util/slices/inSlices.js';
-import type { Sliced } from '../../util/slices/sliced.js';
+import { checkingEachSlice, type Sliced } from '../../util/slices/sliced.js';
 import type { Reserve } from '../revisions/keyView.js';
 
 /** A caller with its transport's share of that memory. Streams have none, and their answers have only a few keys. */
@@ -37,7 +37,7 @@ export function buildAnswer<Answer>(
         `an answer can take at most ${ANSWER_BYTES_MAX} bytes; read the range in pages, with a limit`,
       );
     if (attempt.bytes - attempt.reserved < RESERVED_STEP_BYTES) return attempt.fits;
-    // Reserving nothing still ends the work for a client that is gone.
+    // For gRPC, reserving nothing still ends the work for a client that is gone.
     const added = attempt.fits ? attempt.bytes - attempt.reserved : 0;
     if (caller.answerMemory?.reserve(added) === false) attempt.fits = false;
     attempt.reserved = attempt.bytes;
@@ -51,17 +51,11 @@ export function buildAnswer<Answer>(
       );
     return buildAnswer(caller, build, attempt.bytes);
   };
-  const work = untilOver(caller, build(reserve));
+  const work = checkingEachSlice(build(reserve), () => requireWaiting(caller));
   return whenReady(alwaysInSlices(work), (answer) => (attempt.fits ? answer : again()));
 }
 
 /** A call that is over has released its memory, so nothing would limit the answers that are still being built. */
-function* untilOver<Answer>(caller: Recipient, work: Sliced<Answer>): Sliced<Answer> {
-  for (;;) {
-    if (caller.isOver === true)
-      throw new ServiceError('overloaded', 'the call ended before its answer was ready');
-    const slice = work.next();
-    if (slice.done === true) return slice.value;
-    yield;
-  }
+function requireWaiting({ isOver }: Recipient): void {
+  if (isOver === true) throw new ServiceError('overloaded', 'the call ended before its answer was ready');
 }

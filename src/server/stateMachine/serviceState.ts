@@ -2,7 +2,7 @@ import { loadingSnapshot } from '../../protocol/errors.js';
 import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
-import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
+import { checkingEachSlice, completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { authorOfEntry } from './authorText.js';
 import type { HistoryRecord } from './historyRecords.js';
 import { Leases, type LeaseRecord } from './leases.js';
@@ -17,6 +17,7 @@ import { isNewerCommand } from './commandText.js';
 import { DecodedCommands } from './decodedCommands.js';
 import { FileMetadata, type Forgotten } from './fileMetadata.js';
 import type { KeySnapshotRecord } from './keyRecords.js';
+import { keysTouchedBy } from './keysTouched.js';
 import { KeyValue } from './keyValue.js';
 import { ClusterLevel, type LevelRecord } from './level.js';
 import { Revisions, type RevisionsRecord } from './revisions.js';
@@ -138,6 +139,12 @@ export class ServiceState implements StateMachine<CommandResult> {
   growthBy(text: string): number {
     const command = this.decoded.peek(text);
     return command === undefined ? 0 : definitionOf(command).growth(this, command);
+  }
+
+  /** An estimate of the keys that the entry would delete or compare if it were applied now. */
+  keysTouchedBy(entry: Entry): number {
+    const command = entry.kind === 'command' ? this.decoded.peek(entry.command) : undefined;
+    return command === undefined ? 0 : keysTouchedBy(command, this.keys);
   }
 
   apply(entry: Entry): CommandResult {
@@ -286,13 +293,8 @@ export class ServiceState implements StateMachine<CommandResult> {
   }
 
   /** Ends a read between two of its slices if the contents have been dropped. */
-  *reading<Result>(work: Sliced<Result>): Sliced<Result> {
-    for (;;) {
-      this.requireContents();
-      const slice = work.next();
-      if (slice.done === true) return slice.value;
-      yield;
-    }
+  reading<Result>(work: Sliced<Result>): Sliced<Result> {
+    return checkingEachSlice(work, () => this.requireContents());
   }
 
   /** To be called by every command that has changed a file. */

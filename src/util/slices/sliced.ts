@@ -16,6 +16,16 @@ export function completed<Result>(work: Sliced<Result>): Result {
   }
 }
 
+/** Calls `check` before each slice of the work. The check ends the work by throwing. */
+export function* checkingEachSlice<Result>(work: Sliced<Result>, check: () => void): Sliced<Result> {
+  for (;;) {
+    check();
+    const slice = work.next();
+    if (slice.done === true) return slice.value;
+    yield;
+  }
+}
+
 /** A text in parts of about {@link SLICE_CHARS}. No character is cut in two, so each part can be encoded separately. */
 export function* partsOfText(text: string): Generator<string, void, undefined> {
   for (let from = 0; from < text.length;) {
