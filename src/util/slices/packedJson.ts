@@ -59,26 +59,46 @@ function gainsFromPacking(chars: number, escapeChars: number): boolean {
 /** The characters that escapes add to a JSON text. */
 function countEscapeChars(json: string): number {
   let chars = 0;
-  for (let at = json.indexOf('\\'); at >= 0; at = json.indexOf('\\', at + 2))
-    chars += json.charCodeAt(at + 1) === SMALL_U ? ESCAPE_CHARS - 1 : 1;
+  for (let at = json.indexOf('\\'); at >= 0;) {
+    const length = json.charCodeAt(at + 1) === SMALL_U ? ESCAPE_CHARS : 2;
+    chars += length - 1;
+    at += length;
+    // A search costs far more than this test, and binary data has long runs of escapes.
+    if (json.charCodeAt(at) !== BACKSLASH) at = json.indexOf('\\', at);
+  }
   return chars;
 }
 
 /** The packed JSON of a value that contains only JSON types. Its plain JSON is never in memory as a whole. */
 export function* packJson(value: unknown): Sliced<string> {
+  if (isShort(value)) return packPiece(withFewEscapes(value)).toString('base64');
   const parts: Buffer[] = [];
-  const isLong = !isShort(value);
   for (const piece of jsonPieces(value)) {
     parts.push(packPiece(piece));
-    if (isLong) yield;
+    yield;
   }
   return Buffer.concat(parts).toString('base64');
 }
 
+/** `JSON.stringify`, except that a string stays as it is if packing would restore all its characters anyway. */
+function withFewEscapes(value: unknown): string {
+  if (typeof value === 'string' && !/["\\]/.test(value) && value.isWellFormed()) return `"${value}"`;
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value ?? null);
+  const parts: string[] = [];
+  if (Array.isArray(value)) {
+    for (const item of value) parts.push(withFewEscapes(item));
+    return `[${parts.join(',')}]`;
+  }
+  for (const [name, member] of Object.entries(value))
+    if (member !== undefined) parts.push(`${withFewEscapes(name)}:${withFewEscapes(member)}`);
+  return `{${parts.join(',')}}`;
+}
+
 function packPiece(json: string): Buffer {
   const bytes = Buffer.from(json);
-  let length = 0;
-  for (let at = 0; at < bytes.length; at += 1) {
+  let length = bytes.indexOf(BACKSLASH);
+  if (length < 0) return bytes;
+  for (let at = length; at < bytes.length; at += 1) {
     const byte = bytes[at] ?? 0;
     if (byte !== BACKSLASH) bytes[length++] = byte;
     else if (bytes[(at += 1)] !== SMALL_U) bytes[length++] = SHORT_ESCAPES.get(bytes[at] ?? 0) ?? 0;

@@ -41,6 +41,21 @@ describe('packed JSON', () => {
       );
   });
 
+  it('has the same form for a short value as for an item of a long list', () => {
+    const bytesOf = (value: unknown): string => atob(completed(packJson(value)));
+    const long = 'x'.repeat(SLICE_CHARS);
+    const texts = [...EVERY_UNIT.slice(0, 0x101), ...ESCAPED, '', '\0é😀\u2028\uffff', '\0"\n\\n'];
+    for (const value of [
+      ...texts,
+      texts,
+      Object.fromEntries([...texts, '__proto__'].map((text) => [text, { text, omitted: undefined }])),
+      [undefined, null, true, -0, 1e21, NaN, [], {}],
+    ])
+      expect(`[${bytesOf(value)},"${long}"]` === bytesOf([value, long]), JSON.stringify(value)).to.equal(
+        true,
+      );
+  });
+
   it('is read in slices that cut no character', () => {
     for (const character of ['é', '€', '😀', '\ud822', '\udc5c'])
       for (const start of ['', 'a', 'aa', 'aaa']) {
