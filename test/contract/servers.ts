@@ -48,7 +48,7 @@ export async function seenOfServers(): Promise<ServerLines> {
 
 /** Only the servers of a cluster call these, on each other. */
 const BETWEEN_SERVERS =
-  /^surfstore\.(appendEntries|requestVote|installSnapshot|propose|readIndex|sample|logTail|reached)$/;
+  /^surfstore\.(appendEntries|requestVote|installSnapshot|propose|proposeAll|readIndex|sample|logTail|reached)$/;
 
 /** The signatures as the server reports them, and the members of structs. */
 async function methodLines({ cluster, leader }: Place): Promise<string[]> {

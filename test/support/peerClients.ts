@@ -4,8 +4,8 @@ import { PeerClient, type PeerAddress, type PeerClients } from '../../src/server
 const open: PeerClient[] = [];
 
 /** A client for this peer, until {@link closePeerClients}. */
-export function peerClient(address: PeerAddress, cutLinks = new CutLinks()): PeerClient {
-  const client = new PeerClient(address, { cutLinks, forwardedMax: 100 });
+export function peerClient(address: PeerAddress, cutLinks = new CutLinks(), forwardedMax = 100): PeerClient {
+  const client = new PeerClient(address, { cutLinks, forwardedMax });
   open.push(client);
   return client;
 }

@@ -162,6 +162,7 @@ const PEER_METHODS: ReadonlySet<unknown> = new Set([
   'surfstore.installSnapshot',
   'surfstore.requestVote',
   'surfstore.propose',
+  'surfstore.proposeAll',
   'surfstore.readIndex',
   'surfstore.sample',
   'surfstore.logTail',

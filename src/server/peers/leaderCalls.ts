@@ -3,6 +3,7 @@ import { inSlices } from '../../util/slices/inSlices.js';
 import { errorKindOf, errorTable, ServiceError } from '../../protocol/errors.js';
 import type { LeaderCalls } from '../../node/leaderRouter.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
+import { isUrgent } from '../../node/urgentCommands.js';
 import { partsOfText, SLICE_CHARS } from '../../util/slices/sliced.js';
 import { isCommandResult, type CommandResult } from '../../protocol/command.js';
 import {
@@ -17,8 +18,9 @@ import {
 } from '../../wire/xmlrpc/index.js';
 import type { BlockReport } from '../blocks/removalCheck.js';
 import { reasonOf } from '../../health/sampleAnswers.js';
-import { LinkCutError, unknownAddressText, type PeerClients } from './peerClient.js';
+import { LinkCutError, unknownAddressText, type PeerClient, type PeerClients } from './peerClient.js';
 import type { PeerState } from './peerWatch.js';
+import { ProposalBatches } from './proposalBatches.js';
 import { MISDIRECTED } from './recipient.js';
 
 const PING_MS = 300;
@@ -32,8 +34,12 @@ const ATTEMPT_MS = 3_000;
  */
 const CHARS_PER_MS = 256;
 
+type Send = (client: PeerClient) => PendingCall<ParsedValue>;
+
 /** Forwards calls to the leader and pings peers, through XML-RPC. Forwarded calls use keep-alive connections. */
 export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
+  private readonly batches = new WeakMap<PeerClient, ProposalBatches>();
+
   /**
    * @param self this server's id, which is sent with each call
    * @param pingMs a peer that takes longer to answer a ping is considered unreachable
@@ -45,15 +51,21 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
   ) {}
 
   propose(leader: number, command: string): PendingCall<CommandResult> {
-    if (command.length <= SLICE_CHARS) return this.forwardTo(leader, carriedByXml(command), ATTEMPT_MS);
+    if (command.length <= SLICE_CHARS) {
+      const params = [carriedByXml(command), this.self];
+      return this.forwardTo(leader, (client) =>
+        isUrgent(command)
+          ? client.call('forwarded', 'surfstore.propose', params, ATTEMPT_MS)
+          : this.batchesOf(client).propose(params, command.length),
+      );
+    }
     let isCancelled = false;
     let cancel = (): void => void (isCancelled = true);
     const promise = Promise.resolve(inSlices(jsonAsXml(partsOfText(command)))).then((parts) => {
       if (isCancelled) throw new ServiceError('noLeader', 'the call was given up');
-      const call = this.forwardTo(
-        leader,
-        stringOfParts(parts),
-        ATTEMPT_MS + Math.ceil(command.length / CHARS_PER_MS),
+      const timeoutMs = ATTEMPT_MS + Math.ceil(command.length / CHARS_PER_MS);
+      const call = this.forwardTo(leader, (client) =>
+        client.call('forwarded', 'surfstore.propose', [stringOfParts(parts), this.self], timeoutMs),
       );
       ({ cancel } = call);
       return call.promise;
@@ -108,8 +120,14 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     }
   }
 
-  private forwardTo(leader: number, command: XmlRpcValue, timeoutMs: number): PendingCall<CommandResult> {
-    return this.call(leader, 'surfstore.propose', [command, this.self], timeoutMs, (value) => {
+  private batchesOf(client: PeerClient): ProposalBatches {
+    const batches = this.batches.get(client) ?? new ProposalBatches(client, ATTEMPT_MS);
+    this.batches.set(client, batches);
+    return batches;
+  }
+
+  private forwardTo(leader: number, send: Send): PendingCall<CommandResult> {
+    return this.ask(leader, send, (value) => {
       if (!isCommandResult(value)) throw new ServiceError('timedOut', `server ${leader} gave no result`);
       return value;
     });
@@ -123,12 +141,16 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     read: (value: ParsedValue) => T,
     pool: 'forwarded' | 'identity' = 'forwarded',
   ): PendingCall<T> {
+    return this.ask(server, (client) => client.call(pool, methodName, params, timeoutMs), read);
+  }
+
+  private ask<T>(server: number, send: Send, read: (value: ParsedValue) => T): PendingCall<T> {
     const client = this.peers.get(server);
     if (client === undefined) {
       const error = new ServiceError('noLeader', unknownAddressText(server));
       return { promise: Promise.reject(error), cancel: () => undefined };
     }
-    const { promise, cancel } = client.call(pool, methodName, params, timeoutMs);
+    const { promise, cancel } = send(client);
     return {
       promise: promise.then(read, (error: unknown) => Promise.reject(errorOf(server, error as Error))),
       cancel,

@@ -126,6 +126,11 @@ export class PeerClient {
     return { promise, cancel };
   }
 
+  /** Whether a {@link call} would have to wait for a connection. */
+  wouldWait(pool: keyof PeerClient['pools']): boolean {
+    return this.pools[pool].wouldWait;
+  }
+
   /**
    * Sends a block request. It has only an idle timeout, so it may take any time while the peer is responsive. Rejects
    * with HttpError or LinkCutError.

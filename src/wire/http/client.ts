@@ -147,6 +147,11 @@ export class HttpClient {
     return exchange;
   }
 
+  /** Whether a request to this server would have to wait for a connection. */
+  wouldWait(server: Endpoint): boolean {
+    return this.pools.get(poolKeyOf(server))?.isExhausted === true;
+  }
+
   /** Closes the connections that have no request in flight. */
   closeIdle(): void {
     for (const pool of this.pools.values()) pool.close();
@@ -302,7 +307,7 @@ class Pool {
   readonly hostHeader: string;
   private readonly idle: Connection[] = [];
   private readonly waiting: Exchange[] = [];
-  private readonly handshaking = new Set<Socket>();
+  private readonly handshaking = new Set<Connection>();
   private readonly maxSockets: number;
   private size = 0;
 
@@ -333,10 +338,19 @@ class Pool {
 
   /** Returns a connection to the pool. Established connections are reused before those still in a handshake. */
   keep(connection: Connection): void {
-    const next = this.waiting.shift();
+    const next = (connection.isOpen ? this.takeFromHandshake() : undefined) ?? this.waiting.shift();
     if (next !== undefined) next.run(connection);
     else if (connection.isOpen) this.idle.push(connection);
     else this.idle.unshift(connection);
+  }
+
+  /** A handshake with a busy server takes several times as long as a request, so no request waits for it needlessly. */
+  private takeFromHandshake(): Exchange | undefined {
+    for (const connection of this.handshaking) {
+      const exchange = connection.takeUnsent();
+      if (exchange !== undefined) return exchange;
+    }
+    return undefined;
   }
 
   /** A connection has closed. */
@@ -373,6 +387,10 @@ class Pool {
     return undefined;
   }
 
+  get isExhausted(): boolean {
+    return this.idle.length === 0 && !this.mayOpen;
+  }
+
   private get mayOpen(): boolean {
     return this.size < this.maxSockets && this.handshaking.size < HANDSHAKES_MAX;
   }
@@ -404,16 +422,17 @@ class Pool {
       return;
     }
     this.size += 1;
-    exchange.run(new Connection(socket, this));
-    if ('encrypted' in socket && this.maxSockets !== Infinity) this.countHandshake(socket);
+    const connection = new Connection(socket, this);
+    exchange.run(connection);
+    if ('encrypted' in socket && this.maxSockets !== Infinity) this.countHandshake(connection, socket);
   }
 
   /** Counts a handshake towards {@link HANDSHAKES_MAX} until it and the backoff after it have ended. */
-  private countHandshake(socket: Socket): void {
+  private countHandshake(connection: Connection, socket: Socket): void {
     const before = performance.eventLoopUtilization();
-    this.handshaking.add(socket);
+    this.handshaking.add(connection);
     const ended = (): void => {
-      if (this.handshaking.delete(socket)) this.openForWaiting();
+      if (this.handshaking.delete(connection)) this.openForWaiting();
     };
     socket.once('close', ended).once('secureConnect', () => {
       const { utilization } = performance.eventLoopUtilization(before);
@@ -490,6 +509,14 @@ class Connection {
     this.write = undefined;
     this.socket.unref();
     this.pool.keep(this);
+  }
+
+  /** Gives up the exchange if it is waiting for the handshake, which continues for the next request. */
+  takeUnsent(): Exchange | undefined {
+    const { exchange } = this;
+    if (exchange === null || !this.isHandshaking) return undefined;
+    this.keepForNextRequest();
+    return exchange;
   }
 
   private writeRequest(head: string, body: readonly Buffer[]): void {

@@ -125,6 +125,11 @@ export class XmlRpcClient {
     return { abort: () => exchange.abort('the call was given up') };
   }
 
+  /** Whether a call would have to wait for a connection. */
+  get wouldWait(): boolean {
+    return this.http.wouldWait(this.options);
+  }
+
   /** Closes the connections that have no call in flight. */
   closeIdle(): void {
     this.http.closeIdle();

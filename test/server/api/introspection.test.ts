@@ -70,6 +70,7 @@ describe('api: introspection', () => {
       'surfstore.installSnapshot': [['string', 'string']],
       'surfstore.makeUnreachableFrom': [['boolean', 'array']],
       'surfstore.propose': [['string', 'string', 'int']],
+      'surfstore.proposeAll': [['array', 'array']],
       'surfstore.readIndex': [['int', 'int']],
       'surfstore.requestVote': [['string', 'string']],
       'surfstore.updatefiles': [['array', 'array']],

@@ -44,6 +44,7 @@ describe('api: the method table', () => {
       'surfstore.ping',
       'surfstore.previewforget',
       'surfstore.propose',
+      'surfstore.proposeAll',
       'surfstore.putblock',
       'surfstore.reached',
       'surfstore.readIndex',

@@ -51,6 +51,15 @@ describe('api: surfstore.propose', () => {
     expect(service.state.keys.get('l')).to.deep.equal(['x']);
   });
 
+  it('takes several commands at once as proposeAll, and gives each its own result or fault', async () => {
+    const commands = [encodePut('a', 1), 'nonsense', encodeAppend('a', ['x'])];
+    const [first, second, third] = (await service.call(
+      'proposeAll',
+      commands.map((each) => [each, 1]),
+    )) as [unknown, Map<string, unknown>, unknown];
+    expect([first, second.get('faultCode'), third]).to.deep.equal([['applied'], -32602, ['notAList']]);
+  });
+
   it('takes no command of a newer version; a server that finds one in its log ends, and skips nothing', async () => {
     const newer = '{"type":"kvSwap","keys":["a","b"]}';
     expect((await service.fault('propose', newer, 1)).faultString).to.include('not a command');

@@ -134,6 +134,7 @@ const MULTICALL_MAX = 1000;
 const MULTICALL_BYTES_MAX = 16 * 1024 * 1024;
 const MULTICALL = 'system.multicall';
 const UPDATE = 'surfstore.updatefile';
+const PROPOSE = 'surfstore.propose';
 
 /** The methods of a service, and the way to call one by any of its names. */
 interface MethodDirectory {
@@ -145,7 +146,7 @@ interface MethodDirectory {
   faultOf(error: unknown): XmlRpcFault;
 }
 
-/** The methods built on the dispatch table: the `system.*` methods, and `updatefiles` for batched updates. */
+/** The methods built on the dispatch table: the `system.*` methods, and those that make a batch of calls. */
 function introspectionMethods(directory: () => MethodDirectory): Method[] {
   return [
     method('system.listMethods', 'prefix read', [], 'array', 'The canonical names of all methods.', () =>
@@ -200,6 +201,16 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
         'array; gives the results as system.multicall does. When none of them has a result the call ends with the fault ' +
         'of the first, or of the first that may still take effect.',
       ([updates], { caller }) => updateFiles(directory(), updates, caller),
+    ),
+    method(
+      'surfstore.proposeAll',
+      'peer',
+      [anyArray('proposals')],
+      'array',
+      `Only for the servers of this cluster: makes up to ${MULTICALL_MAX} calls of ${PROPOSE} at the same time. Takes the ` +
+        'parameters of each as an array; gives the results as system.multicall does.',
+      async ([proposals], { caller }) =>
+        (await callTogether(directory(), PROPOSE, 'proposal', proposals, caller)).map(resultOf),
     ),
   ];
 }
@@ -290,29 +301,43 @@ class MulticallReply {
   }
 }
 
-/** Concurrent proposals are batched in the log, so many updates take little longer than one. */
-async function updateFiles(
+/** Concurrent proposals are batched in the log, so many of these calls take little longer than one. */
+function callTogether(
   directory: MethodDirectory,
-  updates: readonly ParsedValue[],
+  name: string,
+  noun: string,
+  calls: readonly ParsedValue[],
   context: CallContext,
-): Promise<XmlRpcValue> {
-  checkCount(updates);
-  const outcomes = await Promise.all(
-    updates.map(async (params) => {
+): Promise<(XmlRpcValue | XmlRpcFault)[]> {
+  checkCount(calls);
+  return Promise.all(
+    calls.map(async (params) => {
       try {
         if (!Array.isArray(params))
-          throw invalidParams(`each update is an array: the parameters of ${UPDATE}`);
-        return await directory.call(UPDATE, params, context);
+          throw invalidParams(`each ${noun} is an array: the parameters of ${name}`);
+        return await directory.call(name, params, context);
       } catch (error) {
         return directory.faultOf(error);
       }
     }),
   );
+}
+
+async function updateFiles(
+  directory: MethodDirectory,
+  updates: readonly ParsedValue[],
+  context: CallContext,
+): Promise<XmlRpcValue> {
+  const outcomes = await callTogether(directory, UPDATE, 'update', updates, context);
   const faults = outcomes.filter((outcome) => outcome instanceof XmlRpcFault);
   // One fault stands for all updates, so it must not deny an update that may take effect.
   const fault = faults.find(mayTakeEffect) ?? faults[0];
   if (fault !== undefined && faults.length === outcomes.length) throw fault;
-  return outcomes.map((outcome) => (outcome instanceof XmlRpcFault ? structOf(outcome) : [outcome]));
+  return outcomes.map(resultOf);
+}
+
+function resultOf(outcome: XmlRpcValue | XmlRpcFault): XmlRpcValue {
+  return outcome instanceof XmlRpcFault ? structOf(outcome) : [outcome];
 }
 
 function mayTakeEffect({ faultCode }: XmlRpcFault): boolean {

@@ -293,6 +293,24 @@ describe('connections with TLS', function () {
       expect(connections).to.be.below(150);
     });
 
+    it('move a request from a slow handshake to the first connection that is free', async () => {
+      const received: unknown[] = [];
+      const port = await serve(setupOf(folder), {}, (method) => received.push(method));
+      let connections = 0;
+      // Only the first handshake ever ends.
+      const relay = createServer((socket) => {
+        socket.on('error', () => undefined);
+        if ((connections += 1) === 1) socket.pipe(socketTo(port)).pipe(socket);
+        else closing.push({ close: () => socket.destroy() });
+      }).listen(0, '127.0.0.1');
+      await once(relay, 'listening');
+      const address = { host: '127.0.0.1', port: (relay.address() as AddressInfo).port };
+      const client = new XmlRpcClient({ ...address, credentials: trusting, maxSockets: 2 });
+      closing.push(relay, client);
+      await Promise.all(['a', 'b', 'c'].map((method) => client.call(method, [])));
+      expect([connections, received]).to.deep.equal([2, ['a', 'b', 'c']]);
+    });
+
     it('back off while the process is busy, and then open the connection that a request waits for', async () => {
       const secureContext = tlsOfferOf(setupOf(folder)).context();
       const acceptedAt: number[] = [];
