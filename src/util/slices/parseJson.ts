@@ -11,6 +11,10 @@ const CLOSING_BRACE = 0x7d;
 
 const SPACE = /[ \t\n\r]*/y;
 const SCALAR = /[^,\]}]*/y;
+const QUOTE_OR_ESCAPE = /["\\]/;
+
+/** A search is faster than a loop only over long runs of plain characters, so it begins after this many. */
+const CHARS_BEFORE_SEARCH = 128;
 
 /** Limits the recursion on nested long values, which would otherwise overflow the stack. */
 const DEPTH_MAX = 256;
@@ -138,11 +142,16 @@ export class LongJson {
   protected endOfCharacters(from: number, limit: number): number {
     const { text } = this;
     let at = from;
+    let plainFrom = from;
     while (at < limit) {
       const code = text.charCodeAt(at);
       if (code === QUOTE) break;
-      if (code !== BACKSLASH) at += 1;
-      else at += text.charCodeAt(at + 1) === SMALL_U ? 6 : 2;
+      if (code === BACKSLASH) plainFrom = at += text.charCodeAt(at + 1) === SMALL_U ? 6 : 2;
+      else if (at - plainFrom < CHARS_BEFORE_SEARCH) at += 1;
+      else {
+        const found = text.slice(at, limit).search(QUOTE_OR_ESCAPE);
+        at = found < 0 ? limit : at + found;
+      }
     }
     return at;
   }

@@ -12,6 +12,9 @@ const numbers = Array.from({ length: LONG / 6 }, (_, at) => 100_000 + at);
 const longValues: Readonly<Record<string, unknown>> = {
   'a text': 'x'.repeat(LONG),
   'a text of escapes and pairs': '\\"\n\u0001\u{1f600}\ud800'.repeat(LONG / 7),
+  'a list of texts with escapes after plain runs': Array.from({ length: 400 }, (_, at) =>
+    ['', '"', '\\', '\u0001', '],', ''].join('x'.repeat(at)),
+  ),
   'a list of short texts': numbers.map((number) => `],"${number}`),
   'a list of objects': numbers.map((id) => ({ id, tags: [null, true] })),
   'an object': Object.fromEntries(numbers.map((id) => [id % 2 === 0 ? `n${id}` : 999_999 - id, [id]])),
