@@ -54,6 +54,11 @@ export function asNotDone(error: ServiceError, consequence: string): ServiceErro
   return new ServiceError(notDone, `${consequence}: ${reason}`, leader);
 }
 
+/** The error for a call whose deadline has passed before its first attempt. */
+export function expiredBeforeAsking(timeoutMs: number): ServiceError {
+  return new ServiceError('noLeader', `no majority could be asked within ${timeoutMs} ms`);
+}
+
 const kindsNotDone: Partial<Record<ErrorKind, ErrorKind>> = {
   crashedWhileWaiting: 'crashed',
   failedWhileWaiting: 'failed',
@@ -80,6 +85,8 @@ interface Route {
   readonly kind: 'read' | 'write';
   /** @default 'forward' */
   readonly whenElsewhere: WhenElsewhere | undefined;
+  /** Whether the call continues one that was admitted before. */
+  readonly isAdmitted?: boolean;
 }
 
 /** Limits of the calls that wait at the same time; further calls are refused as `overloaded`. */
@@ -128,9 +135,15 @@ export class LeaderRouter<Result> {
 
   /** As `RaftNode.read`, but with a deadline. */
   read(limit: TimeLimit, whenElsewhere?: WhenElsewhere): PendingCall<unknown> {
-    return this.begin({ kind: 'read', whenElsewhere }, limit, (target) =>
-      target === 'here' ? this.node.read() : this.readThrough(target),
-    );
+    return this.begin({ kind: 'read', whenElsewhere }, limit, this.readAt);
+  }
+
+  /**
+   * The read with which a write that has just taken effect is answered. It is admitted also during a shutdown and at
+   * the limit of waiting calls, because a refusal would leave the client with an unknown outcome.
+   */
+  readAfterWrite(limit: TimeLimit): PendingCall<unknown> {
+    return this.begin({ kind: 'read', whenElsewhere: 'forward', isAdmitted: true }, limit, this.readAt);
   }
 
   /** Resolves if this server leads; rejects with `notLeader` as soon as it knows that another one does. */
@@ -169,10 +182,11 @@ export class LeaderRouter<Result> {
     command = '',
   ): PendingCall<RoutedResult<T>> {
     this.node.requireRunning();
-    if (this.isShuttingDown) throw redirection(route, targetOf(this.node)) ?? shuttingDown();
+    const { isAdmitted = false } = route;
+    if (this.isShuttingDown && !isAdmitted) throw redirection(route, targetOf(this.node)) ?? shuttingDown();
     const { timeoutMs, leftMs } = typeof limit === 'number' ? { timeoutMs: limit, leftMs: limit } : limit;
-    if (leftMs === 0) throw new ServiceError('noLeader', `no majority could be asked within ${timeoutMs} ms`);
-    const { callsMax, charsMax } = isUrgent(command) ? URGENT_LIMITS : this.limits;
+    if (leftMs === 0) throw expiredBeforeAsking(timeoutMs);
+    const { callsMax, charsMax } = isAdmitted || isUrgent(command) ? URGENT_LIMITS : this.limits;
     const chars = command.length;
     if (this.open.size >= callsMax || this.waitingChars + chars > charsMax)
       throw new ServiceError('overloaded', `${this.open.size} calls are waiting already; try again later`);
@@ -185,6 +199,9 @@ export class LeaderRouter<Result> {
     call.start(leftMs, timeoutMs);
     return { promise: call.promise, cancel: () => call.abandon() };
   }
+
+  private readonly readAt = (target: Target): PendingCall<unknown> =>
+    target === 'here' ? this.node.read() : this.readThrough(target);
 
   private sharedReadIndex(leader: NodeId): SharedReadIndex {
     const known = this.readIndexes.get(leader);

@@ -13,6 +13,19 @@ describe('leader router: a read', () => {
     expect([bench.kept, bench.clock.size]).to.deep.equal([0, 0]);
   });
 
+  it('that answers a write is admitted during a shutdown, which waits for it', async () => {
+    const bench = RouterBench.knowing(2);
+    bench.router.beginDraining();
+    expect(() => bench.readAll()).to.throw('stopped: this server is shutting down');
+    const call = watched(bench.router.readAfterWrite(1_000));
+    expect(bench.router.waitingCalls).to.equal(1);
+    bench.last.resolve(17);
+    await turn();
+    bench.last.resolve(undefined);
+    await turn();
+    expect(call.outcome).to.deep.equal({ result: undefined, repeated: false });
+  });
+
   it('through the leader waits until this server has applied what the leader confirmed', async () => {
     const bench = RouterBench.knowing(2);
     const call = bench.readAll();

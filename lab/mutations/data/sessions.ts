@@ -132,9 +132,9 @@ export const sessionMutations: readonly Mutation[] = [
     edits: [
       {
         file: router,
-        find: "target === 'here' ? this.node.read() : this.readThrough(target),",
+        find: "target === 'here' ? this.node.read() : this.readThrough(target);",
         replace:
-          "target === 'here' ? this.node.read() : { promise: Promise.resolve(), cancel: () => undefined },",
+          "target === 'here' ? this.node.read() : { promise: Promise.resolve(), cancel: () => undefined };",
       },
     ],
   },

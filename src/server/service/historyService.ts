@@ -187,12 +187,13 @@ export class HistoryService {
   }
 
   /** A failed read would report that nothing was done. */
-  private statusAfterWrite(context: RequestContext): Promise<HistoryStatus> {
-    return this.status(context).catch((error: unknown) => {
+  private async statusAfterWrite(context: RequestContext): Promise<HistoryStatus> {
+    await this.log.readAfterWrite(context).catch((error: unknown) => {
       throw new ServiceError(
         'timedOut',
         `the change was made, but the new status could not be read: ${messageOf(error)}`,
       );
     });
+    return historyStatusOf(this.replica.state);
   }
 }

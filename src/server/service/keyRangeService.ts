@@ -135,7 +135,7 @@ export class KeyRangeService {
     this.answered = Math.max(this.answered, outcome.revision);
     if (!readsState(txn, outcome)) return blindAnswer(txn, outcome);
     try {
-      if (state.revisions.current < outcome.revision) await log.linearizableRead(context);
+      if (state.revisions.current < outcome.revision) await log.readAfterWrite(context);
       const answer = buildAnswer(context.caller, (reserve) =>
         state.reading(new TxnAnswers(state, outcome, reserve).to(txn)),
       );
@@ -172,7 +172,7 @@ export class KeyRangeService {
   /** After a write whose revision is not known. The write has succeeded, so a failure here is not reported. */
   async catchUp(context: RequestContext): Promise<void> {
     try {
-      if (!this.replica.node.isLeader) await this.services.log.linearizableRead(context);
+      if (!this.replica.node.isLeader) await this.services.log.readAfterWrite(context);
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
     }

@@ -1,8 +1,10 @@
 import { BODY_BYTES_LIMIT } from '../../config/flags.js';
 import type { ServerOptions } from '../../config/options.js';
+import { expiredBeforeAsking } from '../../node/leaderRouter.js';
+import type { Caller } from '../../node/pendingRequests.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { TooLargeError, InputError } from '../../protocol/inputError.js';
-import { inSlices } from '../../util/slices/inSlices.js';
+import { inSlicesInTurn } from '../../util/slices/inSlices.js';
 import { writeUnlessEscaped } from '../../util/slices/packedJson.js';
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { jsonPieces } from '../../util/slices/writeJson.js';
@@ -13,6 +15,7 @@ import { packCommand } from '../stateMachine/packedCommands.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { bytesOnTheWire } from '../../wire/xml/text.js';
 import { checkClientId, checkKey, checkValue } from './argumentChecks.js';
+import { NEVER_HANGS_UP, type WaitContext } from './context.js';
 import { checkSteps } from './revisionInput.js';
 
 /** Room for the envelope of a message that carries a single entry, and for the author of that entry. */
@@ -52,9 +55,16 @@ export class Proposals {
   /**
    * @param author does not count towards the limit, so that it never fails a write
    * @throws TooLargeError for a command that could never be replicated, because no request to a peer could carry it
+   * @throws ServiceError if the deadline passes before a long command is encoded
    */
-  textOf(command: Command, author?: AuthorText): string | Promise<string> {
-    return inSlices(this.encode(command, author));
+  textOf(
+    command: Command,
+    author?: AuthorText,
+    { caller, deadline }: WaitContext = { caller: NEVER_HANGS_UP },
+  ): string | Promise<string> {
+    return inSlicesInTurn(this.encode(command, author), caller, () => {
+      if (deadline?.leftMs === 0) throw expiredBeforeAsking(deadline.timeoutMs);
+    });
   }
 
   /**
@@ -62,9 +72,9 @@ export class Proposals {
    * @param isOlder whether that server is too old to name an author
    * @throws InputError
    */
-  forwarded(text: string, isOlder = false): string | Promise<string> {
+  forwarded(text: string, isOlder = false, caller: Caller = NEVER_HANGS_UP): string | Promise<string> {
     const author = isOlder ? UNKNOWN_AUTHOR : authorIn(text);
-    return inSlices(this.encodeAnew(text, author));
+    return inSlicesInTurn(this.encodeAnew(text, author), caller);
   }
 
   private *encode(command: Command, author: AuthorText | undefined): Sliced<string> {

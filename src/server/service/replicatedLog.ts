@@ -20,7 +20,10 @@ import { loggedRequest, sessionOpening } from './requestScope.js';
 
 interface LogParts {
   readonly node: Pick<RaftNode<CommandResult>, 'propose' | 'read'>;
-  readonly router: Pick<LeaderRouter<CommandResult>, 'propose' | 'read' | 'requireLeading'>;
+  readonly router: Pick<
+    LeaderRouter<CommandResult>,
+    'propose' | 'read' | 'readAfterWrite' | 'requireLeading'
+  >;
   readonly proposals: Proposals;
   readonly largeEntries?: LargeEntries;
   /** Digits unique to this process, used as the prefix of the ids of its own sessions. */
@@ -54,6 +57,11 @@ export class ReplicatedLog {
     return waitFor(this.parts.router.read(deadline ?? TIMEOUT_MS, whenElsewhere), caller);
   }
 
+  /** A linearizable read for the answer to a write that has taken effect. It completes during a graceful shutdown. */
+  readAfterWrite({ deadline, caller }: WaitContext): Promise<unknown> {
+    return waitFor(this.parts.router.readAfterWrite(deadline ?? TIMEOUT_MS), caller);
+  }
+
   /** Makes a change take effect once, on any server and across elections. @throws TooLargeError */
   propose(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
     const { deadline = new Deadline(TIMEOUT_MS), caller } = context;
@@ -71,14 +79,17 @@ export class ReplicatedLog {
     let abandon = (): void => undefined;
     caller.onHangUp(() => abandon());
     const send = (id: RequestId, abandoned: () => void): Promise<RoutedCommand> | RoutedCommand =>
-      whenReady(this.parts.proposals.textOf(commandOf(change, id), authorOf(context)), (text) => {
-        const { promise, cancel } = this.parts.router.propose(text, deadline, whenElsewhere);
-        abandon = () => {
-          cancel();
-          abandoned();
-        };
-        return promise;
-      });
+      whenReady(
+        this.parts.proposals.textOf(commandOf(change, id), authorOf(context), { caller, deadline }),
+        (text) => {
+          const { promise, cancel } = this.parts.router.propose(text, deadline, whenElsewhere);
+          abandon = () => {
+            cancel();
+            abandoned();
+          };
+          return promise;
+        },
+      );
     if (request !== undefined) return resultOf(await send(request, () => undefined));
     const opening = { onHangUp: (cancel: () => void) => void (abandon = cancel) };
     const { sessions } = this;
@@ -141,7 +152,7 @@ export class ReplicatedLog {
     replyAfter?: ReplyAfter,
   ): Promise<CommandResult> {
     const { node, proposals } = this.parts;
-    const encoded = proposals.textOf(command, authorOf(context));
+    const encoded = proposals.textOf(command, authorOf(context), { caller: context.caller });
     return Promise.resolve(
       whenReady(encoded, (text) => waitFor(node.propose(text, replyAfter), context.caller)),
     );
@@ -159,7 +170,7 @@ export class ReplicatedLog {
     deliver: (propose: () => Promise<CommandResult>) => Promise<CommandResult>,
   ): Promise<CommandResult> | CommandResult {
     const { node, proposals, isFenced } = this.parts;
-    return whenReady(proposals.forwarded(text, isFenced?.(from)), (checked) =>
+    return whenReady(proposals.forwarded(text, isFenced?.(from), caller), (checked) =>
       deliver(() => waitFor(node.propose(checked, 'commit'), caller)),
     );
   }
