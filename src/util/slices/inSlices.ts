@@ -38,8 +38,8 @@ export function alwaysInSlices<Result>(work: Sliced<Result>): Result | Promise<R
 
 /**
  * Like {@link inSlices}, but a job beyond the limit waits for its turn, so that a burst of calls cannot block heartbeats.
- * The input of a waiting job counts as its call's memory. If the caller hangs up, the job therefore waits no longer, and
- * continues as in {@link inSlices}.
+ * The input of a client's waiting job counts as its call's memory. If the caller hangs up, the job therefore waits no
+ * longer, and continues as in {@link inSlices}. Requests of peers are always admitted, whatever memory their jobs hold.
  * @param check called before each slice of the job's turn; ends the job by throwing
  */
 export function inSlicesInTurn<Result>(
