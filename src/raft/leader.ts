@@ -177,7 +177,7 @@ export class Leader {
           this.handleConflict(response.from, progress, response.conflict);
         break;
       case 'heartbeatResponse':
-        progress.knowsCommit(Math.min(response.commitIndex, this.conditionalCommitIndex));
+        progress.answeredHeartbeat(Math.min(response.commitIndex, this.conditionalCommitIndex));
         break;
       case 'installSnapshotResponse':
         this.handleChunkResponse(progress, response, inFlight !== null);

@@ -240,6 +240,15 @@ export class Progress {
     this.reportedCommit = Math.max(this.reportedCommit, index);
   }
 
+  /**
+   * Notes the commit index in the response to a heartbeat. The follower may have ignored a conditional commit, for
+   * example because the heartbeat overtook its append, so a higher index no longer counts as sent.
+   */
+  answeredHeartbeat(commitIndex: number): void {
+    this.knowsCommit(commitIndex);
+    this.sentCommit = this.commitIndex;
+  }
+
   /** An append or a snapshot up to `index` matched. Late answers never lower what is known. */
   matched(index: number): void {
     this.matchIndex = Math.max(this.matchIndex, index);

@@ -180,6 +180,23 @@ describe('5.3 and 5.4 a follower finds out by itself that an entry is on a major
       }
     });
 
+    it('announces the commit without waiting for a timer if the follower ignored the conditional commit', () => {
+      for (const isHeartbeatFirst of [true, false]) {
+        const { harness, sent } = early(3);
+        const [append] = sent;
+        const [heartbeat] = harness.persist().messages;
+        if (append === undefined || heartbeat?.type !== 'heartbeat') throw new Error('nothing was sent');
+        const { sequence, readRound, term } = heartbeat;
+        const ignored: Message = {
+          type: 'heartbeatResponse',
+          ...{ from: 1, to: 0, term, commitIndex: 1, sequence, readRound },
+        };
+        const answers = isHeartbeatFirst ? [ignored, accept(append)] : [accept(append), ignored];
+        const messages = answers.flatMap((answer) => harness.receive(answer).messages);
+        expect(only({ messages }, 'appendEntries', 1)).to.include({ leaderCommit: 2 });
+      }
+    });
+
     it('answers no read before it has committed what a conditional commit may already have exposed', () => {
       const { harness } = early(3);
       harness.persist();
