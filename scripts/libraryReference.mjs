@@ -55,6 +55,7 @@ const sections = {
 function condensed(text) {
   return text
     .replaceAll(/^\*\*\*$|<a id="[^"]*"><\/a> |\\<`ArrayBufferLike`\\>/gm, '')
+    .replaceAll(/\\<`(Extra|object)`.*?\\>|^- `WithMembers`.*/gm, '')
     .replaceAll('__namedParameters', 'options')
     .replaceAll(/(?<=`hashList`(?::| \|) )`XmlRpcValue`/g, '[`HashListInput`](#hashlistinput)')
     .split(/^(?=#+ )/m)

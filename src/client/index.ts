@@ -60,6 +60,7 @@ export type { Keys, KeyEntry, SetOptions } from './api/keys.js';
 export type { ServerInfo } from './cluster/leaderFinder.js';
 export type { Lease } from './api/lease.js';
 export type { LockOptions, Lock, FairLock } from './api/lock.js';
+export type { Disposal } from './api/withMembers.js';
 export { MetadataClient, type MetadataClientOptions } from './released/metadataClient.js';
 export type { ChangeQuery, HistoryQuery, TransactionOptions } from './api/queries.js';
 export type { OperationOptions, MemberChangeOptions } from './cluster/operation.js';

@@ -71,12 +71,12 @@ export class TypeLines {
   private addMembers(path: string, type: ts.Type, isMade: boolean, except: readonly string[] = []): void {
     const members = this.checker.getPropertiesOfType(type).filter(({ name }) => !except.includes(name));
     if (isMade) {
-      const required = members.filter((member) => !isOptional(member)).map(({ name }) => name);
+      const required = members.filter((member) => !isOptional(member)).map(nameOfMember);
       this.lines.push(`${path} needs ${required.sort().join(', ') || 'no member'}`);
     }
     for (const member of members) {
       const mark = isOptional(member) ? '?' : '';
-      this.addValue(`${path}.${member.name}${mark}`, this.checker.getTypeOfSymbol(member), isMade);
+      this.addValue(`${path}.${nameOfMember(member)}${mark}`, this.checker.getTypeOfSymbol(member), isMade);
     }
   }
 
@@ -119,9 +119,18 @@ export class TypeLines {
     }
   }
 
+  /** The name of an exported type. Its argument `Extra` adds members, so it is written as an intersection. */
+  private nameOf(type: ts.Type): string | undefined {
+    if (!isReference(type) || type.target.typeParameters?.[0]?.symbol?.name !== 'Extra')
+      return this.names.get(type);
+    const [extra] = this.checker.getTypeArguments(type);
+    const added = (extra?.getDefault() ?? extra)?.aliasSymbol?.name;
+    return `${type.symbol.name}${added === undefined ? '' : ` & ${added}`}`;
+  }
+
   /** @param within the types whose text this is a part of: a type may hold itself */
   private text(type: ts.Type, within: readonly ts.Type[] = []): string {
-    const name = this.names.get(type);
+    const name = this.nameOf(type);
     if (name !== undefined) return name;
     if (within.includes(type)) return '...';
     return this.texts(type, within).join(' | ');
@@ -180,7 +189,8 @@ export class TypeLines {
 
   /** An object of ours that programs cannot name. */
   private isPlainObject(type: ts.Type): boolean {
-    if (this.names.has(type) || type.isUnion() || type.getCallSignatures().length > 0) return false;
+    if (this.nameOf(type) !== undefined || type.isUnion() || type.getCallSignatures().length > 0)
+      return false;
     const members = this.checker.getPropertiesOfType(type);
     const isObject = (type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection)) !== 0;
     return (
@@ -194,6 +204,11 @@ export class TypeLines {
 
 function isNamedType({ flags }: ts.Symbol): boolean {
   return (flags & (ts.SymbolFlags.Class | ts.SymbolFlags.Interface | ts.SymbolFlags.TypeAlias)) !== 0;
+}
+
+/** The compiler's name of a member that is keyed by a symbol ends with a number, which differs between builds. */
+function nameOfMember({ name }: ts.Symbol): string {
+  return name.replace(/^__@(\w+)@\d+$/, '[Symbol.$1]');
 }
 
 function isOptional({ flags }: ts.Symbol): boolean {

@@ -1,6 +1,5 @@
 import { ClientError } from '../cluster/errors.js';
 import { onAbort } from '../cluster/operation.js';
-import type { Disposal } from './nodeTypes.js';
 
 /**
  * An iterator whose `return` and `throw` also end a pending `next`. A plain generator would queue them behind it.
@@ -38,6 +37,6 @@ export function cancellable<Item>(
 }
 
 /** Supports `await using`. */
-export function disposable<T extends object>(resource: T, dispose: () => Promise<unknown>): T & Disposal {
+export function disposable<T extends object>(resource: T, dispose: () => Promise<unknown>): T {
   return Object.assign(resource, { [Symbol.asyncDispose]: dispose as () => Promise<void> });
 }

@@ -19,10 +19,10 @@ import type { Lease } from './lease.js';
 import type { FairLock, LockOptions } from './lock.js';
 import type { TransactionOptions } from './queries.js';
 import { RecordCalls } from './recordCalls.js';
-import type { Disposal } from './nodeTypes.js';
 import type { OperationOptions } from '../cluster/operation.js';
 import { revertStore } from './revertStore.js';
 import { requireOptions } from './strictOptions.js';
+import type { Disposal, WithMembers } from './withMembers.js';
 
 const LOCK_TTL_MS = 10_000;
 
@@ -45,10 +45,10 @@ type DatedRevertOptions = Omit<RevertOptions, 'to'> & { readonly to: Moment | Da
  * @throws TypeError for a malformed address
  * @group The client
  */
-export function connect(addresses: ClusterLocation, options?: ConnectOptions): Client & Disposal;
+export function connect(addresses: ClusterLocation, options?: ConnectOptions): Client<Disposal>;
 /** @hidden The released signature. */
 // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-export function connect(addresses: ClusterLocation, options?: ClientSettings): Client & Disposal;
+export function connect(addresses: ClusterLocation, options?: ClientSettings): Client<Disposal>;
 /** @hidden The released signature. */
 export function connect(addresses: ClusterLocation, options?: ClientSettings): Client;
 export function connect(addresses: ClusterLocation, options?: ClientSettings): Client {
@@ -59,12 +59,17 @@ export function connect(addresses: ClusterLocation, options?: ClientSettings): C
   });
 }
 
+/* eslint-disable @typescript-eslint/no-empty-object-type, @typescript-eslint/no-unsafe-declaration-merging, @typescript-eslint/no-unused-vars, @typescript-eslint/no-unnecessary-type-parameters --
+   withMembers.ts explains `Extra`. The compiler erases the type parameter of an overloaded method when it checks a mock,
+   and infers the mock's parameters only if all overloads have the same type parameter. */
+export interface Client<Extra extends object = object> extends WithMembers<Extra> {}
+
 /**
  * The result of {@link connect}. Its methods refuse an unknown option with a TypeError.
  *
  * @group The client
  */
-export class Client {
+export class Client<Extra extends object = object> {
   readonly keys: Keys;
   readonly files: Files;
   private readonly client: RecordCalls;
@@ -92,9 +97,9 @@ export class Client {
   }
 
   /** Grants a lease that renews itself. Its keys are deleted together when the lease expires or is revoked. */
-  lease(ttlMs: number, options?: OperationOptions): Promise<Lease & Disposal>;
+  lease<Extra extends object = Disposal>(ttlMs: number, options?: OperationOptions): Promise<Lease<Extra>>;
   /** @hidden The released signature. */
-  lease(ttlMs: number, options?: OperationOptions): Promise<Lease>;
+  lease<_Extra extends object = Disposal>(ttlMs: number, options?: OperationOptions): Promise<Lease>;
   async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease> {
     return this.client.lease(ttlMs, requireOptions(options));
   }
@@ -106,9 +111,12 @@ export class Client {
    *
    * @throws {@link ClientError} for which {@link isConflict} is true if the lock is still held after `deadlineMs`
    */
-  lock(name: string, options?: Partial<LockOptions>): Promise<FairLock & Disposal>;
+  lock<Extra extends object = Disposal>(
+    name: string,
+    options?: Partial<LockOptions>,
+  ): Promise<FairLock<Extra>>;
   /** @hidden The released signature. */
-  lock(name: string, options?: Partial<LockOptions>): Promise<FairLock>;
+  lock<_Extra extends object = Disposal>(name: string, options?: Partial<LockOptions>): Promise<FairLock>;
   async lock(name: string, options: Partial<LockOptions> = {}): Promise<FairLock> {
     requireOptions(options, ['ttlMs', 'value', 'onWait', 'onRenewal']);
     if (typeof name !== 'string' || name === '')

@@ -7,12 +7,13 @@ import { ClientError, isLeaseNotFound } from '../cluster/errors.js';
 import { LIMITS, warnOfArguments } from '../cluster/ignoredArguments.js';
 import { type Held, KeepAlive, USABLE_SHARE } from './keepAlive.js';
 import { forRenewal, type OperationOptions } from '../cluster/operation.js';
+import type { WithMembers } from './withMembers.js';
 
 /**
  * A lease that is renewed, and keeps the process alive, until it is revoked or lost. `await using` revokes it;
  * TypeScript knows that for the result of {@link Client.lease}.
  */
-export interface Lease {
+export interface Lease<Extra extends object = object> extends WithMembers<Extra> {
   /** The step `{ key, value, lease: id }` attaches a key. */
   readonly id: string;
   /**

@@ -11,6 +11,7 @@ import {
   type RecordOf,
 } from '../../protocol/records.js';
 import { disposable } from './cancellation.js';
+import type { WithMembers } from './withMembers.js';
 import { ClientError, conflict } from '../cluster/errors.js';
 import { followPages, POLL_MS, type FollowedPage } from './feed.js';
 import { LIMITS, warnOfArguments, warnOnce } from '../cluster/ignoredArguments.js';
@@ -72,7 +73,7 @@ export interface Lock {
 }
 
 /** The result of {@link Client.lock}. Pass it as the option `lock` of each write that it protects. */
-export interface FairLock extends Lock {
+export interface FairLock<Extra extends object = object> extends Lock, WithMembers<Extra> {
   /** The conditions that the option `lock` adds to a write. They are true for as long as the lock is held. */
   readonly fence: readonly KeyStep[];
 }

@@ -6,13 +6,3 @@
 export type Buffer = import('node:buffer').Buffer;
 /** @ts-ignore */
 export type Readable = import('node:stream').Readable;
-
-/**
- * Supports `await using`. In a project whose compiler or `lib` lacks `Symbol.asyncDispose`, the type has no members.
- *
- * @inline
- */
-export type Disposal = Record<
-  SymbolConstructor['asyncDispose' & keyof SymbolConstructor],
-  () => Promise<void>
->;
