@@ -11,9 +11,21 @@ import {
 import { surfstore } from '../../lab/cluster/program.js';
 import { expectAnswers, filesOn, readingOf, releasesWithData, unpackData } from './release.js';
 
-async function succeeds(...args: readonly string[]): Promise<void> {
+async function succeeds(...args: readonly string[]): Promise<string> {
   const program = surfstore(args);
   expect(await program.closed, program.stdout + program.stderr).to.equal(0);
+  return program.stdout;
+}
+
+/** Starts one server on a restored backup. */
+async function restore(...source: readonly string[]): Promise<Cluster> {
+  const cluster = await Cluster.prepare(1, quickElections, { durable: true });
+  // With a given revision, the restore does not depend on how this machine's clock compares to the backup's.
+  const target = [cluster.configFile, '0', '--data-dir', cluster.dataDir(0), '--first-revision', '1000000'];
+  await succeeds('backup', 'restore', ...source, ...target);
+  await cluster.restart(0);
+  await cluster.leader(LONG_TIMEOUT_MS);
+  return cluster;
 }
 
 for (const release of releasesWithData('backup.tar.gz'))
@@ -26,19 +38,7 @@ for (const release of releasesWithData('backup.tar.gz'))
       unpackData(release, saved, 'backup.tar.gz');
       unpackData(release, synced, 'folder.tar.gz');
       const backup = join(saved, readdirSync(saved).find((name) => name.endsWith('.jsonl')) ?? '');
-      const cluster = await Cluster.prepare(1, quickElections, { durable: true });
-      // With a given revision, the restore does not depend on how this machine's clock compares to the backup's.
-      const target = [
-        cluster.configFile,
-        '0',
-        '--data-dir',
-        cluster.dataDir(0),
-        '--first-revision',
-        '1000000',
-      ];
-      await succeeds('backup', 'restore', backup, ...target);
-      await cluster.restart(0);
-      await cluster.leader(LONG_TIMEOUT_MS);
+      const cluster = await restore(backup);
       const { files, present } = readingOf(release);
       expect(await filesOn(cluster, 0)).to.deep.equal(files);
       await expectAnswers(cluster, 0, present);
@@ -57,5 +57,36 @@ for (const release of releasesWithData('backup.tar.gz'))
       await succeeds('sync', cluster.configFile, fresh);
       expect(readdirSync(fresh)).to.have.members(['.surfstore', 'index.txt', 'report.txt', 'with a block']);
       expect(readFileSync(join(fresh, 'report.txt'), 'utf8')).to.equal('edited\n');
+    });
+  });
+
+for (const release of releasesWithData('followed.tar.gz'))
+  describe(`the continuous backup of ${release}`, function () {
+    this.timeout(120_000);
+    const { files, present = [], past = [] } = readingOf(release);
+    let followed: string;
+    before(() => unpackData(release, (followed = temporaryFolder()), 'followed.tar.gz'));
+    after(stopEverything);
+
+    it('is whole, and restores the last state', async () => {
+      expect(await succeeds('backup', 'check', followed)).to.include('is whole');
+      const cluster = await restore(followed);
+      expect(await filesOn(cluster, 0)).to.deep.equal(files);
+      await expectAnswers(
+        cluster,
+        0,
+        present.filter(({ path }) => path === '/records'),
+      );
+    });
+
+    it('has the contents of a deleted file, and the authors', async () => {
+      const { at } = past.findLast(({ path }) => path === '/records')?.members as { at: number };
+      const extracted = temporaryFolder();
+      const name = 'in the log, deleted';
+      await succeeds('backup', 'extract', followed, '--at', String(at), '--to', extracted);
+      expect(readFileSync(join(extracted, name), 'utf8')).to.equal(`the second version of ${name}\n`);
+      const log = await succeeds('kv', 'log', 'in the log, with authors', '--from-backup', followed);
+      for (const text of ['token ci', 'build № 7', 'unnamed-token line 3', 'laptop'])
+        expect(log).to.include(text);
     });
   });

@@ -1,7 +1,8 @@
 // Keeps what a release stores for the tests of all later versions: the data directories of three servers, and what a
 // client read before they stopped, and its client library and command line. A release with feature levels also leaves
 // directories at its highest level, with a synced folder and a backup of them. From level 3 on, these hold leases,
-// binary keys and a history; from level 4 on also a retention time of keys, held fair locks, and zero bytes.
+// binary keys and a history; from level 4 on also a retention time of keys, held fair locks, and zero bytes. From
+// level 5 on, the zero bytes are packed, changes have authors, and `backup follow` records them.
 //
 //   npm run keep-release -- COMMIT          writes test/compat/COMMIT/
 //   npm run keep-release -- COMMIT FOLDER   the same with a tree of that commit which is built already
@@ -11,10 +12,19 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Library from '../../src/client/index.js';
+import { lastMomentOf, readRecording } from '../../src/backup/changes/periods.js';
 import { LEVEL_OF } from '../../src/protocol/levels.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
-import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import {
+  Cluster,
+  LONG_TIMEOUT_MS,
+  quickElections,
+  stopEverything,
+  temporaryFile,
+  temporaryFolder,
+} from '../../lab/cluster/cluster.js';
 import { root, surfstore } from '../../lab/cluster/program.js';
+import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { bundlePrograms } from './bundle.js';
 import {
@@ -35,6 +45,10 @@ import {
 const SNAPSHOT_ENTRIES = 40;
 
 const DAY_MS = 86_400_000;
+
+const tokens = { named: newToken(), unnamed: newToken() };
+const tokensFile = `peer ${newToken()} servers\nwrite ${tokens.named} ci\nwrite ${tokens.unnamed}\noperate *\n`;
+const authors = [{ token: tokens.named, note: 'build № 7' }, { token: tokens.unnamed }, { note: 'laptop' }];
 
 const names = [
   'notes.txt',
@@ -226,6 +240,13 @@ class Story {
     );
   }
 
+  /** Writes a key once through each of these clients, and so with their authors and notes. */
+  async writeAs(clients: readonly Library.Client[], name: string): Promise<void> {
+    this.keys.add(name);
+    for (const [at, client] of clients.entries()) await client.keys.set(name, `by client ${at}`);
+    this.past.push({ path: '/versions', members: { of: 'keys', name } });
+  }
+
   /** Reads all that was written. */
   async read(behind: number): Promise<Reading> {
     const keys: [string, Json][] = [];
@@ -294,7 +315,8 @@ async function keepData(commit: string, main: string): Promise<void> {
   const flags = [...quickElections, '--snapshot-entries', String(SNAPSHOT_ENTRIES)];
   const { cluster, leader } = await Cluster.startWithLeader(3, { durable: true, flags, main });
   const story = new Story(cluster, leader);
-  const hasLevels = 'clusterLevel' in (await cluster.status(leader));
+  const programLevel = Number((await cluster.status(leader))['programLevel'] ?? 0);
+  const hasLevels = programLevel > 0;
   const early = await story.client('laptop-7');
   const digits = await story.client('7');
   for (const [at, name] of [...names, ...oddNames].entries())
@@ -346,6 +368,7 @@ async function keepData(commit: string, main: string): Promise<void> {
   await cluster.stop(other);
   await cluster.kill(last);
   packData(commit, cluster, reading);
+  if (programLevel >= LEVEL_OF.authors) flags.push('--tokens', temporaryFile('tokens', tokensFile));
   if (hasLevels) await keepRaisedLevel(commit, cluster, story, [...flags, '--level-after', '0']);
 }
 
@@ -369,16 +392,20 @@ async function keepRaisedLevel(
   const [behind = -1, replaced = -1] = cluster.others(leader);
   await run('forget', cluster.configFile, '--older-than', '0s');
   const holder = level >= LEVEL_OF.retention ? await clientOfRelease(cluster) : undefined;
+  const hasAuthors = level >= LEVEL_OF.authors;
+  const writers = hasAuthors ? await Promise.all(authors.map((each) => clientOfRelease(cluster, each))) : [];
   const useLevel = async (prefix: string): Promise<void> => {
     if (level >= LEVEL_OF.revisions) await story.transact(prefix);
     if (level < LEVEL_OF.history) return;
     await story.useLeases(prefix);
+    if (hasAuthors) await story.writeAs(writers, `${prefix}, with authors`);
     await story.makeHistory(`${prefix}, deleted`);
     if (holder === undefined) return;
     await story.writeZeros(prefix);
     await story.holdLock(holder, `${prefix}, locked`);
   };
   if (level >= LEVEL_OF.history) await story.keepHistory(level);
+  const stopFollower = hasAuthors ? await startFollower(cluster) : undefined;
   await useLevel('in the snapshot');
   for (let count = 1; count <= SNAPSHOT_ENTRIES; count += 1) await story.write('put', 'counter', count);
   await cluster.kill(replaced);
@@ -401,20 +428,42 @@ async function keepRaisedLevel(
   await story.write('append', 'late', 'fifth', await story.client('after the upgrade'));
   await useLevel('in the log');
   await run('backup', 'save', cluster.configFile, saved);
+  const followed = await stopFollower?.();
   const reading = await story.read(behind);
   await cluster.stop(replaced);
   await cluster.kill(leader);
-  holder?.close();
+  for (const client of [holder, ...writers]) client?.close();
   const name = join(commit, `level${level}`);
   packData(name, cluster, reading);
   pack(name, 'folder.tar.gz', synced);
   pack(name, 'backup.tar.gz', saved);
+  if (followed !== undefined) pack(name, 'followed.tar.gz', followed);
+}
+
+/** Starts `backup follow`. Returns a function that stops it once it has recorded the present, and returns its directory. */
+async function startFollower(cluster: Cluster): Promise<() => Promise<string>> {
+  const directory = temporaryFolder();
+  const follower = surfstore(['backup', 'follow', cluster.configFile, directory], { main: cluster.main });
+  await until('the first base', () => follower.stdout.includes('is the base'), LONG_TIMEOUT_MS);
+  return async () => {
+    const { revision } = (await post(cluster, await cluster.leader(), '/history', {})) as {
+      revision: number;
+    };
+    const isRecorded = () => (lastMomentOf(readRecording(directory).periods)?.revision ?? 0) >= revision;
+    await until('the present is recorded', isRecorded, LONG_TIMEOUT_MS);
+    follower.signal('SIGTERM');
+    await follower.output();
+    return directory;
+  };
 }
 
 /** A client from the library of the release that the cluster runs. */
-async function clientOfRelease({ main = '', addresses }: Cluster): Promise<Library.Client> {
+async function clientOfRelease(
+  { main = '', addresses }: Cluster,
+  options: Library.ConnectOptions = {},
+): Promise<Library.Client> {
   const library = pathToFileURL(join(dirname(main), '..', 'client', 'index.js'));
-  return ((await import(library.href)) as typeof Library).connect(addresses);
+  return ((await import(library.href)) as typeof Library).connect(addresses, options);
 }
 
 async function statusOf(cluster: Cluster, id: number): Promise<Readonly<Record<string, Json>>> {
@@ -442,6 +491,7 @@ try {
   const tree = folder === undefined ? build(commit) : resolve(folder);
   await keepData(commit, join(tree, 'dist', 'src', 'cli', 'main.js'));
   await bundlePrograms(tree, join(import.meta.dirname, commit));
+  if (existsSync(join(tree, 'python'))) pack(commit, 'python.tar.gz', join(tree, 'python'));
 } finally {
   await stopEverything();
 }

@@ -34,7 +34,15 @@ describe('programs of earlier releases with servers of this one', function () {
   afterEach(stopEverything);
 
   it('are kept', () =>
-    expect(releases).to.include.members(['26f7e91', 'a12e4b1', 'ff9663b', '617f28c', '28ad4da', '7bee055']));
+    expect(releases).to.include.members([
+      '26f7e91',
+      'a12e4b1',
+      'ff9663b',
+      '617f28c',
+      '28ad4da',
+      '7bee055',
+      '310bcdb',
+    ]));
 
   for (const release of releases) {
     const fileOf = (name: string): string => join(import.meta.dirname, release, name);

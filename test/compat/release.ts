@@ -50,8 +50,8 @@ const folder = import.meta.dirname;
 const DATA = 'data.tar.gz';
 const READING = 'read.json';
 
-/** The archives of a release: data directories, a synced folder, and a folder of backups. */
-type Archive = typeof DATA | 'folder.tar.gz' | 'backup.tar.gz';
+/** The archives of a release: data directories, a synced folder, backups, a continuous backup, and the Python package. */
+type Archive = typeof DATA | 'folder.tar.gz' | 'backup.tar.gz' | 'followed.tar.gz' | 'python.tar.gz';
 
 /** The folders that hold this archive: the commit of a release, or `COMMIT/levelN` for a raised feature level. */
 export function releasesWithData(archive: Archive = DATA): string[] {
@@ -83,6 +83,7 @@ export function pack(commit: string, archive: Archive, root: string): void {
   // A killed process leaves its socket behind, which no archive holds.
   const options = [
     '--exclude=lock-*',
+    '--exclude=__pycache__',
     '--sort=name',
     '--owner=0',
     '--group=0',
