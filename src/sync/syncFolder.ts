@@ -15,6 +15,7 @@ import { baseOfCopy, isCopy } from './plan/copiedFolder.js';
 import { reasonOf, systemCodeOf, unlessRefused } from './folder/fileSystem.js';
 import { applyPurges, recordPurges } from './plan/purgedNames.js';
 import { HeldBack } from './plan/heldBack.js';
+import { findHeldRenames } from './plan/heldRenames.js';
 import { followIgnoreRules } from './plan/ignoredPaths.js';
 import { IncomingRules } from './plan/incomingRules.js';
 import type { IncrementalState } from './watch/incremental.js';
@@ -379,7 +380,14 @@ class Sync {
     // A folder that is released may contain names that release others.
     while (heldBack.learn(scan, map)) scan = await scanNow();
     followIgnoreRules(state, scan, this.rules.current.isIgnored);
-    this.lastView = { scan, map, heldBack };
+    const unsent = [
+      ...this.rules.heldBack(scan, map),
+      ...scan.doubts.filter(({ isOnlyCase }) => !isOnlyCase),
+    ];
+    const held = [...heldBack.pathsIn(scan, map), ...unsent.map(({ name }) => name)];
+    const heldRenames = await findHeldRenames(files, { scan, map }, state, held);
+    this.kept?.noteHeld(held, heldRenames);
+    this.lastView = { scan, map, heldBack, heldRenames };
     if (scan.occupied.size > 0) this.options.onSkippedFolders?.(scan.occupied);
     return this.lastView;
   }

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { mkdir, rename, rm, symlink } from 'node:fs/promises';
+import { chmod, mkdir, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoreRules } from '../../src/sync/folder/ignoreRules.js';
 import { IncrementalState } from '../../src/sync/watch/incremental.js';
@@ -117,6 +117,73 @@ describe('a path that rules from the store uncover', () => {
     expect(store.read('keys/id')).to.equal(undefined);
     expect(store.read('keys/.surfattributes')).not.to.include('customer');
   });
+
+  for (const isWatched of [false, true])
+    describe(`as the new name of a shared file${isWatched ? ', in a watch' : ''}`, () => {
+      async function move(from: string, to: string): Promise<void> {
+        await rename(join(a.path, from), join(a.path, to));
+        for (const name of [from, to]) kept?.changedHere(name);
+      }
+
+      beforeEach(async () => {
+        if (isWatched) kept = new IncrementalState(Infinity);
+        for (const folder of ['keys/old', 'docs']) await mkdir(join(a.path, folder), { recursive: true });
+        await a.write('keys/id', 'secret');
+        await a.write('docs/guide', 'guide');
+        await chmod(join(a.path, 'docs/guide'), 0o600);
+        await chmod(join(a.path, 'docs'), 0o700);
+        store.write('.surfignore', 'token # private\n./typo\n');
+        store.write('keys/plan', 'plan');
+        await sync();
+        await sync();
+      });
+
+      for (const [from, to, below = ''] of [
+        ['keys/plan', 'keys/final'],
+        ['main.c', 'keys/old/program'],
+        ['main.c', '.env'],
+        ['main.c', 'token'],
+        ['main.c', 'typo'],
+        ['docs', 'keys/manual', '/guide'],
+      ])
+        it(`holds back both halves of the rename of ${from} to ${to}, and then sends both`, async () => {
+          const text = store.read(from + below);
+          const modes = () => ['docs/', ''].map((folder) => store.read(`${folder}.surfattributes`));
+          const before = modes();
+          await move(from, to);
+          expect((await sync()).join()).to.include('is not deleted in the store');
+          expect([store.read(from + below), store.read(to + below)]).to.deep.equal([text, undefined]);
+          expect(modes()).to.deep.equal(before);
+          await a.write('.surfignore', '');
+          await sync({ releases: ['uncovered'] });
+          expect([store.read(from + below), store.read(to + below)]).to.deep.equal([null, text]);
+        });
+
+      it('keeps the old name after an editor has replaced the renamed file, until that file is removed', async () => {
+        await move('keys/plan', 'keys/final');
+        await a.write('keys/saved', 'a better plan');
+        await move('keys/saved', 'keys/final');
+        await sync();
+        expect(store.read('keys/plan')).to.equal('plan');
+        await rm(join(a.path, 'keys/final'));
+        kept?.changedHere('keys/final');
+        await sync();
+        expect(store.read('keys/plan')).to.equal(null);
+      });
+
+      it('does not hold back other deletions and renames', async () => {
+        await rm(join(a.path, 'main.c'));
+        kept?.changedHere('main.c');
+        await a.write('token', 'may get the inode of main.c');
+        await move('keys/plan', 'plan');
+        await sync();
+        expect(['main.c', 'keys/plan', 'plan'].map((name) => store.read(name))).to.deep.equal([
+          null,
+          null,
+          'plan',
+        ]);
+      });
+    });
 
   it('stays local when the rule was in a conflict copy that another client deletes, also in a watch', async () => {
     await a.write('.surfignore', '.env\n# mine\n');

@@ -2,6 +2,7 @@ import { shown } from '../../config/savedText.js';
 import { isOutside, problemOfName, type Profile } from '../../protocol/treeNames.js';
 import { parentOf } from '../folder/fileSystem.js';
 import type { HeldBack } from './heldBack.js';
+import { heldRenameWarning } from './heldRenames.js';
 import type { IncomingRules } from './incomingRules.js';
 import { checkNames, treesOf, type LeftFile } from './names.js';
 import type { Trees } from './plan.js';
@@ -15,6 +16,8 @@ export interface View {
   readonly scan: Scan;
   readonly map: RemoteMap;
   readonly heldBack: HeldBack;
+  /** The deletions that are held back together with an upload: the new name by the old name. */
+  readonly heldRenames?: ReadonlyMap<string, string>;
   /** In an incremental round, the scan and the map have only these names. */
   readonly scope?: Scope | undefined;
 }
@@ -36,7 +39,7 @@ interface SelectionOptions {
 
 /** Decides which names take part in a plan. */
 export function selectFiles(
-  { scan, map, scope, heldBack }: View,
+  { scan, map, scope, heldBack, heldRenames }: View,
   state: SyncState,
   options: SelectionOptions,
 ): Selection {
@@ -51,6 +54,12 @@ export function selectFiles(
   const held = heldBack.pathsIn(scan, map);
   for (const path of held) options.note(heldBack.warningAbout(path));
   const excluded = new Set([...scan.occupied, ...held, ...options.failed, ...left.map(({ name }) => name)]);
+  for (const [name, newName] of heldRenames ?? []) {
+    // A file that is to be fetched again has lost its record since the scan.
+    if (!base.has(name)) continue;
+    excluded.add(name);
+    options.note(heldRenameWarning(name, newName));
+  }
   const sound = treesOf(
     { local: scan.files, remote: map.files, base },
     (name) => !excluded.has(name) && !scan.isIgnored(name),

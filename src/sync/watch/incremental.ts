@@ -9,6 +9,7 @@ import {
 } from '../../protocol/treeNames.js';
 import { parentOf } from '../folder/fileSystem.js';
 import { HeldBack } from '../plan/heldBack.js';
+import { findDeleted } from '../plan/heldRenames.js';
 import { isSame, type SyncOperation, type Trees } from '../plan/plan.js';
 import { applyPurges } from '../plan/purgedNames.js';
 import { RemoteCopy } from '../remote/remoteCopy.js';
@@ -55,6 +56,10 @@ export class IncrementalState {
   linked: ReadonlyMap<string, string> = new Map();
   /** The deletions since the last full round: all of them, and those in the store that were not renames. */
   deletions = { all: 0, inStore: 0 };
+  /** Whether some upload is held back. Only a full round can then tell a deletion from a rename to that path. */
+  private holdsUploads = false;
+  /** The old names of such renames. Every round examines them again, because the new name may have gone. */
+  private heldNames: readonly string[] = [];
   /** Undefined if anything may have changed. */
   private changes: Set<string> | undefined;
   private baseline: Baseline | undefined;
@@ -77,7 +82,7 @@ export class IncrementalState {
     if ((await store.clusterId(false)) !== state.header.cluster) throw new NeedsFullRound();
     const map = await store.readMap();
     if (!(await state.isCurrent()) || this.changes === undefined) throw new NeedsFullRound();
-    const scope = new Scope([...this.changes, ...this.remote.changes]);
+    const scope = new Scope([...this.changes, ...this.remote.changes, ...this.heldNames]);
     this.changes.clear();
     this.remote.changes.clear();
     const isUnsettled = (path: string): boolean =>
@@ -96,6 +101,12 @@ export class IncrementalState {
     this.changes = new Set();
     [this.state, this.baseline, this.blocks] = [undefined, undefined, undefined];
     return state;
+  }
+
+  /** Call with what a scan of the whole folder has held back. */
+  noteHeld(uploads: readonly string[], renames: ReadonlyMap<string, string>): void {
+    this.holdsUploads = uploads.length > 0;
+    this.heldNames = [...renames.keys()];
   }
 
   /** Folder and store within the scope. @param whole the map, just read @throws NeedsFullRound */
@@ -120,9 +131,11 @@ export class IncrementalState {
         options.isIgnored(name) || baseline.closed.some((folder) => name.startsWith(`${folder}/`)),
     });
     const view = { scan, map, scope, heldBack };
+    this.holdsUploads ||= scan.doubts.some(({ isOnlyCase }) => !isOnlyCase);
     if (
       scan.temporaries.length > 0 ||
       scan.held.length > 0 ||
+      (this.holdsUploads && findDeleted(view, base).length > 0) ||
       changesFolders(view, baseline.folders, options.profile) ||
       [...linkedIn(scan)].some(([name, inode]) => this.linked.get(name) !== inode) ||
       [...base.keys(), ...attributes.keys()].some((path) => state.ignored.has(path) && !scan.isIgnored(path))
