@@ -1,10 +1,12 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
+import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { expect } from 'chai';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { surfstore } from '../../lab/cluster/program.js';
+import { root, surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
+import { MetadataClient } from '../../src/client/index.js';
 import { health } from '../support/health.js';
 import { callXml, postBody } from '../support/http.js';
 import { RawGrpc } from '../support/rawGrpc.js';
@@ -73,6 +75,42 @@ describe('a server with a small heap', function () {
       expect(await metric(0, 'memory_history_bytes')).to.be.within(MIB, 90 * MIB);
       const { text: report } = await health(cluster.configFile);
       expect(report).to.include('give the servers a larger heap').and.not.include('raise its budget');
+    });
+
+  for (const [size, release] of [[1, '7bee055'], [3]] as const)
+    it(`keeps versions that take less than their estimate, ${release ? 'from release 0.6' : 'on three servers'}, until others need the room`, async () => {
+      const main = release && join(root, 'test/compat', release, 'surfstore.mjs');
+      cluster = await Cluster.start(size, {
+        durable: true,
+        flags: slowElections,
+        env: heapOf(128),
+        main,
+        startMs: LONG_TIMEOUT_MS,
+      });
+      await keep('--keys', '64MiB', '--for', '30d');
+      const client = cluster.connect(MetadataClient, { deadlineMs: LONG_TIMEOUT_MS });
+      const countChanges = async () => (await client.getHistory()).keys.changes;
+      for (let count = 0; count < 200; count += 1) {
+        const value = Array.from({ length: 1_800 }, (_, id) => ({
+          id,
+          kind: 'service',
+          port: count,
+          enabled: true,
+        }));
+        await client.transact([{ key: `k${count % 50}`, value: { value } }]);
+      }
+      expect(await countChanges()).to.equal(200);
+      await cluster.kill(...cluster.ids);
+      cluster.main = undefined;
+      await cluster.restart(...cluster.ids);
+      for (const key of ['a', 'b', 'c']) await client.transact([{ key, value: 1 }]);
+      expect(await countChanges()).to.equal(203);
+
+      // These values take more than their estimate, so the correction must not outlive its data.
+      for (let count = 0; count < 1_000; count += 1)
+        await untilAccepted(0, `k${count % 250}`, 'x'.repeat(100_000));
+      expect(await countChanges()).to.be.below(700);
+      expect(cluster.running).to.deep.equal(cluster.ids);
     });
 
   it('outlives backups that nobody reads while all values are overwritten', async () => {

@@ -194,6 +194,8 @@ export interface PeerReport {
 export interface MemoryReport {
   /** The size up to which state and history together fit. */
   readonly dataBytesMax: number;
+  /** The same by measurements alone, without the estimate. Release 0.7 does not send it. */
+  readonly measuredBytesMax?: number;
   /** Present while the heap is full: `pinned` if a snapshot or backup contributes to that. */
   readonly full?: 'data' | 'pinned';
 }
@@ -203,14 +205,18 @@ function report(fields: Fields): Pick<Address, 'report'> {
   if (fields['report'] === undefined) return {};
   const membersOf = (value: unknown): Fields => Object(value) as Fields;
   const { checksum, elections, slowWriteMs, timeMs, memory } = membersOf(fields['report']);
-  const { dataBytesMax, full } = membersOf(memory);
+  const { dataBytesMax, measuredBytesMax, full } = membersOf(memory);
   const { index, crc } = membersOf(checksum);
   return {
     report: {
       ...(isCount(slowWriteMs) && { slowWriteMs }),
       ...(isCount(timeMs) && { timeMs }),
       ...(isCount(dataBytesMax) && {
-        memory: { dataBytesMax, ...((full === 'data' || full === 'pinned') && { full }) },
+        memory: {
+          dataBytesMax,
+          ...(isCount(measuredBytesMax) && { measuredBytesMax }),
+          ...((full === 'data' || full === 'pinned') && { full }),
+        },
       }),
       checksum: isCount(index) && isId(crc) ? { index, crc } : undefined,
       elections: (Array.isArray(elections) ? elections : []).flatMap((election) => {

@@ -27,16 +27,17 @@ export class HeapGuard {
   isFull = false;
   /** The heap after the last full collection; 0 before the first. */
   measuredBytes = 0;
-  /** What the heap certainly holds beyond the account. */
+  /** What the heap certainly holds beyond the account. Negative only while the heap is short although the account is higher. */
   private unaccountedBytes = 0;
   /** The last reading minus the account at that time. */
   private suspectedBytes = 0;
   private forcedAtMs = Number.NEGATIVE_INFINITY;
   private forcedForMs = 0;
+  private trustedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly heap: Heap,
-    private readonly account: Pick<MemoryAccount, 'bytes' | 'pinnedBytes' | 'paddingShare'>,
+    private readonly account: Pick<MemoryAccount, 'bytes' | 'pinnedBytes' | 'paddingShare' | 'correct'>,
     private readonly nowMs: () => number,
   ) {}
 
@@ -55,33 +56,55 @@ export class HeapGuard {
   noteCollection(): void {
     this.measuredBytes = this.read();
     this.suspectedBytes = this.measuredBytes - this.account.bytes;
-    this.unaccountedBytes = Math.max(0, Math.min(this.unaccountedBytes, this.suspectedBytes));
+    this.account.correct(this.measuredBytes);
+    if (this.unaccountedBytes !== 0) this.confirm(Math.min(this.unaccountedBytes, this.suspectedBytes));
     if (this.measuredBytes < ROOM * this.heap.usableBytes) this.isFull = false;
   }
 
   /** Forces a collection if its result could change a decision. Call periodically, and when the data has changed. */
   check(): void {
-    const { heap, account } = this;
-    const expectedBytes = account.bytes + this.suspectedBytes;
+    const expectedBytes = this.account.bytes + this.suspectedBytes;
     if (!this.isFull && expectedBytes < SHORT * this.heap.usableBytes) return;
+    if (!this.isCollectionDue(expectedBytes, this.nowMs() - this.forcedAtMs)) return;
+    this.collect();
+    this.confirm(this.suspectedBytes);
+    if (this.measuredBytes >= FULL * this.heap.usableBytes) this.isFull = true;
+  }
+
+  /**
+   * Forces a collection before data is discarded on the strength of the account. After a collection that has found no
+   * room worth mentioning, the account is trusted for a while.
+   * @param computeRoom the room by the corrected account
+   */
+  verifyShortage(computeRoom: () => number): void {
+    if (this.nowMs() < this.trustedUntilMs) return;
+    this.collect();
+    if (computeRoom() < TOLERANCE * this.heap.usableBytes)
+      this.trustedUntilMs = this.forcedAtMs + this.retryMs;
+  }
+
+  private get retryMs(): number {
+    return Math.max(RETRY_MS, RETRY_FACTOR * this.forcedForMs);
+  }
+
+  private confirm(errorBytes: number): void {
+    const isShort = this.measuredBytes >= SHORT * this.heap.usableBytes;
+    this.unaccountedBytes = isShort ? errorBytes : Math.max(0, errorBytes);
+  }
+
+  private collect(): void {
     const startedAtMs = this.nowMs();
-    if (!this.isCollectionDue(expectedBytes, startedAtMs - this.forcedAtMs)) return;
-    heap.collect();
+    this.heap.collect();
     this.forcedAtMs = this.nowMs();
     this.forcedForMs = this.forcedAtMs - startedAtMs;
     this.noteCollection();
-    this.unaccountedBytes = Math.max(0, this.suspectedBytes);
-    if (this.measuredBytes >= FULL * this.heap.usableBytes) this.isFull = true;
   }
 
   private isCollectionDue(expectedBytes: number, sinceMs: number): boolean {
     const { usableBytes } = this.heap;
     if (sinceMs < PAUSE_FACTOR * this.forcedForMs) return false;
-    if (this.isFull)
-      return (
-        expectedBytes < ROOM * usableBytes || sinceMs >= Math.max(RETRY_MS, RETRY_FACTOR * this.forcedForMs)
-      );
-    const isUnconfirmed = this.suspectedBytes - this.unaccountedBytes > TOLERANCE * usableBytes;
+    if (this.isFull) return expectedBytes < ROOM * usableBytes || sinceMs >= this.retryMs;
+    const isUnconfirmed = Math.abs(this.suspectedBytes - this.unaccountedBytes) > TOLERANCE * usableBytes;
     const threshold = (isUnconfirmed ? SHORT : FULL) * usableBytes;
     return expectedBytes >= threshold && this.read() >= threshold;
   }

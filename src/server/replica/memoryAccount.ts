@@ -38,6 +38,8 @@ export class MemoryAccount {
   /** The log entries on the heap, and the requests and replies under way. Set once the node exists. */
   bufferBytes: () => number = () => 0;
   private readonly layout: typeof DURABLE;
+  /** The estimate for state and history at the last measurement, and by how much it was too high. */
+  private measurement = { dataBytes: 0, excessBytes: 0 };
 
   constructor(private readonly parts: AccountParts) {
     this.layout = parts.isDurable ? DURABLE : IN_MEMORY;
@@ -46,6 +48,29 @@ export class MemoryAccount {
   /** The sum of the program, the state, the histories, the buffers and the pinned values. */
   get bytes(): number {
     return PROGRAM_BYTES + this.stateBytes + this.historyBytes + this.bufferBytes() + this.pinnedBytes;
+  }
+
+  /**
+   * By how much the estimate for state and history is known to be too high. V8 stores the member names and short strings
+   * that JSON values share only once. The excess shrinks with the data, but only a measurement raises it.
+   */
+  get excessBytes(): number {
+    const { dataBytes, excessBytes } = this.measurement;
+    if (excessBytes <= 0) return 0;
+    return excessBytes * Math.min(1, (this.stateBytes + this.historyBytes) / dataBytes);
+  }
+
+  /** What {@link excessBytes} adds to {@link dataBytesMax}. A snapshot and a log on the heap are text, and share nothing. */
+  get extraDataBytes(): number {
+    return Math.floor(this.excessBytes / this.layout.copies);
+  }
+
+  /** @param heapBytes the heap after a full collection. Garbage and pinned values in it only lessen the correction. */
+  correct(heapBytes: number): void {
+    const dataBytes = this.stateBytes + this.historyBytes;
+    const otherBytes = PROGRAM_BYTES + Math.min(this.bufferBytes(), LOG_TAIL_BYTES);
+    const excessBytes = dataBytes - Math.max(0, heapBytes - otherBytes);
+    this.measurement = { dataBytes, excessBytes };
   }
 
   /** The old values that running snapshots and backups keep alive. */

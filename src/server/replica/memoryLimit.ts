@@ -89,11 +89,19 @@ export class MemoryLimit {
     return { ...this.account.sample, heapBytes: this.guard.measuredBytes, isFull: this.guard.isFull };
   }
 
-  /** The size above which the history is compacted. */
+  /**
+   * The size above which the history is compacted. All servers hold the same data, so this server's correction applies to
+   * their estimates too. A follower could not correct its own estimate for entries that it has yet to apply.
+   */
   get historyBytesMax(): number {
-    let { dataBytesMax } = this.own;
-    for (const report of this.reports.values()) dataBytesMax = Math.min(dataBytesMax, report.dataBytesMax);
-    return Math.max(0, dataBytesMax - this.parts.state.bytes);
+    return this.computeHistoryLimit(this.account.extraDataBytes);
+  }
+
+  private computeHistoryLimit(extraBytes: number): number {
+    let bytesMax = correctedLimit(this.own, extraBytes);
+    for (const report of this.reports.values())
+      bytesMax = Math.min(bytesMax, correctedLimit(report, extraBytes));
+    return Math.max(0, bytesMax - this.parts.state.bytes);
   }
 
   /** Whether the heap of this server, or of a voter that reports to it, is full. */
@@ -130,11 +138,14 @@ export class MemoryLimit {
     guard.check();
     const dataBytes = state.bytes + state.historyBytes;
     this.peakBytes = Math.max(this.peakBytes, dataBytes);
-    const measuredMax = dataBytes + guard.headroomBytes;
-    const dataBytesMax = Math.max(0, Math.floor(Math.min(account.dataBytesMax, measuredMax)));
+    const measuredBytesMax = Math.max(
+      0,
+      Math.floor(Math.min(dataBytes + guard.headroomBytes, Number.MAX_SAFE_INTEGER)),
+    );
+    const dataBytesMax = Math.min(Math.floor(account.dataBytesMax), measuredBytesMax);
     const isPinning = guard.isFull && account.pinnedBytes >= PINNED_SHARE * heap.bytesMax;
     const full = isPinning || this.needsSnapshot() ? 'pinned' : 'data';
-    this.own = guard.isFull ? { dataBytesMax, full } : { dataBytesMax };
+    this.own = guard.isFull ? { dataBytesMax, measuredBytesMax, full } : { dataBytesMax, measuredBytesMax };
     if (this.backups.size > 0) this.limitBackups(isPinning);
   }
 
@@ -151,7 +162,11 @@ export class MemoryLimit {
 
   /** Compacts the history if it has outgrown the memory of a voter. Call periodically, on the leader. */
   limitHistory(): void {
-    const excessBytes = excessOfHistory(this.parts.state.historyBytes, this.historyBytesMax);
+    const { historyBytes } = this.parts.state;
+    if (historyBytes <= this.historyBytesMax) return;
+    const isOnlyEstimated = historyBytes <= this.computeHistoryLimit(Infinity);
+    if (isOnlyEstimated) this.guard.verifyShortage(() => this.historyBytesMax - historyBytes);
+    const excessBytes = excessOfHistory(historyBytes, this.historyBytesMax);
     if (excessBytes === 0) return;
     this.hasCompacted = true;
     void this.compact?.(excessBytes);
@@ -190,7 +205,7 @@ export class MemoryLimit {
   /** What can be added until the account reaches this share of the heap, or the measured heap becomes short. */
   private freeBytesBelow(share: number, outsideBytes = 0): number {
     const { account, guard } = this;
-    const paddedBytes = (account.bytes - outsideBytes) * (1 + account.paddingShare);
+    const paddedBytes = (account.bytes - account.excessBytes - outsideBytes) * (1 + account.paddingShare);
     return Math.min(share * this.parts.heap.bytesMax - paddedBytes, guard.headroomBytes + outsideBytes);
   }
 
@@ -230,4 +245,11 @@ export class MemoryLimit {
     this.endedBackups += 1;
     end?.();
   }
+}
+
+function correctedLimit(
+  { dataBytesMax, measuredBytesMax = dataBytesMax }: MemoryReport,
+  extraBytes: number,
+): number {
+  return Math.min(dataBytesMax + extraBytes, measuredBytesMax);
 }

@@ -129,9 +129,11 @@ describe('the memory limit', () => {
   });
 
   describe('compacts the history', () => {
-    async function overwrite(times: number): Promise<number> {
+    /** @param realShare the share of their estimate that the values take on the heap */
+    async function overwrite(times: number, realShare = 1): Promise<number> {
       for (let count = 0; count < times; count += 1) {
         apply(put('k0'));
+        heap.liveBytes = 24 * MIB + realShare * (state.bytes + state.historyBytes);
         await nextTurn();
       }
       limit.limitHistory();
@@ -157,6 +159,34 @@ describe('the memory limit', () => {
       expect(await overwrite(21)).to.equal(20);
       limit.heard(1, { dataBytesMax: 10 * MIB });
       expect(await overwrite(0)).to.equal(6);
+    });
+
+    it('only when a measurement confirms the estimate, and then by no more than a quarter', async () => {
+      heap.garbageBytes = 30 * MIB;
+      expect([await overwrite(66, 0.5), limit.hasCompacted]).to.deep.equal([65, false]);
+      expect(limit.computeRoom(0)).to.be.above(20 * MIB);
+      expect([await overwrite(5, 0.5), await overwrite(0)]).to.satisfy((sizes: number[]) =>
+        sizes.every((mib) => mib >= 50 && mib <= 55),
+      );
+    });
+
+    it('without a collection for each compaction, if the estimate is right', async () => {
+      await overwrite(60);
+      expect([limit.hasCompacted, heap.collections]).to.deep.equal([true, 1]);
+    });
+
+    it("for a follower's measurement, but not for its estimate of data that take less", async () => {
+      limit.heard(1, { dataBytesMax: 10 * MIB, measuredBytesMax: Number.MAX_SAFE_INTEGER });
+      expect(await overwrite(21, 0.25)).to.equal(20);
+      limit.heard(1, { dataBytesMax: 10 * MIB, measuredBytesMax: 10 * MIB });
+      expect(await overwrite(0)).to.equal(6);
+    });
+
+    it('when the measured heap is short although it is below the account', async () => {
+      await overwrite(80, 0.25);
+      expect(limit.report.measuredBytesMax).to.equal(Number.MAX_SAFE_INTEGER);
+      collected(87);
+      expect(limit.report.measuredBytesMax).to.be.closeTo(78 * MIB, MIB / 2);
     });
 
     it('when the measured heap is short although the account is not', async () => {
