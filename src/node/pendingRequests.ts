@@ -25,7 +25,7 @@ export function waitFor<T>({ promise, cancel }: PendingCall<T>, caller: Caller):
 interface OpenCall<Result> extends WaitingCall {
   readonly replyAfter: ReplyAfter;
   /** The state capacity, in bytes, that is reserved for this call until it ends. */
-  readonly heldBytes: number;
+  heldBytes: number;
   /** Whether it is a write whose entry the core has appended. */
   isInLog: boolean;
   resolve(result: Result | undefined): void;
@@ -98,6 +98,14 @@ export class PendingRequests<Result> {
   /** @throws ServiceError `overloaded` when the limit of waiting calls is reached */
   openRead(kind: 'read' | 'whenApplied'): PendingCall<void> & { request: RequestNumber } {
     return this.open(kind);
+  }
+
+  /** Reserves state capacity for a write that was opened without any. */
+  reserve(request: RequestNumber, bytes: number): void {
+    const call = this.waiting.get(request);
+    if (call === undefined) return;
+    call.heldBytes += bytes;
+    this.held += bytes;
   }
 
   /** The write's entry is in the leader's log. */

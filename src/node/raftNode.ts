@@ -33,6 +33,7 @@ import { Peers } from './peers.js';
 import { isUrgent } from './urgentCommands.js';
 import { PendingRequests, type PendingCall } from './pendingRequests.js';
 import { DISK_SLOW_TICKS, DISK_STUCK_TICKS, PersistQueue } from './persistQueue.js';
+import { Replay } from './replay.js';
 import { Snapshots } from './snapshots.js';
 
 type Reply = (response: ResponseMessage | null) => void;
@@ -64,6 +65,9 @@ export class RaftNode<Result> implements PeerRequestHandler {
   private queue: QueuedInput[] = [];
   private draining = false;
   private core: RaftCore | undefined;
+  /** Undefined once the log that this process found at its start is applied. */
+  private replay: Replay | undefined;
+  private hasStarted = false;
   private lastStatus: CoreStatus;
   private lastTail: LogTail = { base: { term: 0, index: 0 }, entries: [] };
   private leading = false;
@@ -141,6 +145,13 @@ export class RaftNode<Result> implements PeerRequestHandler {
     if (this.snapshots.isLoading) throw loadingSnapshot();
   }
 
+  /** Undefined if a local read need not wait for the {@link Replay}. Also resolves when the server goes down. */
+  whenReplayed(): Promise<void> | undefined {
+    if (this.replay === undefined || this.core === undefined) return undefined;
+    const { role, configuration } = this.core.status;
+    return this.replay.wait(role !== 'follower' && votersOf(configuration).length === 1);
+  }
+
   /** The index of the last entry applied to the state machine. */
   get lastApplied(): number {
     return this.options.stateMachine.lastApplied;
@@ -188,12 +199,33 @@ export class RaftNode<Result> implements PeerRequestHandler {
   propose(command: string, replyAfter = this.options.replyAfter): PendingCall<Result> {
     return this.publishRefusal('write', () => {
       this.requireOpen();
-      const { stateLimit } = this.options;
-      const reservedBytes = this.isLeader ? stateLimit?.reserve(command, this.pending.heldBytes) : 0;
+      const replay = this.isLeader ? this.replay : undefined;
+      replay?.requireRoom(command, this.options.raft.uncommittedBytesMax);
+      const reservedBytes = replay === undefined ? this.reserve(command) : 0;
       const call = this.pending.openWrite(replyAfter, reservedBytes, isUrgent(command));
-      this.proposals.add({ request: call.request, command, replyAfter });
+      (replay ?? this.proposals).add({ request: call.request, command, replyAfter });
       return call;
     });
+  }
+
+  /** @throws ServiceError `overloaded` if the state has no room for the command */
+  private reserve(command: string): number {
+    return this.isLeader ? (this.options.stateLimit?.reserve(command, this.pending.heldBytes) ?? 0) : 0;
+  }
+
+  /** Lets the calls that wait for the replay continue. If this server no longer leads, the core refuses its proposals. */
+  private followReplay(replay: Replay): void {
+    if (replay.advance(this.core?.commitIndex ?? 0, this.lastApplied)) {
+      this.replay = undefined;
+      replay.wakeReaders();
+    } else if (this.leading) return;
+    for (const proposal of replay.takeProposals())
+      try {
+        this.pending.reserve(proposal.request, this.reserve(proposal.command));
+        this.proposals.add(proposal);
+      } catch (error) {
+        this.pending.fail(proposal.request, errorOf(error));
+      }
   }
 
   /**
@@ -356,6 +388,8 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.leading = false;
     this.queue = [];
     for (const groups of [this.proposals, this.reads]) groups.clear();
+    this.replay?.takeProposals();
+    this.replay?.wakeReaders();
     this.persistQueue.reset();
     this.entryReads.clear();
     this.snapshots.cancel();
@@ -393,7 +427,9 @@ export class RaftNode<Result> implements PeerRequestHandler {
     } catch (error) {
       return errorOf(error);
     }
-    const { configuration } = this.core.status;
+    const { configuration, lastIndex } = this.core.status;
+    if (!this.hasStarted && lastIndex > past.applied) this.replay = new Replay(past.applied, lastIndex);
+    this.hasStarted = true;
     this.followConfiguration(configuration);
     this.lifecycle.enter('running');
     this.listener.lifecycleChanged?.('running');
@@ -449,6 +485,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     if (reply !== undefined && !answersRequest(output)) this.answer(reply, null);
     for (const index of output.entriesWanted) this.readEntries(index);
     this.applyAndSettle(output);
+    if (this.replay !== undefined) this.followReplay(this.replay);
     if (output.leadershipTransferResult !== null) this.endLeadershipTransfer(output.leadershipTransferResult);
     if (input.type === 'snapshotStaged') this.snapshots.settled(input.snapshot);
   }

@@ -105,6 +105,10 @@ export class RaftCore {
     return statusOf(this.state, this.membership, this.follower, this.roles.leader);
   }
 
+  get commitIndex(): number {
+    return this.state.commitIndex;
+  }
+
   /** The `leader` of {@link status}, which every call needs. */
   get knownLeader(): CoreStatus['leader'] {
     return this.state.leaderId;

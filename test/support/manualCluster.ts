@@ -25,7 +25,7 @@ interface ClusterOptions {
   readonly waitingCallsMax?: number;
   readonly rpcTimeoutMs?: number;
   /** @default no server takes one */
-  readonly snapshots?: SnapshotPolicy;
+  readonly snapshots?: SnapshotPolicy & { readonly heldBytesMax?: number };
   /** A new election timeout of a server, in ticks. @default server I always draws 600 + 60 I milliseconds */
   readonly randomElectionTicks?: (id: NodeId) => number;
 }

@@ -106,8 +106,8 @@ export const memoryMutations: readonly Mutation[] = [
     edits: [
       {
         file: node,
-        find: 'this.isLeader ? stateLimit?.reserve(command, this.pending.heldBytes) : 0',
-        replace: 'stateLimit?.reserve(command, this.pending.heldBytes)',
+        find: 'this.isLeader ? (this.options.stateLimit',
+        replace: 'true ? (this.options.stateLimit',
       },
     ],
   },

@@ -208,8 +208,8 @@ export const readsAndClients: readonly Mutation[] = [
     edits: [
       {
         file: files,
-        find: 'return this.replica.state.requireContents().files.versionOf(name);',
-        replace: 'this.requireRunning();\nreturn this.replica.state.requireContents().files.versionOf(name);',
+        find: 'return whenReady(node.whenReplayed(),',
+        replace: 'this.requireRunning();\nreturn whenReady(node.whenReplayed(),',
       },
     ],
   },

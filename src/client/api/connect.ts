@@ -59,8 +59,8 @@ export function connect(addresses: ClusterLocation, options?: ClientSettings): C
   });
 }
 
-/* eslint-disable @typescript-eslint/no-empty-object-type, @typescript-eslint/no-unsafe-declaration-merging, @typescript-eslint/no-unused-vars, @typescript-eslint/no-unnecessary-type-parameters --
-   withMembers.ts explains `Extra`. The compiler erases the type parameter of an overloaded method when it checks a mock,
+/* eslint-disable @typescript-eslint/no-empty-object-type, @typescript-eslint/no-unsafe-declaration-merging, @typescript-eslint/no-unused-vars, @typescript-eslint/no-unnecessary-type-parameters -- see withMembers.ts.
+   The compiler erases the type parameter of an overloaded method when it checks a mock,
    and infers the mock's parameters only if all overloads have the same type parameter. */
 export interface Client<Extra extends object = object> extends WithMembers<Extra> {}
 

@@ -5,6 +5,7 @@ import type { CommandResult, HashList } from '../../protocol/command.js';
 import { notTaken } from '../../protocol/errors.js';
 import { InputError } from '../../protocol/inputError.js';
 import { isGranted } from '../../util/grants.js';
+import { whenReady } from '../../util/slices/inSlices.js';
 import type { Replica } from '../replica/replica.js';
 import type { ChangeWaiters } from '../revisions/changeWaiters.js';
 import type { KeyValueChange } from '../stateMachine/commandTable.js';
@@ -74,9 +75,10 @@ export class FileService {
   }
 
   /** The version that this server has applied. Any server answers, even a crashed one. */
-  localVersionOf(name: string, context: RequestContext): number {
+  localVersionOf(name: string, context: RequestContext): number | Promise<number> {
     requireName(context, 'read', 'files', name);
-    return this.replica.state.requireContents().files.versionOf(name);
+    const { node, state } = this.replica;
+    return whenReady(node.whenReplayed(), () => state.requireContents().files.versionOf(name));
   }
 
   /** Purges ("forgets") the tombstones of at least this age, and returns their number. */
@@ -108,7 +110,9 @@ export class FileService {
     // The answer depends on all files, so it cannot be limited to a prefix.
     requireName(context, 'read', 'files', '');
     const { caller } = context;
-    const { state } = this.replica;
+    const { node, state } = this.replica;
+    const replay = node.whenReplayed();
+    if (replay !== undefined) await replay.then(() => node.requireRunning());
     // An index above `lastApplied` is answered at once: it comes from another log, or this server is behind.
     const hasChanged = (): boolean => state.filesChangedAt > since || since > state.lastApplied;
     if (!hasChanged()) await waitFor(this.waiters.wait('files', '', waitMs), caller);

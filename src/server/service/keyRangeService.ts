@@ -95,6 +95,7 @@ export class KeyRangeService {
 
   /** Resolves once this server has applied the writes that it has answered. Usually that needs no other server. */
   async readOwnWrites(context: RequestContext): Promise<void> {
+    await this.replica.node.whenReplayed();
     this.replica.node.requireRunning();
     if (this.replica.state.revisions.current < this.answered)
       await this.services.log.linearizableRead(context);

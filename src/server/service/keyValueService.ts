@@ -21,7 +21,7 @@ export class KeyValueService {
   constructor(
     private readonly log: ReplicatedLog,
     private readonly keys: KeyValue,
-    private readonly node: { requireRunning(): void },
+    private readonly node: { requireRunning(): void; whenReplayed(): Promise<void> | undefined },
   ) {}
 
   /** @throws ServiceError, TooLargeError */
@@ -124,6 +124,11 @@ export class KeyValueService {
   async openSession(context: RequestContext): Promise<string> {
     requireAnyPrefix(context, 'write');
     return this.log.openSession(context);
+  }
+
+  /** Await this before a local read that is not linearized, because a server that has just started replays its log. */
+  whenReplayed(): Promise<void> | undefined {
+    return this.node.whenReplayed();
   }
 
   /** The value that this server has applied, which may be stale. @throws ServiceError when it is down */

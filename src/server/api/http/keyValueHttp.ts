@@ -102,7 +102,7 @@ export class KeyValueHttp implements Route {
   private async get(call: HttpCall, principal: Principal): Promise<void> {
     const { key, query } = targetOf(call);
     const context = contextOf(call, principal, query);
-    if (!isLocal(query)) await this.service.linearizeRead(key, context);
+    await (isLocal(query) ? this.service.whenReplayed() : this.service.linearizeRead(key, context));
     const value = this.service.getLocal(key, context);
     if (value === undefined) call.text(404, NO_SUCH_KEY);
     else {
@@ -125,6 +125,7 @@ export class KeyValueHttp implements Route {
     const query = new URLSearchParams(text);
     const context = contextOf(call, principal, query);
     const asked = checkKeyQuery(listParametersOf(query));
+    if (isLocal(query)) await this.service.whenReplayed();
     const page = isLocal(query)
       ? this.service.listLocal(asked, context)
       : await this.service.list(asked, context);
