@@ -29,5 +29,7 @@ sources=(python test/clients lab/applications/sharedCounter.py lab/robustness/wo
 "$tools/bin/pip" wheel --quiet --no-build-isolation --no-index --wheel-dir "$work" ./python
 "$tools/bin/pip" install --quiet --no-index --no-compile --target "$work/site" "$work"/surfstore-*.whl
 diff -r -x __pycache__ python/surfstore "$work/site/surfstore"
+cmp LICENSE "$work"/site/surfstore-*.dist-info/licenses/LICENSE
+grep -q '^# surfstore' "$work"/site/surfstore-*.dist-info/METADATA || { echo "the wheel has no description" && exit 1; }
 version=$(node -p 'require("./package.json").version')
-[ -d "$work/site/surfstore-$version.dist-info" ] || { echo "python/pyproject.toml needs the version $version" && exit 1; }
+[ -d "$work/site/surfstore-$version.dist-info" ] || { echo "python/surfstore/__init__.py needs the version $version" && exit 1; }

@@ -23,6 +23,8 @@ from ._keys import Keys
 from ._lease import Lease
 from ._lock import Lock
 
+__version__ = "0.8.0"
+
 __all__ = [
     "Author",
     "Change",

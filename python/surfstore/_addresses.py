@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import NamedTuple, Union
 
 from ._errors import ConfigError
+from ._runtime import raise_if_from_signal
 
 Location = Union[str, "os.PathLike[str]", Iterable[str]]
 
@@ -67,6 +68,7 @@ def read_text(path: str) -> str:
         with open(path, "rb") as file:
             data = file.read()
     except OSError as error:
+        raise_if_from_signal(error)
         raise ConfigError(f"{path} cannot be read: {error.strerror}") from None
     if data[:2] == b"\xff\xfe" or data[1:2] == b"\0":
         return data.decode("utf-16-le", "replace").lstrip("\ufeff")

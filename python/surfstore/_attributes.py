@@ -45,6 +45,12 @@ def move_line(texts: dict[str, str], old: tuple[str, int], new: tuple[str, int])
     return {entry: "".join(f"{lines[key]}\n" for key in sorted(lines)) for entry, lines in folders.items()}
 
 
+def is_private(text: str, name: str) -> bool:
+    """Whether the entry with this text keeps the group or others from reading the file."""
+    line = _LINE.fullmatch(_lines_of(text).get((0, _base(name)), ""))
+    return line is not None and line[1] != "-" and int(line[1], 8) & 0o044 != 0o044
+
+
 def _base(name: str) -> bytes:
     """Sync sorts the lines by the UTF-16 code units of their names."""
     return name.rpartition("/")[2].encode("utf-16-be", "surrogatepass")

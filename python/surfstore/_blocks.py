@@ -7,13 +7,13 @@ import hashlib
 import io
 import itertools
 import re
-import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from ._connection import Connection
 from ._entries import items_of
 from ._errors import Error, RefusedError
+from ._runtime import start
 
 T = TypeVar("T")
 
@@ -161,11 +161,8 @@ def _in_parallel(action: Callable[[Any], T], items: Sequence[Any]) -> list[T]:
         except Exception as error:
             errors.append(error)
 
-    threads = [threading.Thread(target=run, args=(place,), daemon=True) for place in range(len(items))]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
+    for join in [start("transfer", run, place) for place in range(len(items))]:
+        join(None)
     if errors:
         raise errors[0]
     return [results[place] for place in range(len(items))]

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import http.client
 import itertools
 import json
+import logging
+import math
 import os
 import random
 import re
 import ssl
-import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 from urllib.parse import quote
 
@@ -27,16 +29,24 @@ from ._errors import (
     NotFoundError,
     RefusedError,
 )
-from ._transport import Answer, NotSentError, Transport
+from ._exchange import Answer, Limits
+from ._probe import Probe
+from ._runtime import log, raise_if_from_signal, start, warn
+from ._transport import NotSentError, Transport
 
 #: How long the first attempts wait for a server. Later rounds wait longer, because the cluster may be slow.
 PATIENCE = 3.0
+_LAST_MOMENT_SECONDS = 0.05
 _SECONDS_PER_BYTE = 4 / 2**20
 _WITHOUT_EFFECT = {"notLeader", "noLeader", "overloaded", "superseded"}
 _ERRORS = {"notAllowed": DeniedError, "compacted": CompactedError, "leaseNotFound": NotFoundError}
 _MEMBERS_HEADER = "Surfstore-Members"
 #: The least time between two attempts to read the members.
 _DISCOVERY_SECONDS = 5
+#: The retries of a request become a warning after this time, which an election rarely takes.
+_QUIET_SECONDS = 1
+#: The least time between two such warnings.
+_WARNING_SECONDS = 30
 
 
 class Connection:
@@ -50,10 +60,18 @@ class Connection:
         self._current = servers[0]
         #: The configuration whose members are in the list, as a header names it.
         self._configuration: str | None = None
-        self._next_discovery = time.monotonic()
+        self._next_discovery = self._next_warning = time.monotonic()
         #: The idle sessions, each with its last sequence number. A session has one write in flight.
         self._sessions: list[tuple[str, int]] = []
         self._pid = os.getpid()
+
+    @contextlib.contextmanager
+    def reopened(self) -> Iterator[Connection]:
+        """For a clean-up after the client has been closed."""
+        other = copy.copy(self)
+        other.transport = self.transport.reopened()
+        with contextlib.closing(other.transport):
+            yield other
 
     def deadline(self, timeout: float | None) -> float:
         return time.monotonic() + (self.timeout if timeout is None else timeout)
@@ -65,7 +83,7 @@ class Connection:
 
     def call(self, path: str, members: Json, timeout: float | None, patience: float = PATIENCE) -> Json:
         """For a read, or a write that may be repeated."""
-        return parse_json(self.request(f"POST {path}", members, self.deadline(timeout), patience=patience))
+        return _read_result(self.request(f"POST {path}", members, self.deadline(timeout), patience=patience))
 
     def write(self, path: str, members: Json, timeout: float | None, note: str | None = None) -> Json:
         self.notice_fork()
@@ -73,15 +91,12 @@ class Connection:
         text = (self._note if note is None else note).strip()[:100]
         headers = {"SurfStore-Note": quote(text, errors="replace")} if text else {}
         while True:
-            try:
-                session, sequence = self._sessions.pop()
-            except IndexError:
-                session, sequence = parse_json(self.request("POST /sessions", None, deadline))["clientId"], 0
+            session, sequence = self._take_session(deadline)
             numbered = {**members, "request": {"clientId": session, "sequence": sequence + 1}}
             try:
-                return parse_json(self.request(f"POST {path}", numbered, deadline, headers))
+                return _read_result(self.request(f"POST {path}", numbered, deadline, headers))
             except Error as error:
-                if error.code != "sessionExpired":
+                if error.code not in ("sessionExpired", "staleRequest", "requestReused"):
                     raise
                 session = ""
                 self._sessions.clear()
@@ -90,6 +105,11 @@ class Connection:
             finally:
                 if session:
                     self._sessions.append((session, sequence + 1))
+
+    def _take_session(self, deadline: float) -> tuple[str, int]:
+        with contextlib.suppress(IndexError):
+            return self._sessions.pop()
+        return parse_json(self.request("POST /sessions", None, deadline))["clientId"], 0
 
     def request(
         self,
@@ -102,7 +122,8 @@ class Connection:
         """Returns the body of the first successful answer."""
         self.notice_fork()
         is_write = isinstance(content, dict) and "request" in content
-        is_in_doubt, reason = False, "no time was left to ask a server"
+        is_in_doubt, began = False, time.monotonic()
+        failures: dict[Address, Error] = {}
         try:
             for attempt in itertools.count():
                 servers, denials = self._servers, 0
@@ -111,9 +132,9 @@ class Connection:
                     if self.transport.closed.is_set():
                         raise ClosedError("the client is closed")
                     if time.monotonic() >= deadline:
-                        raise DeadlineError(f"no server has answered in time; {reason}")
-                    seconds = min(patience * (1 + min(attempt, 3)), deadline - time.monotonic())
-                    outcome = self._attempt(server, request, content, headers or {}, max(seconds, 0.001))
+                        raise _deadline_error(list(failures.values()))
+                    seconds = patience * (1 + min(attempt, 3))
+                    outcome = self._attempt(server, request, content, headers or {}, seconds, deadline)
                     if isinstance(outcome, bytes):
                         self._current = server
                         return outcome
@@ -122,7 +143,10 @@ class Connection:
                     if not isinstance(outcome, (DeadlineError, DeniedError)) or 2 * denials > len(servers):
                         raise outcome
                     is_in_doubt |= outcome.may_have_applied
-                    reason = str(outcome)
+                    # An attempt that the deadline has cut off says less than the server's earlier answer.
+                    if server not in failures or deadline - time.monotonic() > _LAST_MOMENT_SECONDS:
+                        failures[server] = outcome
+                    self._log_retry(request, outcome, began, deadline)
                     self._current = servers[(servers.index(server) + 1) % len(servers)]
                 self.pause(attempt, deadline)
         except Error as error:
@@ -130,35 +154,67 @@ class Connection:
             raise
         raise AssertionError
 
+    def _log_retry(self, request: str, failure: Error, began: float, deadline: float) -> None:
+        now, level = time.monotonic(), logging.INFO
+        if self.transport.closed.is_set() or now >= deadline:
+            return
+        if now >= max(began + _QUIET_SECONDS, self._next_warning):
+            self._next_warning, level = now + _WARNING_SECONDS, logging.WARNING
+        log.log(level, "retrying %s after %.1f s: %s", request, now - began, failure)
+
     def _attempt(
-        self, server: Address, request: str, content: Any, headers: Mapping[str, str], seconds: float
+        self,
+        server: Address,
+        request: str,
+        content: Any,
+        headers: Mapping[str, str],
+        patience: float,
+        deadline: float,
     ) -> bytes | Error:
         """A failure that another server, or a later attempt, may not have is a DeadlineError."""
+        servers, left = self._servers, max(deadline - time.monotonic(), 0.001)
+        seconds, wait = min(patience, left), 0
         if isinstance(content, dict):
             members = {**content, "timeout_ms": max(1, int(seconds * 700))}
             text = json.dumps(members, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
-            seconds += content.get("wait_ms", 0) / 1000
+            wait = content.get("wait_ms", 0) / 1000
             # This error handler writes the lone surrogates of a binary name as escapes of JSON.
             content = text.encode("utf-8", "backslashreplace")
             headers = {**headers, "Content-Type": "application/json"}
+        if request.startswith(("GET /blocks/", "PUT /blocks/")):
+            # A block may take any time while it makes progress.
+            deadline = math.inf
+        elif wait:
+            # The answer to a poll that lasts until the deadline needs a moment to arrive.
+            deadline = max(deadline, time.monotonic() + wait + 1)
+        limits = Limits(seconds + wait + len(content or b"") * _SECONDS_PER_BYTE, deadline)
+        if len(servers) > 1 and left < patience * len(servers):
+            probe = Probe(self.transport, server, servers, wait + seconds / 4)
+            limits = limits._replace(is_frozen=probe.is_frozen)
         try:
-            seconds += len(content or b"") * _SECONDS_PER_BYTE
-            answer = self.transport.send(server, request, content, headers, seconds)
+            answer = self.transport.send(server, request, content, headers, limits)
         except (OSError, http.client.HTTPException) as cause:
+            raise_if_from_signal(cause)
             if isinstance(cause.__cause__, ssl.SSLCertVerificationError):
                 return DeniedError(f"{server}: {cause}; check ca= or SURFSTORE_CA")
-            error = DeadlineError(f"{server}: {cause or type(cause).__name__}")
+            is_handshake = isinstance(cause.__cause__, (ssl.SSLError, ConnectionResetError))
+            advice = "; if the server has no TLS, remove ca= or SURFSTORE_CA" if is_handshake else ""
+            error = DeadlineError(f"{server}: {str(cause) or type(cause).__name__}{advice}")
             error.may_have_applied = not isinstance(cause, NotSentError)
             return error
         if answer.status >= 300:
             return _error_of(server, answer)
+        if request.startswith("PUT ") and answer.status not in (201, 204):
+            # A login page answers every request with 200.
+            return DeadlineError(
+                f"{server}: the block was not stored; status {answer.status}, as from a proxy"
+            )
         configuration = answer.headers.get(_MEMBERS_HEADER, "")
         is_new = self._configuration is None or configuration not in ("", self._configuration)
         if is_new and time.monotonic() >= self._next_discovery:
             self._next_discovery = time.monotonic() + _DISCOVERY_SECONDS
-            discovery = threading.Thread(target=self._discover, args=(server, configuration), daemon=True)
-            discovery.start()
-            discovery.join(min(seconds / 4, 0.5))
+            join = start("discovery", self._discover, server, configuration)
+            join(max(0, min(seconds / 4, 0.5, deadline - time.monotonic())))
         return answer.body
 
     def _discover(self, server: Address, configuration: str) -> None:
@@ -178,14 +234,29 @@ class Connection:
     def _status_of(self, server: Address) -> Json | None:
         """Empty if the server gives no status, and None if it does not answer."""
         with contextlib.suppress(OSError, http.client.HTTPException, Error):
-            answer = self.transport.send(server, "GET /admin/status", None, {}, 2)
+            answer = self.transport.send(server, "GET /admin/status", None, {}, Limits(2))
             return parse_json(answer.body) if answer.status == 200 and answer.body[:1] == b"{" else {}
         return None
 
     def notice_fork(self) -> None:
         if self._pid != os.getpid():
-            self.transport.forget_connections()
+            self.transport.reset()
             self._sessions, self.on_close, self._pid = [], set(), os.getpid()
+
+
+def _read_result(body: bytes) -> Json:
+    result = parse_json(body)
+    if "warning" in result:
+        warn(str(result["warning"]))
+    return result
+
+
+def _deadline_error(failures: list[Error]) -> DeadlineError:
+    """Names each server's failure, so that a server that is down does not hide the answer of another."""
+    reasons = "; ".join(map(str, failures)) or "no time was left to ask a server"
+    error = DeadlineError(f"no server has answered in time; {reasons}")
+    error.code = next((each.code for each in failures if each.code), "")
+    return error
 
 
 def _error_of(server: Address, answer: Answer) -> Error:
@@ -194,7 +265,9 @@ def _error_of(server: Address, answer: Answer) -> Error:
         text = f"status {answer.status}, as from a proxy"
     code = found[1] if (found := re.match(r"(\w+): ", text)) else ""
     error: Error
-    if answer.status in (408, 429, 500, 502, 503, 504) and code != "levelTooLow":
+    # Proxies have statuses of their own, such as 524, after which a write may have taken effect.
+    is_temporary = answer.status in (408, 429, 500, 502, 503, 504) or answer.status > 511
+    if is_temporary and code != "levelTooLow":
         error = DeadlineError(f"{server}: {text}")
         error.may_have_applied = code not in _WITHOUT_EFFECT
     else:

@@ -7,6 +7,7 @@ import json
 import re
 from dataclasses import dataclass, field
 from datetime import datetime
+from decimal import Decimal
 from typing import Any, Generic, Literal, TypeVar, Union
 
 from ._errors import RefusedError
@@ -141,11 +142,30 @@ def encode_step(step: Json) -> Json:
     step = dict(step)
     if isinstance(step.get("value"), (bytes, bytearray, memoryview)):
         step.update(value=base64.b64encode(step["value"]).decode(), encoding="base64")
+    for member in ("value", "hashlist"):
+        if not isinstance(step.get(member, ""), str):
+            json.loads(
+                json.dumps(step[member]), parse_int=_require_exact, object_pairs_hook=_require_distinct
+            )
     if "lease" in step:
         step["lease"] = getattr(step["lease"], "id", step["lease"])
     if isinstance(step.get("key"), str) and _SURROGATE.search(step["key"]):
         step["binary_name"] = True
     return step
+
+
+def _require_exact(digits: str) -> None:
+    """The servers keep a double. They print its shortest digits, and from 1e21 on an exponent."""
+    double = float(digits)
+    if int(digits) != (int(Decimal(repr(double))) if abs(double) < 1e21 else double):
+        raise ValueError(
+            f"the integer {digits} would be rounded; store the value as JSON text, with json.dumps()"
+        )
+
+
+def _require_distinct(members: list[tuple[str, Any]]) -> None:
+    if len(dict(members)) < len(members):
+        raise ValueError("two keys of a dict, such as 1 and '1', are the same in JSON; use only str as keys")
 
 
 def ttl_ms(seconds: float) -> int:

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import io
-import os
-import warnings
-from collections.abc import Iterable, Iterator, Mapping, Set
-from typing import IO, Any, Union
+from collections.abc import Iterable, Iterator
+from typing import IO, Union
 
 from . import _attributes
 from ._blocks import BLOCK_BYTES, BlockReader, Blocks, hash_of, hashes_in, split
@@ -14,6 +12,8 @@ from ._collection import Collection, require_name
 from ._entries import FileEntry, Json, Moment, is_live
 from ._errors import ConflictError, DeniedError, NotFoundError, RefusedError
 from ._records import Fenced, conditional, transact
+from ._runtime import warn
+from ._source import Source
 
 Content = Union[str, bytes, IO[bytes], IO[str], Iterable[bytes], Iterable[str]]
 
@@ -50,13 +50,11 @@ class Files(Collection[FileEntry]):
 
         The content is text, bytes, a file object from its current position, or an iterable of text or bytes.
         More than 3 GiB from a pipe or an iterable need ``size``, the approximate number of bytes.
+
+        A failed call puts a seekable file back where it was. Any other source from which a failed call has
+        read, such as a generator, raises ValueError in the next call.
         """
-        if isinstance(content, (str, bytes, bytearray, memoryview)):
-            content = io.BytesIO(content.encode() if isinstance(content, str) else content)
-        if isinstance(content, (Mapping, Set)) or not (
-            hasattr(content, "read") or isinstance(content, Iterable)
-        ):
-            raise TypeError(f"the content must be str, bytes or an open file, not {type(content).__name__}")
+        source = Source(content, size)
         # Reports an outage or an invalid name before the content is consumed.
         self.entry(name, timeout=timeout)
 
@@ -64,8 +62,8 @@ class Files(Collection[FileEntry]):
             step = conditional({"file": name, "hashlist": hashes}, if_revision)
             return transact(self._connection, [step], lock, note, timeout, epoch)
 
-        blocks = split(_chunks_of(content), _size_of(content) if size is None else size)
-        return Blocks(self._connection, timeout).write(blocks, commit)
+        with source:
+            return Blocks(self._connection, timeout).write(split(source.chunks(), source.size), commit)
 
     def move(
         self,
@@ -95,15 +93,20 @@ class Files(Collection[FileEntry]):
                 {"file": source, "ifRevision": old["revision"], "delete": True},
                 {"file": target, "ifRevision": 0, "hashlist": old["hashlist"]},
             ]
+            is_private = True
             try:
                 try:
-                    updates, blocks = self._moved_attributes(old, new, timeout)
+                    updates, blocks, is_private = self._moved_attributes(old, new, timeout)
                     return Blocks(connection, timeout).write(blocks, commit)
                 except DeniedError as error:
                     # The token does not cover the attributes of the folder.
                     if error.may_have_applied:
                         raise
-                    return transact(connection, steps, lock, note, timeout)
+                except RefusedError as error:
+                    if error.code != "blockStoreFull" or is_private:
+                        raise
+                    warn("the block store is full, so a file is renamed without its permissions and time")
+                return transact(connection, steps, lock, note, timeout)
             except ConflictError as error:
                 # Otherwise another client has changed the attributes.
                 if error.failed == 1:
@@ -115,10 +118,10 @@ class Files(Collection[FileEntry]):
 
     def _moved_attributes(
         self, old: Json, new: Json, timeout: float | None
-    ) -> tuple[list[Json], list[bytes]]:
-        """The steps that move a file's line of attributes, and their blocks."""
+    ) -> tuple[list[Json], list[bytes], bool]:
+        """The steps that move a file's line of attributes, their blocks, and whether the file is private."""
         if not (_attributes.is_synced(old["name"]) and _attributes.is_synced(new["name"])):
-            return [], []
+            return [], [], False
         names = list(dict.fromkeys(_attributes.entry_beside(each["name"]) for each in (old, new)))
         records = self._connection.call("/records", {"files": names}, timeout)["files"]
         texts = dict.fromkeys(names, "")
@@ -126,11 +129,11 @@ class Files(Collection[FileEntry]):
             try:
                 blocks = self._blocks_of(self._entry_of(record), timeout)
             except RefusedError:
-                return [], []
+                return [], [], False
             data = io.BufferedReader(BlockReader(blocks)).read(_attributes.ENTRY_BYTES_MAX + 1)
             if len(data) > _attributes.ENTRY_BYTES_MAX:
-                return [], []
-            texts[record["name"]] = data.decode(errors="replace")
+                return [], [], False
+            texts[record["name"]] = data.decode("utf-8-sig", "replace")
         moved = (old["name"], old["version"]), (new["name"], new.get("version", 0) + 1)
         steps, all_blocks = [], []
         for record, text in zip(records, _attributes.move_line(texts, *moved).values()):
@@ -140,7 +143,7 @@ class Files(Collection[FileEntry]):
                 {"file": record["name"], "version": record.get("version", 0) + 1, "hashlist": hashlist}
             )
             all_blocks += parts
-        return steps, all_blocks
+        return steps, all_blocks, _attributes.is_private(texts[names[0]], old["name"])
 
     def _blocks_of(self, entry: FileEntry, timeout: float | None) -> Iterator[bytes]:
         return Blocks(self._connection, timeout).read(entry.name, hashes_in(entry.name, entry.hashlist))
@@ -150,29 +153,3 @@ class Files(Collection[FileEntry]):
 
     def _shows(self, name: str) -> bool:
         return not _attributes.is_entry(name)
-
-
-def _chunks_of(content: Any) -> Iterator[bytes]:
-    def reads() -> Iterator[Any]:
-        while (chunk := content.read(BLOCK_BYTES)) not in (b"", ""):
-            yield chunk
-
-    for chunk in reads() if hasattr(content, "read") else content:
-        if not isinstance(chunk, (str, bytes, bytearray, memoryview)):
-            raise TypeError(f"each part of the content must be str or bytes, not {type(chunk).__name__}")
-        yield chunk.encode() if isinstance(chunk, str) else bytes(chunk)
-
-
-def _size_of(content: Any) -> int:
-    """The number of bytes that are left, or 0 if that is unknown. Seeking would decompress a gzip file."""
-    if not isinstance(content, (io.BytesIO, io.BufferedReader, io.BufferedRandom, io.FileIO)):
-        return 0
-    try:
-        position = content.tell()
-        end = content.seek(0, os.SEEK_END)
-        content.seek(position)
-    except (OSError, AttributeError):
-        return 0
-    if 0 < end <= position:
-        warnings.warn("the file object is at its end, so an empty file is stored; call seek(0)", stacklevel=3)
-    return max(0, end - position)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import threading
 import time
@@ -11,7 +12,8 @@ from typing import TypeVar
 
 from ._connection import PATIENCE, Connection
 from ._entries import ttl_ms
-from ._errors import DeadlineError, Error, NotFoundError, RefusedError
+from ._errors import ClosedError, DeadlineError, Error, NotFoundError, RefusedError
+from ._runtime import log, start
 
 #: A holder gives up after this share of the time to live, which leaves it the rest to stop its work.
 _USABLE_SHARE = 4 / 5
@@ -46,11 +48,15 @@ class Renewed:
     def is_held(self) -> bool:
         """If renewals fail, this turns false a fifth of the time to live before the servers can expire it."""
         if self._seconds_left() <= 0:
-            self._lose()
+            self._lose(f"it could not be renewed within its time to live of {self._ttl} s")
+            return False
         return not self._ended.is_set()
 
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until it is lost or released, or the client is closed. Returns False after the timeout."""
+        if self._is_inherited:
+            # No thread of this process would end the wait.
+            timeout = min(math.inf if timeout is None else timeout, max(0, self._seconds_left()) + 0.001)
         return self._ended.wait(timeout) or not self.is_held
 
     def __enter__(self: Self) -> Self:
@@ -59,23 +65,37 @@ class Renewed:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        # What is lost is left to expire. A forked process must not release what its parent holds.
-        if self._pid == os.getpid() and self.is_held:
+        # What is lost is left to expire.
+        if self.is_held:
             self._revoke_quietly(_BRIEF_SECONDS if kind is KeyboardInterrupt else None)
+
+    @property
+    def _is_inherited(self) -> bool:
+        """A forked process must neither renew nor release what its parent holds, nor report its loss."""
+        return self._pid != os.getpid()
+
+    def _describe(self) -> str:
+        return f"the lease {self._id}"
 
     def _revoke_quietly(self, wait: float | None = _BRIEF_SECONDS) -> None:
         """The revocation goes on after the wait, for as long as the lease can exist."""
 
         def revoke() -> None:
             with contextlib.suppress(Error):
-                self._revoke(self._ttl)
+                try:
+                    self._revoke(self._ttl)
+                except ClosedError:
+                    # The key of a waiter would otherwise block the queue for its whole time to live.
+                    with self._connection.reopened() as connection:
+                        connection.write("/leases/revoke", {"id": self._id}, PATIENCE)
 
-        self._end()
-        thread = threading.Thread(target=revoke, name="surfstore revocation", daemon=True)
-        thread.start()
-        thread.join(wait)
+        if not self._is_inherited:
+            self._end()
+            start("revocation", revoke)(wait)
 
     def _revoke(self, timeout: float | None) -> bool:
+        if self._is_inherited:
+            return False
         self._end()
         try:
             self._connection.write("/leases/revoke", {"id": self._id}, timeout)
@@ -93,15 +113,20 @@ class Renewed:
         """The servers count from when they apply a renewal, which is never before it was sent."""
         pause = self._sent_at + self._ttl * _RENEWAL_SHARE - time.monotonic()
         while not self._ended.wait(max(0, min(pause, self._seconds_left()))) and self.is_held:
+            # The threads of gevent survive a fork.
+            if self._is_inherited:
+                return
             sent_at = time.monotonic()
             try:
                 if not self._renew(self._seconds_left(), min(PATIENCE, self._ttl / 5)) or not self.is_held:
                     break
                 self._sent_at, pause = sent_at, sent_at + self._ttl * _RENEWAL_SHARE - time.monotonic()
-            except Exception:
+            except Exception as error:
+                if not self._ended.is_set():
+                    log.warning("%s was not renewed: %s", self._describe(), error)
                 # A refusal may be temporary, as while tokens are rotated.
                 pause = self._ttl / 10
-        self._lose()
+        self._lose("it has expired, or another client has removed it")
 
     def _watch_expiry(self) -> None:
         """A renewal can block beyond its timeout, as in a lookup of a name or in the token's function."""
@@ -118,9 +143,14 @@ class Renewed:
         self._connection.on_close.discard(self._lose)
         return is_first
 
-    def _lose(self) -> None:
-        if self._end() and self._on_lost is not None:
-            threading.Thread(target=self._on_lost, name="surfstore on_lost", daemon=True).start()
+    def _lose(self, reason: str | None = None) -> None:
+        """Without a reason, the program has closed the client."""
+        if self._is_inherited or not self._end():
+            return
+        if self._on_lost is not None:
+            start("on_lost", self._on_lost)
+        if reason is not None:
+            log.warning("%s is lost: %s", self._describe(), reason)
 
 
 class Lease(Renewed):

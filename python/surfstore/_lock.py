@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import time
-import warnings
 from collections.abc import Callable
 
 from ._connection import Connection
@@ -12,6 +11,7 @@ from ._entries import Json
 from ._errors import ConflictError, DeadlineError, Error, LockLostError, NotFoundError, RefusedError
 from ._lease import Renewed
 from ._records import POLL_SECONDS, list_records, transact
+from ._runtime import warn
 
 
 class Lock(Renewed):
@@ -28,6 +28,8 @@ class Lock(Renewed):
 
     def release(self, *, timeout: float | None = None) -> bool:
         """Returns False if the lock was no longer held. If the call fails, the lock expires by itself."""
+        if self._is_inherited:
+            return False
         was_held = self.is_held
         self._end()
         try:
@@ -35,15 +37,21 @@ class Lock(Renewed):
                 transact(self._connection, [{**step, "delete": True} for step in self.fence], timeout=timeout)
         except ConflictError:
             was_held = False
-        self._revoke_quietly()
+        if not self._connection.transport.closed.is_set():
+            self._revoke_quietly()
         return was_held
+
+    def _describe(self) -> str:
+        return f"the lock {self.name!r}" if self.revision else f"the place in the queue of {self.name!r}"
 
     def _contend(self, value: str | None) -> None:
         """Queues with the key NAME/LEASE, and takes the key NAME once no older key is left in the queue."""
         connection, wait = self._connection, self._wait
+        # Formatting a member of an Enum would give its name instead of its value.
+        prefix = self.name + "/"
         # A plain lock recognizes etcd's own contenders by their empty value.
         step = {
-            "key": f"{self.name}/{int(self._id):x}",
+            "key": f"{prefix}{int(self._id):x}",
             "ifRevision": 0,
             "value": value or None,
             "lease": self._id,
@@ -51,7 +59,7 @@ class Lock(Renewed):
         queued = transact(connection, [step], timeout=wait.timeout)
         self.fence = [{"key": step["key"], "ifRevision": queued}]
         while True:
-            queue = list_records(connection, {"of": "keys", "prefix": f"{self.name}/"}, wait.timeout)
+            queue = list_records(connection, {"of": "keys", "prefix": prefix}, wait.timeout)
             ahead = sorted((key["created"], key["name"], key) for key in queue if key["created"] < queued)
             foreign = next((name for _, name, key in ahead if "lease" not in key), None)
             if foreign is not None:
@@ -93,7 +101,7 @@ class Lock(Renewed):
             if "removed" in record or (revision is not None and record.get("revision", revision) != revision):
                 return
             if record and "lease" not in record and "ttl_ms" not in record:
-                warnings.warn(f"the lock waits until the ordinary key {key!r} is deleted", stacklevel=5)
+                warn(f"the lock waits until the ordinary key {key!r} is deleted")
             seconds = min(POLL_SECONDS, self._ttl, max(0, self._wait.seconds_left))
             query.update(cursor=page["cursor"], wait_ms=math.ceil(seconds * 1000))
 

@@ -9,6 +9,8 @@ from typing import Protocol
 from ._connection import Connection
 from ._entries import Json, encode_step
 from ._errors import ConflictError, Error, LockLostError
+from ._runtime import warn
+from ._streams import is_exhausted
 
 POLL_SECONDS = 10
 
@@ -30,6 +32,8 @@ def transact(
 ) -> int:
     if lock is not None and not hasattr(lock, "fence"):
         raise TypeError(f"lock must be the result of client.lock(), not {type(lock).__name__}")
+    if is_exhausted(steps):
+        warn("the generator of the steps is at its end, so nothing is changed; give transact a list")
     fence = [] if lock is None else lock.fence
     encoded = [encode_step(step) for step in (*fence, *steps)]
     outcome = connection.write("/transactions", {"steps": encoded, "epoch": epoch}, timeout, note)
@@ -68,7 +72,7 @@ def follow(connection: Connection, query: Json) -> Iterator[tuple[Json, bool]]:
         try:
             page = connection.call("/feed", {**query, **position, "binary_names": True}, math.inf)
         except Error as error:
-            if error.code != "cursorRefused" or query.get("every_change"):
+            if error.code != "cursorRefused" or not position or query.get("every_change"):
                 raise
             position = {}
             continue

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
-import http.client
+import copy
 import os
 import re
 import socket
@@ -11,21 +10,17 @@ import ssl
 import threading
 import time
 from collections.abc import Callable, Mapping
-from typing import NamedTuple, Union
+from typing import Union
 
 from ._addresses import Address, read_text
 from ._errors import ClosedError, ConfigError
+from ._exchange import Answer, Exchange, Limits
+from ._runtime import ignoring, raise_if_from_signal
 
 Token = Union[str, Callable[[], str]]
 
 #: An older connection may have been closed by the server, which would leave the outcome of a write in doubt.
 _IDLE_SECONDS = 4
-
-
-class Answer(NamedTuple):
-    status: int
-    headers: http.client.HTTPMessage
-    body: bytes
 
 
 class NotSentError(OSError):
@@ -38,52 +33,63 @@ class Transport:
         self._token = os.environ.get("SURFSTORE_TOKEN", "") if token is None else token
         self._ca = os.environ.get("SURFSTORE_CA", "") if ca is None else os.fspath(ca)
         self._is_tls = is_tls or self._ca != ""
-        self._context: tuple[str, ssl.SSLContext] | None = None
-        self.forget_connections()
+        #: The last usable content of the CA file.
+        self._ca_text: str | None = None
+        self._context_class = ssl.SSLContext
+        self.reset()
         # Reports unusable credentials at once.
         self._tls_context()
         if isinstance(self._token, str):
             self._authorization()
 
-    def forget_connections(self) -> None:
-        """A forked process must not share the connections of its parent."""
+    def reset(self) -> None:
+        """A forked process must not share the connections, the locks or the SSL context of its parent."""
+        if not self.closed.is_set():
+            self.closed = threading.Event()
         self._guard = threading.RLock()
-        self._idle: list[tuple[Address, float, http.client.HTTPConnection]] = []
-        self._busy: set[http.client.HTTPConnection] = set()
+        self._context: ssl.SSLContext | None = None
+        self._idle: list[tuple[Address, float, socket.socket]] = []
+        self._busy: set[Exchange] = set()
+
+    def reopened(self) -> Transport:
+        """A transport with the same credentials, which stays open when this one is closed."""
+        other = copy.copy(self)
+        other.closed = threading.Event()
+        other.reset()
+        return other
 
     def send(
-        self, server: Address, request: str, body: bytes | None, headers: Mapping[str, str], timeout: float
+        self, server: Address, request: str, body: bytes | None, headers: Mapping[str, str], limits: Limits
     ) -> Answer:
         """Sends a request such as ``GET /path``. Raises OSError or HTTPException if no answer arrives."""
         headers = {**headers, **self._authorization()}
-        connection = self._take(server, timeout)
+        with self._guard:
+            exchange = Exchange(server, self._take_idle(server), limits)
+            context = self._tls_context() if exchange.sock is None else None
+            self._busy.add(exchange)
         try:
-            if connection.sock is None:
+            if exchange.sock is None:
                 try:
-                    connection.connect()
+                    exchange.connect(context)
                 except OSError as error:
+                    raise_if_from_signal(error)
                     raise NotSentError(str(error) or "no connection") from error
             if self.closed.is_set():
                 raise ClosedError("the client is closed")
-            connection.sock.settimeout(timeout)
-            method, path = request.split(" ")
-            # A server that refuses a large body answers before it has read the body.
-            with contextlib.suppress(ConnectionError):
-                connection.request(method, path, body, headers)
-            response = connection.getresponse()
-            answer = Answer(response.status, response.headers, response.read())
-        except BaseException:
-            connection.close()
+            return exchange.run(request, body, headers)
+        except OSError:
+            # A firewall that has dropped this connection without notice has dropped the older ones too.
+            with self._guard:
+                while sock := self._take_idle(server):
+                    sock.close()
             raise
         finally:
             with self._guard:
-                self._busy.discard(connection)
-        with self._guard:
-            if answer.status < 400 and not self.closed.is_set():
-                self._idle.append((server, time.monotonic(), connection))
-            else:
-                connection.close()
-        return answer
+                self._busy.discard(exchange)
+                if exchange.is_reusable and not self.closed.is_set():
+                    self._idle.append((server, time.monotonic(), exchange.sock))
+                elif exchange.sock is not None:
+                    exchange.sock.close()
 
     def close(self) -> None:
         """Also ends the requests of other threads."""
@@ -91,30 +97,26 @@ class Transport:
         with self._guard:
             while self._idle:
                 self._idle.pop()[2].close()
-            for connection in self._busy:
-                with contextlib.suppress(OSError, TypeError):
+            for exchange in self._busy:
+                with ignoring(OSError, TypeError, AttributeError):
                     # The method of an SSLSocket would discard state that the other thread is using.
-                    socket.socket.shutdown(connection.sock, socket.SHUT_RDWR)
+                    socket.socket.shutdown(exchange.sock, socket.SHUT_RDWR)
 
-    def _take(self, server: Address, timeout: float) -> http.client.HTTPConnection:
-        with self._guard:
-            while self._idle and time.monotonic() - self._idle[0][1] > _IDLE_SECONDS:
-                self._idle.pop(0)[2].close()
-            places = [place for place, (each, _, _) in enumerate(self._idle) if each == server]
-            if places:
-                connection = self._idle.pop(places[-1])[2]
-            elif self._is_tls:
-                connection = http.client.HTTPSConnection(*server, context=self._tls_context())
-            else:
-                connection = http.client.HTTPConnection(*server)
-            connection.timeout = timeout
-            self._busy.add(connection)
-            return connection
+    def _take_idle(self, server: Address) -> socket.socket | None:
+        while self._idle and time.monotonic() - self._idle[0][1] > _IDLE_SECONDS:
+            self._idle.pop(0)[2].close()
+        while places := [place for place, (each, _, _) in enumerate(self._idle) if each == server]:
+            sock = self._idle.pop(places[-1])[2]
+            if _is_open(sock):
+                return sock
+            sock.close()
+        return None
 
     def _authorization(self) -> dict[str, str]:
         try:
             token = (self._token if isinstance(self._token, str) else self._token()).strip()
         except OSError as error:
+            raise_if_from_signal(error)
             raise ConfigError(f"the function of the token has failed: {error}") from error
         if not re.fullmatch(r"[!-~]*", token):
             raise ConfigError("the token has a space or is not ASCII: give it without its level and name")
@@ -126,13 +128,30 @@ class Transport:
             return None
         try:
             text = self._ca if self._ca == "" or "-----BEGIN" in self._ca else read_text(self._ca)
-            if self._context is None or self._context[0] != text:
-                # An empty file must not select the CAs of the system.
-                data = (text.encode("ascii", "ignore").decode() or "\n") if self._ca else None
-                self._context = (text, ssl.create_default_context(cadata=data))
+            return self._load_context(text)
         except (ConfigError, ssl.SSLError) as error:
             # The file may be in the middle of being replaced.
-            if self._context is None:
+            if self._ca_text is None:
                 advice = "set ca= or SURFSTORE_CA to the file ca.crt of the cluster"
                 raise ConfigError(f"the CA certificate is unusable ({error}); {advice}") from None
-        return self._context[1]
+        return self._load_context(self._ca_text)
+
+    def _load_context(self, text: str) -> ssl.SSLContext:
+        # gevent replaces the class, and its sockets do not work with an earlier context.
+        if self._context is None or (text, ssl.SSLContext) != (self._ca_text, self._context_class):
+            # An empty file must not select the CAs of the system.
+            data = (text.encode("ascii", "ignore").decode() or "\n") if self._ca else None
+            self._context = ssl.create_default_context(cadata=data)
+            self._ca_text, self._context_class = text, ssl.SSLContext
+        return self._context
+
+
+def _is_open(sock: socket.socket) -> bool:
+    """An idle connection has nothing to read, unless the server or a proxy has ended it."""
+    with ignoring(OSError):
+        sock.settimeout(0)
+        try:
+            sock.recv(1)
+        except (BlockingIOError, ssl.SSLWantReadError):
+            return True
+    return False

@@ -1,0 +1,43 @@
+"""Tells a frozen server from a slow cluster or network, for a call that has little time."""
+
+from __future__ import annotations
+
+import http.client
+import threading
+import time
+
+from ._addresses import Address
+from ._errors import Error
+from ._exchange import Limits
+from ._runtime import ignoring
+from ._transport import Transport
+
+_GRACE_SECONDS = 0.1
+
+
+class Probe:
+    """Dividing the time among the servers instead would fail a call that needs most of it on any server."""
+
+    def __init__(self, transport: Transport, server: Address, servers: list[Address], delay: float) -> None:
+        self._transport, self._server, self._servers, self._delay = transport, server, servers, delay
+        self._began: float | None = None
+        self._answered_after: dict[Address, float] = {}
+
+    def is_frozen(self, silence: float) -> bool:
+        """After the delay, asks all servers for their status. True if only others answer promptly."""
+        if silence < self._delay:
+            return False
+        if self._began is None:
+            self._began = time.monotonic()
+            for server in self._servers:
+                with ignoring(RuntimeError):
+                    threading.Thread(target=self._ask, args=(server, self._began), daemon=True).start()
+        answers = self._answered_after.copy()
+        if not answers or self._server in answers:
+            return False
+        return time.monotonic() - self._began > 2 * min(answers.values()) + _GRACE_SECONDS
+
+    def _ask(self, server: Address, began: float) -> None:
+        with ignoring(OSError, http.client.HTTPException, Error):
+            if self._transport.send(server, "GET /admin/status", None, {}, Limits(2)).status < 500:
+                self._answered_after[server] = time.monotonic() - began

@@ -1,0 +1,89 @@
+"""What the file objects and iterators of the standard library reveal about their state."""
+
+from __future__ import annotations
+
+import http.client
+import inspect
+import io
+import os
+from typing import Any
+
+from ._runtime import ignoring
+
+#: For the wrappers of each module, the attributes that can hold the wrapped object.
+_WRAPPED = {
+    "_io": ("buffer", "raw"),
+    "bz2": ("_fp",),
+    "codecs": ("stream",),
+    "encodings": ("stream",),
+    "gzip": ("fileobj",),
+    "lzma": ("_fp",),
+    "tempfile": ("file", "_file"),
+    "urllib": ("fp",),
+    "urllib3": ("_fp",),
+}
+
+
+def _module_of(stream: object) -> str:
+    return type(stream).__module__.partition(".")[0]
+
+
+def _layers_of(stream: Any) -> list[Any]:
+    """The stream and all that it wraps. The program's own wrapper may end early on purpose, and is opaque."""
+    for name in _WRAPPED.get(_module_of(stream), ()):
+        if (inner := getattr(stream, name, None)) is not None:
+            return [stream, *_layers_of(inner)]
+    return [stream]
+
+
+def position_of(stream: Any) -> int | None:
+    if hasattr(stream, "tell"):
+        with ignoring(Exception):
+            return int(stream.tell())
+    return None
+
+
+def end_of(stream: Any) -> int | None:
+    """The length of a plain binary file. Seeking would decompress a gzip file."""
+    file = next((each for each in _layers_of(stream) if _module_of(each) != "tempfile"), None)
+    if isinstance(file, (io.BytesIO, io.BufferedReader, io.BufferedRandom, io.FileIO)):
+        with ignoring(OSError, AttributeError):
+            position = file.tell()
+            if not is_compressed(file):
+                end = file.seek(0, os.SEEK_END)
+                file.seek(position)
+                return end
+    return None
+
+
+def is_compressed(stream: Any) -> bool:
+    return any(_module_of(each) in ("bz2", "gzip", "lzma") for each in _layers_of(stream))
+
+
+def is_one_shot(stream: Any) -> bool:
+    """True only if the program certainly cannot rewind the stream."""
+    inner = _layers_of(stream)[-1]
+    if isinstance(inner, io.FileIO) or _module_of(inner) == "socket":
+        return not inner.seekable()
+    return inspect.isgenerator(inner) or isinstance(inner, http.client.HTTPResponse)
+
+
+def is_exhausted(stream: Any) -> bool:
+    return inspect.isgenerator(stream) and inspect.getgeneratorstate(stream) == inspect.GEN_CLOSED
+
+
+def is_cut_off(stream: Any) -> bool:
+    """After an empty read. ``read(n)`` of an HTTP response raises nothing if the connection has ended."""
+    *wrappers, response = _layers_of(stream)
+    if not isinstance(response, http.client.HTTPResponse) or not response.isclosed():
+        return False
+    # Only the program, or urllib3 at the end of the body, sets ``closed``.
+    return bool(response.length) or (response.length is None and response.closed and not wrappers)
+
+
+def would_block(stream: Any) -> bool:
+    """After an empty read. A non-blocking text file returns the same for a pause as for its end."""
+    if isinstance(stream, io.TextIOWrapper) and is_one_shot(stream):
+        with ignoring(OSError, AttributeError, ValueError):
+            return not os.get_blocking(stream.fileno()) and stream.buffer.read(1) != b""
+    return False
