@@ -1,18 +1,26 @@
 """Makes the calls of the shared scenarios with the Python client: one JSON line in, one JSON line out."""
 
 import json
+import logging
 import re
 import sys
+import threading
+import warnings
 from datetime import datetime
 
 import surfstore
 
 handles = []
+warned = []
+warnings.showwarning = lambda message, *_: warned.append(str(message))
+logging.disable()
+printing = threading.Lock()
 KINDS = {
     surfstore.ConflictError: "conflict",
     surfstore.NotFoundError: "notFound",
     surfstore.CompactedError: "compacted",
     surfstore.DeniedError: "denied",
+    surfstore.ClosedError: "aborted",
     surfstore.Error: "refused",
     (TypeError, ValueError): "usage",
 }
@@ -52,7 +60,7 @@ def encoded(value):
             if value.entry is None
             else encoded(value.entry)
         )
-        return {"type": value.type, **entry, "author": value.author, "note": value.note}
+        return {"type": value.type, **entry, "author": value.author, "note": value.note, "time": value.time}
     if isinstance(value, (surfstore.FileEntry, surfstore.Author)):
         return vars(value)
     if isinstance(value, datetime):
@@ -61,11 +69,22 @@ def encoded(value):
     return {"$handle": len(handles) - 1}
 
 
+def generate(parts):
+    for part in parts:
+        if part is None:
+            raise OSError("broken")
+        yield part
+
+
 def run(target, path, args, options):
     if path == "connect":
         return surfstore.connect(*args, **keywords(options))
     if path == "next":
-        return next(target)
+        return next(target, None)
+    if path == "warnings":
+        return warned
+    if path == "generator":
+        return generate(args)
     if path == "lease":
         args = [args[0] / 1000]
     if path == "keys.update":
@@ -77,10 +96,17 @@ def run(target, path, args, options):
     return list(result) if path.endswith((".list", ".versions")) else result
 
 
-for line in sys.stdin:
+def respond(number, call):
     try:
-        answer = {"value": run(*json.loads(line, object_hook=decoded))}
+        answer = {"value": run(*call)}
     except Exception as error:
         kinds = [kind for classes, kind in KINDS.items() if isinstance(error, classes)]
         answer = {"error": f"{(kinds or ['crash'])[0]}: {error!r}"}
-    print(json.dumps(answer, default=encoded), flush=True)
+    with printing:
+        print(json.dumps({"number": number, **answer}, default=encoded), flush=True)
+
+
+for number, line in enumerate(sys.stdin):
+    threading.Thread(
+        target=respond, args=(number, json.loads(line, object_hook=decoded)), daemon=True
+    ).start()

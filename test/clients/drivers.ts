@@ -1,6 +1,6 @@
 // Gives the TypeScript and the Python client one interface, so that the same scenarios run against both.
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { atEnd } from '../../lab/cluster/cluster.js';
@@ -16,7 +16,8 @@ import {
 
 /**
  * Calls a method such as `keys.set` of a client, lease, lock or iterator. The result has no null members. A failure is
- * an error whose message begins with its kind, such as `conflict`.
+ * an error whose message begins with its kind, such as `conflict`. The path `generator` makes a source of the
+ * arguments, which fails at a null, and `warnings` returns the warnings so far.
  */
 export type Driver = (target: unknown, path: string, args: unknown[], options: object) => Promise<unknown>;
 
@@ -24,9 +25,7 @@ function normalized(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value);
   if (Array.isArray(value)) return value.map(normalized);
   if (typeof value !== 'object' || value === null) return value ?? undefined;
-  const members = Object.entries(value).filter(
-    ([name, each]) => name !== 'time' && typeof each !== 'function',
-  );
+  const members = Object.entries(value).filter(([, each]) => typeof each !== 'function');
   return Object.fromEntries(
     members.flatMap(([name, each]) => ((each ?? null) === null ? [] : [[name, normalized(each)]])),
   );
@@ -42,11 +41,18 @@ export function pythonDriver(): Driver {
   atEnd(() => child.kill());
   const revive = (_name: string, value: { $bytes?: string } | null): unknown =>
     value?.$bytes === undefined ? value : Buffer.from(value.$bytes, 'hex');
+  const answers = new EventEmitter().setMaxListeners(0);
+  let count = 0;
+  lines.on('line', (line) => {
+    const answer = JSON.parse(line, revive) as { number: number };
+    answers.emit(String(answer.number), answer);
+  });
   return async (...call) => {
     const args = call[2].map((each) => (Buffer.isBuffer(each) ? { $bytes: each.toString('hex') } : each));
     child.stdin.write(`${JSON.stringify([call[0], call[1], args, call[3]])}\n`);
-    const [line] = (await once(lines, 'line')) as [string];
-    const { value, error } = JSON.parse(line, revive) as { value?: unknown; error?: string };
+    const [{ value, error }] = (await once(answers, String(count++))) as [
+      { value?: unknown; error?: string },
+    ];
     if (error !== undefined) throw new Error(error);
     return normalized(value);
   };
@@ -61,8 +67,20 @@ function kindOf(error: unknown): string {
   return isCompacted(error) ? 'compacted' : error.code;
 }
 
+const warnings: string[] = [];
+process.on('warning', ({ message }) => warnings.push(message));
+
+async function* generate(parts: readonly unknown[]): AsyncIterable<unknown> {
+  for (const part of parts) {
+    if (part === null) throw new Error('broken');
+    yield await Promise.resolve(part);
+  }
+}
+
 async function callInTypeScript(...[target, path, args, options]: Parameters<Driver>): Promise<unknown> {
   if (path === 'connect') return connect(args[0] as string, options);
+  if (path === 'warnings') return warnings;
+  if (path === 'generator') return generate(args);
   if (path === 'next') return normalized((await (target as AsyncIterator<unknown, unknown>).next()).value);
   if (path === 'isHeld') return !(target as { signal: AbortSignal }).signal.aborted;
   const [first = '', second] = path.split('.');

@@ -1,5 +1,5 @@
 // What only the Python client has: its own retries, threads, file objects, signals and parsers.
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { expect } from 'chai';
@@ -12,7 +12,7 @@ import {
 } from '../../lab/cluster/cluster.js';
 import { Program } from '../../lab/cluster/program.js';
 import { PYTHON_ENV } from '../../lab/cluster/python.js';
-import { within } from '../../lab/cluster/waiting.js';
+import { until, within } from '../../lab/cluster/waiting.js';
 import { connect } from '../../src/client/index.js';
 import { addressOf, readClusterFile } from '../../src/config/clusterFile.js';
 
@@ -30,6 +30,20 @@ def failure(call, *args, **options):
   });
 }
 
+/** Makes a test of each function `test_*` of a module in this folder. An unexpected warning is a failure. */
+function addCases(module: string, cluster = (): string => ''): void {
+  const source = readFileSync(join(import.meta.dirname, `${module}.py`), 'utf8');
+  for (const [, name = ''] of source.matchAll(/^def test_(\w+)/gm))
+    it(name.replaceAll('_', ' '), async () => {
+      const script = `
+sys.path.append(sys.argv[1])
+import warnings, ${module}
+warnings.simplefilter("error", UserWarning)
+${module}.test_${name}()`;
+      await python(script, cluster(), import.meta.dirname).output();
+    });
+}
+
 describe('the Python client', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
 
@@ -39,6 +53,19 @@ describe('the Python client', function () {
       python(`client = surfstore.connect()\n${script}`, cluster.configFile).output();
     before(async () => (cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS })));
     after(stopEverything);
+
+    addCases('source_cases', () => cluster.configFile);
+    addCases('cluster_cases', () => cluster.configFile);
+
+    it('says why a lock and a watch wait if it expects TLS from a plain server', async () => {
+      const programs = ['lock("k")', 'keys.watch("k").__next__()'].map((call) =>
+        python(`surfstore.connect().${call}`, `https://${cluster.addresses[0]}`),
+      );
+      for (const program of programs) {
+        await until('the warning', () => /retrying .*no TLS/.test(program.stderr), LONG_TIMEOUT_MS);
+        await program.kill();
+      }
+    });
 
     it('counts exactly from threads and forked processes that share a client', async () => {
       const output = await run(`
@@ -166,6 +193,8 @@ client.keys.set("failover", "answered")`,
 
   describe('without a cluster', () => {
     afterEach(stopEverything);
+
+    addCases('network_cases');
 
     for (const call of [
       'keys.get("k")',

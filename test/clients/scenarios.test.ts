@@ -9,7 +9,7 @@ import {
 } from '../../lab/cluster/cluster.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { MetadataClient } from '../../src/client/index.js';
+import { isConflict, MetadataClient } from '../../src/client/index.js';
 import { type Driver, pythonDriver, typeScriptDriver } from './drivers.js';
 
 /** A client, or something that a client has returned. */
@@ -96,7 +96,7 @@ const scenarios: Record<string, (a: Remote, b: Remote, p: string) => Promise<voi
     const author = { kind: 'token', name: 'app' };
     const [deletion, write] = await b.call<object[]>('keys.versions', [p]);
     expect(deletion).to.deep.include({ type: 'delete', name: p, author }).and.not.have.property('note');
-    expect(write).to.deep.equal({ type: 'set', name: p, revision, text: 'one', author, note: 'first é%' });
+    expect(write).to.deep.include({ type: 'set', name: p, revision, text: 'one', author, note: 'first é%' });
   },
 
   async 'a watch lists, marks whole transactions, and can skip nothing'(a, b, p) {
@@ -243,9 +243,165 @@ const scenarios: Record<string, (a: Remote, b: Remote, p: string) => Promise<voi
   },
 };
 
+interface Surroundings {
+  readonly admin: MetadataClient;
+  /** Opens another client in the same language, by default of the same cluster. */
+  readonly open: (addresses?: readonly string[]) => Promise<Remote>;
+}
+
+const queued = (client: Remote, name: string, count: number): Promise<unknown> =>
+  until(
+    `${count} contenders`,
+    async () => (await client.call<unknown[]>('keys.list', [`${name}/`])).length === count,
+  );
+
+/** A second language would add nothing to these scenarios, so they run once with each. */
+const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surroundings) => Promise<void>> = {
+  async 'concurrent updates lose nothing, and keep the lease'(a, p) {
+    const lease = await a.open('lease', [60_000]);
+    await a.call('keys.set', [p, ''], { lease: lease.handle });
+    await Promise.all(Array.from({ length: 40 }, () => a.call('keys.update', [p, '+'])));
+    expect(await a.call('keys.entry', [p])).to.include({
+      text: '+'.repeat(40),
+      lease: await lease.call('id'),
+    });
+  },
+
+  async 'a mistake is refused before anything is written'(a, p) {
+    for (const [path, args, options] of [
+      ['keys.set', [p, { a: 1 }]],
+      ['keys.set', [p, ''], { expires: 5 }],
+      ['keys.set', [p, ''], { lock: 'name' }],
+      ['keys.delete', [null]],
+      ['files.delete', [[p]]],
+      ['files.move', [p, null]],
+      ['lock', ['']],
+    ] as [string, unknown[], object?][])
+      expect(await a.failure(path, args, options), path).to.equal('usage');
+    expect(await a.call('keys.get', [p])).to.equal(undefined);
+  },
+
+  async "the server's warning reaches the program"(a, p) {
+    const revision = await a.call<number>('keys.set', [p, 'v']);
+    const time = await until(
+      'the write has a time',
+      async () => (await a.call<{ time?: string }[]>('keys.versions', [p]))[0]?.time,
+    );
+    await a.call('keys.get', [p], { at: new Date(Date.parse(time) - 1).toISOString() });
+    await until('the warning', async () =>
+      String(await a.call('warnings')).includes(`revision ${revision} was`),
+    );
+  },
+
+  async 'a generator is stored whole, or the old version stays'(a, p) {
+    const large = Buffer.alloc(1_200_000, 'abc');
+    for (const [parts, options, failure] of [
+      [['o', '', Buffer.from('ld')], {}, 'none'],
+      [[large], { ifRevision: 0 }, 'conflict'],
+      [[null], {}, 'crash'],
+      [[large, null], {}, 'crash'],
+    ] as [unknown[], object, string][]) {
+      const source = await a.call('generator', parts);
+      expect(await a.failure('files.write', [p, source], options)).to.equal(failure);
+      expect(await a.failure('files.write', [p, source])).to.equal('usage');
+      expect(String(await a.call('files.read', [p]))).to.equal('old');
+    }
+  },
+
+  async 'a generator stays usable if the write fails before it reads'(a, p) {
+    const source = await a.call('generator', ['whole']);
+    expect(await a.failure('files.write', ['elsewhere', source])).to.equal('denied');
+    expect(await a.failure('files.write', [p, source], { size: -1 })).to.equal('usage');
+    await a.call('files.write', [p, source]);
+    expect(String(await a.call('files.read', [p]))).to.equal('whole');
+  },
+
+  async 'only one of two concurrent writes stores a generator'(a, p) {
+    const part = Buffer.alloc(1_200_000, 'abc');
+    const source = await a.call('generator', [part, part]);
+    const failures = await Promise.all([0, 1].map((at) => a.failure('files.write', [`${p}${at}`, source])));
+    expect(failures).to.have.members(['none', 'usage']);
+    expect((await a.call<Buffer>('files.read', [`${p}${failures.indexOf('none')}`])).length).to.equal(
+      2 * part.length,
+    );
+  },
+
+  async 'a watch reports the deletions that it has missed, and ends at close'(_a, p, { open }) {
+    const cluster = await Cluster.start(1);
+    const client = await open(cluster.addresses);
+    await client.call('keys.set', [p, '1']);
+    const watch = await client.open('keys.watch', [p], { progress: true });
+    const takeTwo = async (): Promise<unknown[]> => [await watch.call('next'), await watch.call('next')];
+    expect(await takeTwo()).to.containSubset([{ type: 'set', text: '1' }, { type: 'progress' }]);
+    await cluster.kill(0);
+    await cluster.startServer(0);
+    expect(await takeTwo()).to.containSubset([{ type: 'delete', name: p }, { type: 'progress' }]);
+    const rest = watch.call('next');
+    await client.call('close');
+    expect(await rest).to.equal(undefined);
+  },
+
+  async 'a lock serves its waiters in order'(a, p) {
+    let lock = await a.open('lock', [p]);
+    const waiters = [];
+    while (waiters.length < 4) {
+      waiters.push(a.open('lock', [p]));
+      await queued(a, p, waiters.length + 1);
+    }
+    for (const waiter of waiters) {
+      expect(await lock.call('release')).to.equal(true);
+      lock = await waiter;
+    }
+  },
+
+  async "a lock waits for a plain lock and for etcd's contender, and excludes a plain lock"(a, p, { admin }) {
+    const plain = await admin.lock(p, { ttlMs: 60_000 });
+    expect(await a.failure('lock', [p], { deadlineMs: 0 })).to.equal('conflict');
+    const waiter = a.open('lock', [p]);
+    await plain.release();
+    expect(await (await waiter).call('revision')).to.be.above(plain.revision);
+    expect(await admin.lock(p, { ttlMs: 1_000, deadlineMs: 0 }).catch(isConflict)).to.equal(true);
+    const { id } = await admin.grantLease(60_000);
+    await a.call('keys.set', [`${p}etcd/${BigInt(id).toString(16)}`, ''], { lease: id });
+    expect(await a.failure('lock', [`${p}etcd`], { deadlineMs: 0 })).to.equal('conflict');
+  },
+
+  async 'a waiter leaves the queue at its deadline and at close'(a, p, { open }) {
+    const ttlMs = 3_600_000;
+    await a.open('lock', [p]);
+    expect(await a.failure('lock', [p], { ttlMs, deadlineMs: 0 })).to.equal('conflict');
+    await queued(a, p, 1);
+    const other = await open();
+    const failure = other.failure('lock', [p], { ttlMs });
+    await queued(a, p, 2);
+    await other.call('close');
+    expect(await failure).to.equal('aborted');
+    await queued(a, p, 1);
+  },
+
+  async 'a waiter queues again when its lease is lost'(a, p, { admin }) {
+    const lock = await a.open('lock', [p]);
+    const waiter = a.open('lock', [p], { value: 'waiter' });
+    await queued(a, p, 2);
+    const queue = await a.call<{ text: string; lease: string }[]>('keys.list', [`${p}/`]);
+    await admin.revokeLease(queue.find(({ text }) => text === 'waiter')?.lease ?? '');
+    await lock.call('release');
+    await a.call('keys.set', [`${p}guarded`, ''], { lock: (await waiter).handle });
+  },
+
+  async 'a holder learns that its key in the queue was taken away'(a, p) {
+    const lock = await a.open('lock', [p], { ttlMs: 6_000 });
+    await a.call('keys.delete', named(await a.call('keys.list', [`${p}/`])));
+    expect(await a.failure('files.write', [p, ''], { lock: lock.handle })).to.equal('conflict');
+    await until('the lock is lost', async () => !(await lock.call<boolean>('isHeld')));
+    expect(await lock.call('release')).to.equal(false);
+  },
+};
+
 describe('the clients in TypeScript and Python', function () {
   this.timeout(LONG_TIMEOUT_MS);
   let cluster: Cluster;
+  let admin: MetadataClient;
   let count = 0;
 
   before(async () => {
@@ -257,9 +413,8 @@ describe('the clients in TypeScript and Python', function () {
       flags: ['--tokens', file, ...slowElections],
       startMs: LONG_TIMEOUT_MS,
     });
-    await cluster
-      .connect(MetadataClient, { token: tokens.admin })
-      .keepHistory({ files_bytes: 2 ** 22, keys_bytes: 2 ** 22 });
+    admin = cluster.connect(MetadataClient, { token: tokens.admin });
+    await admin.keepHistory({ files_bytes: 2 ** 22, keys_bytes: 2 ** 22 });
   });
   after(stopEverything);
 
@@ -281,5 +436,10 @@ describe('the clients in TypeScript and Python', function () {
         after(() => Promise.all([a.call('close'), b.call('close')]));
         for (const [title, scenario] of Object.entries(scenarios))
           it(title, () => scenario(a, b, `app/${(count += 1)}/`));
+        const open: Surroundings['open'] = (addresses = cluster.addresses) =>
+          a.open('connect', [addresses], { token: tokens.app });
+        if (first === second)
+          for (const [title, scenario] of Object.entries(scenariosOfOne))
+            it(title, () => scenario(a, `app/${(count += 1)}/`, { admin, open }));
       });
 });

@@ -3,9 +3,8 @@ import { createReadStream } from 'node:fs';
 import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { expect } from 'chai';
-import { Cluster } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { type Client, connect, isConflict, isNotFound } from '../../src/client/index.js';
+import { type Client, connect, isNotFound } from '../../src/client/index.js';
 import { HistoryServer } from './historyServer.js';
 import { runScript } from './shell.js';
 
@@ -15,13 +14,9 @@ const failureOf = (call: Promise<unknown>) =>
     (error: unknown) => error as Error,
   );
 
-async function all<Item>(items: AsyncIterable<Item>, count = Infinity) {
-  const [found, iterator] = [[] as Item[], items[Symbol.asyncIterator]()];
-  while (found.length < count) {
-    const next = await iterator.next();
-    if (next.done === true) break;
-    found.push(next.value);
-  }
+async function all<Item>(items: AsyncIterable<Item>) {
+  const found: Item[] = [];
+  for await (const item of items) found.push(item);
   return found;
 }
 
@@ -34,28 +29,6 @@ describe('the client of connect(), with a limited token', function () {
   afterEach(() => client.close());
 
   describe('keys', () => {
-    it('writes under a condition, and reads the past', async () => {
-      const { keys } = client;
-      const first = await keys.set('app/a', '{"n":1}', { ifRevision: 0 });
-      expect(await failureOf(keys.set('app/a', '', { ifRevision: 0 }))).to.satisfy(isConflict);
-      expect(await failureOf(keys.delete('app/a', { ifRevision: first - 1 }))).to.satisfy(isConflict);
-      await keys.delete('app/a');
-      expect([await keys.get('app/a'), await keys.getJson('app/a', { at: first })]).to.deep.equal([
-        undefined,
-        { n: 1 },
-      ]);
-      expect((await all(keys.versions('app/a'))).map(({ type }) => type)).to.deep.equal(['delete', 'set']);
-    });
-
-    it('loses no concurrent update, and keeps the lease', async () => {
-      const lease = await client.lease(60_000);
-      await client.keys.set('app/n', '0', { lease });
-      await Promise.all(
-        Array.from({ length: 40 }, () => client.keys.update('app/n', (text) => String(Number(text) + 1))),
-      );
-      expect(await client.keys.entry('app/n')).to.include({ text: '40', lease: lease.id });
-    });
-
     it('refuses mistakes before it writes', async () => {
       for (const [value, options, message] of [
         [{ a: 1 }, {}, 'JSON.stringify'],
@@ -120,21 +93,6 @@ describe('the client of connect(), with a limited token', function () {
         code: 'refused',
       });
     });
-
-    it('reports the deletions that a watch has missed, and ends the watch at close', async () => {
-      const cluster = await Cluster.start(1);
-      client.close();
-      client = connect(cluster.addresses);
-      await client.keys.set('w/old', '1');
-      const watch = client.keys.watch('w/', { progress: true });
-      expect(await all(watch, 2)).to.containSubset([{ type: 'set', text: '1' }, { type: 'progress' }]);
-      await cluster.kill(0);
-      await cluster.startServer(0);
-      expect(await all(watch, 2)).to.containSubset([{ type: 'delete', name: 'w/old' }, { type: 'progress' }]);
-      const rest = all(watch);
-      client.close();
-      expect(await rest).to.deep.equal([]);
-    });
   });
 
   describe('files', () => {
@@ -158,18 +116,8 @@ describe('the client of connect(), with a limited token', function () {
       expect(await failureOf(buffer(stream))).to.include({ code: 'aborted' });
     });
 
-    it('moves and deletes', async () => {
-      const { files } = client;
-      for (const name of ['app/m/a', 'app/m/b']) await files.write(name, name);
-      expect(await failureOf(files.move('app/m/a', 'app/m/b'))).to.satisfy(isConflict);
-      await files.delete('app/m/b');
-      await files.move('app/m/a', 'app/m/b');
-      expect([await files.read('app/m/a'), String(await files.read('app/m/b'))]).to.deep.equal([
-        undefined,
-        'app/m/a',
-      ]);
-      expect(await failureOf(buffer(files.createReadStream('app/m/a')))).to.satisfy(isNotFound);
-      expect(await all(files.watch('app/m/'), 1)).to.containSubset([{ type: 'set', name: 'app/m/b' }]);
+    it('fails the stream of a missing file', async () => {
+      expect(await failureOf(buffer(client.files.createReadStream('app/none')))).to.satisfy(isNotFound);
     });
 
     it('keeps the old version if the stream fails, or stalls until an abort or close', async () => {
@@ -215,56 +163,25 @@ describe('the client of connect(), with a limited token', function () {
       expect(looks).to.deep.equal([1, 1, 1, 1]);
     });
 
-    it('excludes a plain lock, and is excluded by one', async () => {
+    it('of the command waits for a plain lock', async () => {
       const plain = await server.client.lock('app/mixed', { ttlMs: 60_000 });
       await server.expectFailure(
         'surfstore lock app/mixed --fair --wait 0s -- true',
         1,
         'not acquired in time',
       );
-      const waiter = client.lock('app/mixed');
       await plain.release();
-      expect((await waiter).revision).to.be.above(plain.revision);
-      expect(await failureOf(server.client.lock('app/mixed', { ttlMs: 1_000, deadlineMs: 0 }))).to.satisfy(
-        isConflict,
-      );
     });
 
-    it('leaves the queue at a deadline, an abort and close', async () => {
+    it('leaves the queue at an abort', async () => {
       await client.lock('app/left');
-      const [other, controller, ttlMs] = [open(), new AbortController(), 3_600_000];
-      expect(await failureOf(client.lock('app/left', { ttlMs, deadlineMs: 0 }))).to.satisfy(isConflict);
-      await queued('app/left', 1);
-      const failures = [
-        other.lock('app/left', { ttlMs }),
-        client.lock('app/left', { ttlMs, signal: controller.signal }),
-      ].map(failureOf);
-      await queued('app/left', 3);
-      other.close();
+      const controller = new AbortController();
+      const failure = failureOf(client.lock('app/left', { ttlMs: 3_600_000, signal: controller.signal }));
+      await queued('app/left', 2);
       controller.abort();
-      for (const failure of failures) expect(await failure).to.include({ code: 'aborted' });
+      expect(await failure).to.include({ code: 'aborted' });
       await queued('app/left', 1);
     });
-
-    it('queues again when the lease of a waiter is lost', async () => {
-      const lock = await client.lock('app/again');
-      const waiter = client.lock('app/again', { value: 'waiter' });
-      await queued('app/again', 2);
-      await server.client.revokeLease(
-        (await all(client.keys.list('app/again/'))).find(({ text }) => text === 'waiter')?.lease ?? '',
-      );
-      await lock.release();
-      await client.keys.set('app/guarded', '', { lock: await waiter });
-    });
-
-    for (const at of [0, 1])
-      it(`is lost, and fences writes, when key ${at + 1} of its two is deleted`, async () => {
-        const lock = await client.lock(`app/lost${at}`, { ttlMs: 6_000 });
-        await client.keys.delete(lock.fence[at]?.key ?? '');
-        expect(await failureOf(client.files.write('app/guarded', '', { lock }))).to.satisfy(isConflict);
-        await until('the holder notices', () => lock.signal.aborted);
-        expect(await lock.release()).to.equal(false);
-      });
 
     it('refuses a name with an ordinary key below it', async () => {
       await client.keys.set('app/db/port', '1');

@@ -229,13 +229,6 @@ describe('the sources of files.write', () => {
     await expectFile(large);
   });
 
-  it('leaves a generator usable if the write fails before it reads', async () => {
-    const source = generate(small);
-    await failureOf(client.files.write('f', source, { signal: AbortSignal.abort() }));
-    await client.files.write('f', source);
-    await expectFile(small);
-  });
-
   it('refuses a stream that waits for a slow pipe', async () => {
     const source = createReadStream(fileOf(large));
     source.pipe(new Writable({ write: () => undefined }));

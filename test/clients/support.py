@@ -1,0 +1,45 @@
+"""What the Python tests share. python.test.ts runs each function ``test_*`` in a process of its own."""
+
+import contextlib
+import http.server
+import threading
+import warnings
+
+
+def raises(kind, call, *args, **options):
+    try:
+        call(*args, **options)
+    except kind as error:
+        return error
+    raise AssertionError(f"no {kind} was raised")
+
+
+@contextlib.contextmanager
+def warns(text):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", UserWarning)
+        yield
+    assert [text in str(each.message) for each in caught] == [True], [each.message for each in caught]
+    assert caught[0].filename.endswith("_cases.py"), caught[0].filename
+
+
+def serve(answer):
+    """Starts an HTTP server that calls ``answer`` with each request, and returns its address."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def do_GET(self):
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            answer(self)
+
+        do_POST = do_PUT = do_GET
+
+        def reply(self, body, status=200, length=None):
+            head = f"HTTP/1.1 {status} X\r\nContent-Length: {length or len(body)}\r\n\r\n"
+            self.wfile.write(head.encode() + body)
+
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    server.socket.listen(64)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return f"127.0.0.1:{server.server_port}"
