@@ -282,15 +282,16 @@ const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surrou
   },
 
   async "the server's warning reaches the program"(a, p) {
-    const revision = await a.call<number>('keys.set', [p, 'v']);
-    const time = await until(
-      'the write has a time',
-      async () => (await a.call<{ time?: string }[]>('keys.versions', [p]))[0]?.time,
-    );
-    await a.call('keys.get', [p], { at: new Date(Date.parse(time) - 1).toISOString() });
-    await until('the warning', async () =>
-      String(await a.call('warnings')).includes(`revision ${revision} was`),
-    );
+    // The time of a write is in doubt unless the write gets its timestamp within the same millisecond.
+    await until('a read just before a timestamp gives a warning', async () => {
+      await a.call('keys.set', [p, 'v']);
+      const time = await until(
+        'the write has a time',
+        async () => (await a.call<{ time?: string }[]>('keys.versions', [p]))[0]?.time,
+      );
+      await a.call('keys.get', [p], { at: new Date(Date.parse(time) - 1).toISOString() });
+      return String(await a.call('warnings')).includes('the timestamps do not show');
+    });
   },
 
   async 'a generator is stored whole, or the old version stays'(a, p) {
