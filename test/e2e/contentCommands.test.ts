@@ -67,7 +67,7 @@ describe('put, cat and rm, with the address of one server as the default cluster
 
   it('continue the versions of a deleted file, and point to the commands for keys', async () => {
     const { stdout, stderr } = await run(
-      'echo 1 | surfstore put - c; surfstore rm c; surfstore kv put c x; surfstore cat c; echo 3 | surfstore put - c; surfstore update c 9 h',
+      'echo 1 | surfstore put - c; surfstore rm c; surfstore kv set c x; surfstore cat c; echo 3 | surfstore put - c; surfstore update c 9 h',
     );
     expect(stdout).to.equal('stored c: version 1, 2 bytes\nstored c: version 3, 2 bytes\nfalse\n');
     expect(stderr).to.equal(

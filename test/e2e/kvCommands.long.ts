@@ -95,7 +95,7 @@ describe('the command line: surfstore kv', function () {
   });
 
   it('delete removes a key', async () => {
-    await output('put', 'short-lived', 'x');
+    await output('put', 'short-lived', 'x', 'y');
     expect(await output('delete', 'short-lived')).to.equal('');
     for (const command of ['get', 'delete'])
       expect(await run(command, 'short-lived')).to.deep.equal({

@@ -75,7 +75,7 @@ describe('commands with a token that is limited to a prefix', function () {
   it('lock, watch, put, cat and list inside the prefix', async () => {
     const watch = surfstore(['watch', 'app-a/', '--keys'], as(laptop));
     const { status, stdout, stderr } = await runScript(
-      'set -e; echo hello | surfstore put - app-a/f; surfstore lock app-a/lock -- "${main[@]}" cat app-a/f; surfstore kv put app-a/k v; surfstore files',
+      'set -e; echo hello | surfstore put - app-a/f; surfstore lock app-a/lock -- "${main[@]}" cat app-a/f; surfstore kv put app-a/k v w; surfstore files',
       as(laptop),
     );
     expect(status, stderr).to.equal(0);

@@ -25,11 +25,16 @@ import {
   warn,
   terminalText,
   withClientOf,
-  suggest,
   writeCommand,
   type ClientFlags,
 } from '../shared/command.js';
-import { givenItem, givenPlainValue, givenValue, type ValueFlags } from '../shared/givenValues.js';
+import {
+  givenItem,
+  givenPlainValue,
+  givenValue,
+  hintAtPlainText,
+  type ValueFlags,
+} from '../shared/givenValues.js';
 import { noSuchKey } from '../shared/hints.js';
 import { parseLeaseId, withLeaseHint, type GivenLease } from './leaseCommand.js';
 import { logCommand } from '../undo/logCommand.js';
@@ -120,8 +125,7 @@ function writeCommands(kv: Command): void {
       if (ifRevision === undefined && ttl === undefined)
         await withClientOf(KeyValueClient, config, flags, ({ client }) => client.put(key, value));
       else await transactOn(config, flags, { key, value, ...(ttl === undefined ? {} : { ttl_ms: ttl }) });
-      if (texts.length === 1 && flags.json !== true)
-        suggest('kv put has stored a list of one string; to store plain text, use kv set');
+      if (texts.length === 1 && flags.json !== true) hintAtPlainText(texts.join());
     });
   writeCommand(kv, 'append', 'add a string, or with --json any value, to the end of the list under a key')
     .argument('<key>', 'name of the key')

@@ -5,6 +5,8 @@ import { shown } from '../../config/savedText.js';
 import { CommandError, EXIT, warn } from './command.js';
 import { nameOf, readBytes, readInput } from './inputFile.js';
 
+const DASH_WARNING = 'the value is the text "-"; to read the value from stdin, use --file -';
+
 /** The flags that say where the values of a command come from, other than its arguments. */
 export interface ValueFlags {
   readonly json?: boolean;
@@ -42,6 +44,7 @@ export async function givenPlainValue(
   config: string,
 ): Promise<Pick<KeyStep, 'value' | 'encoding'>> {
   if (text !== undefined && file === undefined) {
+    if (text === '-') warn(DASH_WARNING);
     warnedOf([text]);
     return { value: text };
   }
@@ -160,6 +163,13 @@ function warnedOf(texts: readonly string[]): readonly string[] {
 function hintAtJson(text: string): void {
   if (isJsonContainer(text))
     warn('the value is stored as a string in a list; add --json to store it as JSON');
+}
+
+/** After `put` with a single string. A string that looks like JSON has had its own hint. */
+export function hintAtPlainText(text: string): void {
+  if (text === '-') warn(DASH_WARNING);
+  else if (!isJsonContainer(text))
+    warn('kv put has stored a list of one string; to store plain text, use kv set');
 }
 
 function isJsonContainer(text: string): boolean {
