@@ -56,7 +56,7 @@ groups:
           ) > 3
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.job }} lost more than 3 leaders in 10 minutes. surfstore status --trace says why.'
+          summary: '{{ $labels.job }} lost more than 3 leaders in 10 minutes. surfstore status --trace ID says why.'
 
       - alert: SurfStoreRestartUnsafe
         expr: surfstore_server_restart_problems > 0

@@ -4,9 +4,10 @@ import { decodeText } from '../util/decodeText.js';
 import { type Grant, isGranted, parseGrant } from '../util/grants.js';
 import { ConfigError } from './clusterFile.js';
 import { WatchedFiles } from './watchedFiles.js';
+import { pathWord } from './advice.js';
 
 /** The levels of access. Each level includes those before it. */
-export const accessLevels = ['open', 'read', 'write', 'operate', 'peer'] as const;
+export const accessLevels = ['open', 'monitor', 'read', 'write', 'operate', 'peer'] as const;
 
 export type AccessLevel = (typeof accessLevels)[number];
 
@@ -83,7 +84,9 @@ export function watchedTokens(path: string): WatchedFiles<Tokens> {
 
 function modeWarnings(path: string): string[] {
   const isPrivate = process.platform === 'win32' || (statSync(path).mode & 0o006) === 0;
-  return isPrivate ? [] : [`all users of this machine have access to the tokens: run chmod o-rw ${path}`];
+  return isPrivate
+    ? []
+    : [`all users of this machine have access to the tokens: run chmod o-rw ${pathWord(path)}`];
 }
 
 /**
@@ -122,7 +125,7 @@ export function parseTokens(text: string, source: string): Tokens {
     ({ number, kind }) => `${source}:${number}: ${kind} can be guessed; ${MAKE_ONE}`,
   );
   for (const line of [...secret, ...certificates]) {
-    const warning = whyNotLimited(line, everybody);
+    const warning = whyNotLimited(line, everybody) ?? whyNameIsDoubtful(line);
     if (warning !== undefined) warnings.push(`${source}:${line.number}: ${warning}`);
   }
   if (everybody.level === 'peer')
@@ -164,10 +167,18 @@ function whyNotLimited({ grants, name, token }: Line, everybody: Principal): str
       ? `this token is not limited to prefixes; to limit it, put the permissions first, as in ${LIMITED_FORM}`
       : undefined;
   const isRaised =
-    everybody.level !== 'open' ||
+    isAtLeast(everybody.level, 'read') ||
     everybody.grants.some(({ right, of, prefix }) => !isGranted(grants, right, of, prefix));
   return isRaised
     ? 'this token is limited to prefixes, but the line with * grants more to every caller, including this one'
+    : undefined;
+}
+
+/** Only a warning, because such a name was valid before the level `monitor` existed. */
+function whyNameIsDoubtful({ name }: Line): string | undefined {
+  const [, word = ''] = /monitor (\S+)/.exec(name) ?? [];
+  return weaknessOf(word) === undefined
+    ? 'the name may hold a token, and names are shown: check whether a line break is missing before "monitor"'
     : undefined;
 }
 
@@ -196,7 +207,7 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   const level = isLimited
     ? 'open'
     : accessLevels.find((each) => each !== 'open' && each === first.toLowerCase());
-  if (level === undefined) throw wrong(`${FORM}, and its level is read, write, operate or peer`);
+  if (level === undefined) throw wrong(`${FORM}, and its level is monitor, read, write, operate or peer`);
   const grants = (isLimited ? first.split(',') : []).map((part, at) => {
     const grant = parseGrant(part);
     if (typeof grant === 'string') throw wrong(`permission ${at + 1} is not valid: ${grant}`);
@@ -288,7 +299,8 @@ function refuseAmbiguity(lines: readonly Line[], source: string): void {
     // A long word after a level is the token of a second line whose line break is missing.
     const isToken = (word: string, at: number): boolean =>
       word.length >= TOKEN_CHARS_MIN &&
-      (firstLines.has(word) || accessLevels.some((level) => words[at - 1]?.endsWith(level)));
+      (firstLines.has(word) ||
+        accessLevels.some((level) => level !== 'monitor' && words[at - 1]?.endsWith(level)));
     if (words.some(isToken))
       throw new ConfigError(`${source}:${number}: the name holds a token, and names are shown: ${FORM}`);
   }

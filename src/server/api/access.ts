@@ -22,10 +22,12 @@ const REALM = 'realm="surfstore"';
 /**
  * What a method or request requires before it reaches the service. A plain level is one for the whole store, so limited
  * tokens are refused by default. `prefix read` and `prefix write` admit them too; the service then checks each name.
+ * `status` admits both limited tokens, whose clients must find the leader, and the level `monitor`.
  */
-export type Needs = AccessLevel | `prefix ${Right}`;
+export type Needs = AccessLevel | `prefix ${Right}` | 'status';
 
 export function levelOf(needs: Needs): AccessLevel {
+  if (needs === 'status') return 'monitor';
   return needs === 'prefix read' ? 'read' : needs === 'prefix write' ? 'write' : needs;
 }
 
@@ -142,7 +144,7 @@ export function meets(principal: Principal, needs: Needs): boolean {
   const level = levelOf(needs);
   return (
     isAtLeast(principal.level, level) ||
-    (level !== needs && isGrantedAnywhere(principal.grants, level as Right))
+    (level !== needs && isGrantedAnywhere(principal.grants, level === 'write' ? level : 'read'))
   );
 }
 
@@ -152,7 +154,9 @@ export function retains(now: Principal | undefined, before: Principal, level: Ac
   if (isAtLeast(now.level, level)) return true;
   return (
     isAtLeast(now.level, before.level) &&
-    before.grants.every(({ right, of, prefix }) => permits(now, level === 'read' ? level : right, of, prefix))
+    before.grants.every(({ right, of, prefix }) =>
+      permits(now, level === 'read' || level === 'monitor' ? 'read' : right, of, prefix),
+    )
   );
 }
 

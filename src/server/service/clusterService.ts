@@ -10,7 +10,7 @@ import type { Replica } from '../replica/replica.js';
 import type { StatusSource } from '../replica/statusSource.js';
 import { transfer } from '../replica/transfer.js';
 import type { RequestContext, WaitContext } from './context.js';
-import { requireLevel, requireAnyPrefix } from './permissions.js';
+import { requireLevel, requireStatus } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 
 /** The status of this server, leadership transfer and fault injection. */
@@ -81,8 +81,7 @@ export class ClusterService {
   }
 
   status(context: RequestContext): StatusSource {
-    // Clients find the members and the leader through the status, which contains no names of files or keys.
-    requireAnyPrefix(context, 'read');
+    requireStatus(context);
     return this.replica.status;
   }
 

@@ -10,7 +10,7 @@ import { type BlockReport, whyNotRemovable } from '../blocks/removalCheck.js';
 import type { Replica } from '../replica/replica.js';
 import { transfer } from '../replica/transfer.js';
 import type { RequestContext } from './context.js';
-import { requireLevel, requireAnyPrefix } from './permissions.js';
+import { requireLevel, requireStatus } from './permissions.js';
 
 /** What the membership operations need to know about blocks and peers. */
 export interface MemberParts {
@@ -48,7 +48,7 @@ export class MemberService {
   /** @param checksBlocks first looks for blocks that this server should have and lacks */
   async list(checksBlocks: boolean, context: RequestContext): Promise<MemberListing> {
     if (checksBlocks) requireLevel(context, 'read');
-    else requireAnyPrefix(context, 'read');
+    else requireStatus(context);
     const { replica, parts } = this;
     const { node, status } = replica;
     node.requireRunning();

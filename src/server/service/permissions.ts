@@ -30,6 +30,11 @@ export function requireAnyPrefix({ principal }: RequestContext, right: Right, of
     throw lacking(principal, right, of ?? 'keys', 'PREFIX');
 }
 
+/** For the status and the members, which contain no names of files or keys. @throws PermissionError */
+export function requireStatus(context: RequestContext): void {
+  if (!isGrantedAnywhere(context.principal.grants, 'read')) requireLevel(context, 'monitor');
+}
+
 /** For one name, or for a listing or change feed of the names that begin with it. @throws PermissionError */
 export function requireName({ principal }: RequestContext, right: Right, of: NameSpace, name: string): void {
   if (!permits(principal, right, of, name)) throw lacking(principal, right, of, name);

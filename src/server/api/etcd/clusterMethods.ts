@@ -39,8 +39,8 @@ export function clusterMethods(parts: EtcdParts): EtcdMethod[] {
   });
   return [
     method('Cluster/MemberList', 'cluster/member/list', 'open', memberList),
-    method('Maintenance/Status', 'maintenance/status', 'prefix read', status),
-    method('Maintenance/Alarm', 'maintenance/alarm', 'prefix read', alarms),
+    method('Maintenance/Status', 'maintenance/status', 'status', status),
+    method('Maintenance/Alarm', 'maintenance/alarm', 'status', alarms),
     method('Maintenance/MoveLeader', 'maintenance/transfer-leadership', 'operate', moveLeader),
     method('Maintenance/Defragment', 'maintenance/defragment', 'operate', defragment),
   ];

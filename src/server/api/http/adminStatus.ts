@@ -21,7 +21,7 @@ const CONNECTED = 2;
  * `GET /admin/status` (course assignment 000): this server's state under PySyncObj's field names, plus extra fields.
  */
 export class AdminStatus implements Route {
-  readonly needs = { 'GET /admin/status': 'prefix read' } as const;
+  readonly needs = { 'GET /admin/status': 'status' } as const;
 
   constructor(private readonly cluster: ClusterService) {}
 

@@ -155,7 +155,7 @@ interface MetricsSource {
 
 /** `GET /metrics` for Prometheus (docs/teams/monitoring.md). A crashed server answers it too. */
 export class MetricsPage implements Route {
-  readonly needs = { 'GET /metrics': 'read' } as const;
+  readonly needs = { 'GET /metrics': 'monitor' } as const;
   readonly acceptsCertificate = true;
 
   constructor(private readonly source: MetricsSource) {}

@@ -26,7 +26,7 @@ export function memberMethods(service: MemberService): Method[] {
   return [
     method(
       'surfstore.members',
-      'prefix read',
+      'status',
       [{ ...flag('checkBlocks'), isOptional: true }],
       'struct',
       'The members of the cluster according to the log of this server, and the index of that configuration. With ' +

@@ -38,7 +38,7 @@ function reportMethods(dashboard: OwnDashboard, { members, reached, dashboardCal
   return [
     method(
       'surfstore.sample',
-      'read',
+      'monitor',
       [
         { ...flag('checkRestart'), isOptional: true },
         { ...flag('withHistory'), isOptional: true },

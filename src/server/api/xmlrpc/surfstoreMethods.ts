@@ -99,7 +99,7 @@ function metadataMethods(files: FileService, cluster: ClusterService): Method[] 
     ),
     method(
       'surfstore.status',
-      'prefix read',
+      'status',
       [],
       'struct',
       'Role, term, indexes and peers of this server. Integers; -1 means not known. Answers when crashed too.',

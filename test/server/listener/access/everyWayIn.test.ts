@@ -173,6 +173,7 @@ describe('every way into a server with tokens', () => {
     const callers: Caller[] = [
       { name: 'no token', level: 'open', headers: [] },
       { name: 'a wrong token', level: undefined, headers: [bearer('nobody')] },
+      { name: 'monitor as Bearer', level: 'monitor', headers: [bearer('monitor')] },
       { name: 'read as Basic', level: 'read', headers: [basic('read')] },
       { name: 'write as Bearer', level: 'write', headers: [bearer('write')] },
       { name: 'operate as Basic', level: 'operate', headers: [basic('operate')] },

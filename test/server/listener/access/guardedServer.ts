@@ -20,6 +20,7 @@ export const ALL_TOKENS: readonly string[] = [
   `write ${tokenOf('write')} laptop`,
   `operate ${tokenOf('operate')} admin`,
   `peer ${tokenOf('peer')} servers`,
+  `monitor ${tokenOf('monitor')} prometheus`,
 ];
 
 export function bearer(level: string): string {

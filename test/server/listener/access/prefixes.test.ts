@@ -106,7 +106,8 @@ describe('a server with limited tokens', () => {
     expect(await ask(['DELETE /keys/b/1'])).to.equal(
       '403 notAllowed: this call needs the permission write:keys=b/; app has write:keys=a/,read:keys=b/',
     );
-    expect(await ask(['GET /metrics'])).to.include(
+    expect(await ask(['GET /metrics'])).to.include('needs a token of level monitor');
+    expect(await ask(['GET /blocks'])).to.include(
       'needs a token of level read that is not limited to prefixes',
     );
     expect(

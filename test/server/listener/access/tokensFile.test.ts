@@ -69,7 +69,7 @@ describe('files of secrets', () => {
       ['nothing but a comment', '# peer *', 'tokens has no tokens'],
       ['no peer', `operate ${ONE}`, 'tokens has no token of level peer'],
       ['a token alone', `${PEER}${TWO}`, 'tokens:2: a line is "LEVEL TOKEN NAME"'],
-      ['the level open', `${PEER}open ${TWO}`, 'its level is read, write, operate or peer'],
+      ['the level open', `${PEER}open ${TWO}`, 'its level is monitor, read, write, operate or peer'],
       ['a level alone', `${PEER}read # ${TWO}`, 'tokens:2: the token is missing'],
       ['a token twice', `${PEER}read ${ONE}`, 'tokens:2: line 1 has the same token'],
       ['* twice', 'peer *\nread *', 'tokens:2: line 1 has the same token'],
