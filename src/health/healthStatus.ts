@@ -203,7 +203,9 @@ function repairs(cluster: ClusterSummary): string[] {
     );
   const absent = membersIn(cluster, 'learner').filter((id) => gone.some((view) => view.id === id));
   if (absent.length > 0 && cluster.configuration?.isReconfigured === true)
-    steps.push(`if ${serverNames(absent)} should not join, use surfstore member remove`);
+    steps.push(
+      `if ${serverNames(absent)} should not join, use ${absent.map((id) => `surfstore member remove ${id}`).join(' and ')}`,
+    );
   const cut = serversToHeal(cluster.all);
   if (cut.length > 0) steps.push(`heal ${serverNames(cut)}`);
   for (const { id, disk } of up.filter(isLow))

@@ -14,6 +14,7 @@ import {
 import { RECENT_MINUTES } from './electionLog.js';
 import { largerHeapText, toMiB } from '../protocol/memory.js';
 import type { ClusterElection, ServerView } from '../protocol/sample.js';
+import { sharedPrefixWarning } from '../protocol/blockCollection.js';
 
 /** A follower is reported as lagging from either of these thresholds on. */
 const LAG_ENTRIES = 1_000;
@@ -194,7 +195,7 @@ export function warningsOf(
   for (const { id, recorded, inUse } of leader?.unusedAddresses ?? [])
     warnings.push(
       `server ${id} answers at ${inUse}, but its recorded address is ${recorded}: unless it is about to move there, ` +
-        `run surfstore member move for it, with ${inUse} in the cluster file`,
+        `write ${inUse} into the cluster file, and run surfstore member move ${id}`,
     );
   const warn = (
     applies: (sample: Sample) => boolean,
@@ -252,8 +253,10 @@ export function warningsOf(
   );
   if (up.length > 0 && unplanned > ELECTIONS_MAX)
     warnings.push(
-      `${unplanned} leaders were lost within ${RECENT_MINUTES} minutes: surfstore status --trace ID says why`,
+      `${unplanned} leaders were lost within ${RECENT_MINUTES} minutes: surfstore status --trace ${(leader ?? up[0])?.id ?? 0} says why`,
     );
+  const sharing = new Set(up.flatMap(({ concerns }) => concerns?.otherClusters ?? []));
+  if (sharing.size > 0) warnings.push(sharedPrefixWarning([...sharing]));
   const versions = [...new Set(up.map(({ version }) => version))];
   if (versions.length > 1) warnings.push(`the servers run different versions: ${versions.join(', ')}`);
   return warnings;

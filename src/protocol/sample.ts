@@ -103,6 +103,8 @@ export interface AlertConditions {
   readonly restartProblems?: readonly string[];
   /** Why blocks cannot be stored or read; null when they can. */
   readonly blockStoreProblem?: string | null;
+  /** The other clusters that have recently marked the same prefix of the object store. */
+  readonly otherClusters?: readonly string[];
   /** Whether other machines may write without a token. */
   readonly isOpenToWrites?: boolean;
   /** Whether other machines may send tokens without TLS. */

@@ -44,6 +44,8 @@ import { RestartCheck } from './health/restartCheck.js';
 import { type Services, buildServices } from './service/services.js';
 import type { ServerSetup } from './setup.js';
 import type { Storage } from '../node/storage.js';
+import { PrefixMarks } from './blocks/prefixMarks.js';
+import { blockLocationOf } from '../config/bucketLocation.js';
 
 /** Everything that a server serves on its port: files, keys, blocks, web pages and the peer methods. */
 export interface AssembledApis {
@@ -70,9 +72,10 @@ export async function assembleApis(
   const control = openAccessControl(setup, metrics);
   const access = control?.access;
   const restart = new RestartCheck(setup, storage, peers.probes, members);
-  const concerns = (): AlertConditions => alertConditionsOf(setup, replica, blocks, restart);
+  const marks = openPrefixMarks(setup, replica);
+  const concerns = (): AlertConditions => alertConditionsOf(setup, replica, blocks, restart, marks);
   const checkRestart = async (): Promise<FailedCall[]> =>
-    (await Promise.all([restart.run(), blocks.checkStore()]))[0];
+    (await Promise.all([restart.run(), blocks.checkStore(), marks?.check()]))[0];
   metrics.watchAlertConditions(concerns, replica.elections);
   const dashboard = buildDashboard(setup, replica, peers, metrics, {
     browser: services.browser,
@@ -128,7 +131,7 @@ export async function assembleApis(
       new RevisionHttp(operations, bodyBytesMax),
       new ContentHttp(services, bodyBytesMax),
       messages,
-      new CollectionHttp(services.collection),
+      new CollectionHttp(services.collection, marks),
       new BlocksHttp(services.blocks, node.cutLinks),
       new ChangesHttp(services.files),
       new AdminStatus(services.cluster),
@@ -153,9 +156,21 @@ export async function assembleApis(
     restart.close();
     services.close();
     blocks.close();
+    marks?.close();
     dashboard.close();
   };
   return { apis, log: services.log, close };
+}
+
+function openPrefixMarks({ options, log }: ServerSetup, { node }: Replica): PrefixMarks | undefined {
+  if (options.blocks === undefined) return undefined;
+  const ownId = (): string | undefined => {
+    const { cluster, leader, commitIndex, configuration } = node.status.core;
+    if (options.dataDir === undefined) return leader === null ? undefined : configuration.cluster;
+    // The id of a bootstrap that is not committed may still be replaced.
+    return commitIndex === 0 ? undefined : (cluster ?? '');
+  };
+  return new PrefixMarks(blockLocationOf(options.blocks, process.env), ownId, log);
 }
 
 function evictionReport({ log }: ServerSetup, metrics: ServerMetrics): (eviction: Eviction) => void {

@@ -360,7 +360,7 @@ describe('the health status', () => {
       return healthOfCluster({ servers: fiveServers(), elections, leaderlessMs: null }).warnings;
     };
     expect(warnings({ atMs: NOW_MS - 600_000 })).to.deep.equal([
-      '4 leaders were lost within 10 minutes: surfstore status --trace ID says why',
+      '4 leaders were lost within 10 minutes: surfstore status --trace 2 says why',
     ]);
     expect(warnings({ atMs: NOW_MS - 600_001 })).to.deep.equal([]);
     expect(warnings({ isHandedOver: true })).to.deep.equal([]);

@@ -1,4 +1,9 @@
-import type { SweepResult, ReplacedVersions, HistoryOutcome } from '../../protocol/blockCollection.js';
+import type {
+  SweepResult,
+  ReplacedVersions,
+  HistoryOutcome,
+  PrefixSharing,
+} from '../../protocol/blockCollection.js';
 import { keyOf } from '../../protocol/blocks.js';
 import { ConnectionPool } from '../../client/cluster/pool.js';
 import { readKind } from '../../client/cluster/errorText.js';
@@ -35,7 +40,7 @@ type CollectionStep =
   | { readonly step: 'raise'; readonly epoch: number };
 
 /** The state of a collection on one server after a step. */
-interface CollectionState {
+interface CollectionState extends PrefixSharing {
   readonly epoch: number;
   /** Whether all servers share one store. In that case a sweep by any server is the whole collection. */
   readonly shared?: boolean;
@@ -47,7 +52,7 @@ type SweepStep = { readonly grace_ms: number } & (
 );
 
 /** The result of a sweep. */
-export interface ServerSweep extends SweepResult, HistoryOutcome {
+export interface ServerSweep extends SweepResult, HistoryOutcome, PrefixSharing {
   /** Whether all servers share the store. */
   readonly shared: boolean;
 }

@@ -271,6 +271,7 @@ export async function collectGarbage(
   calls: CollectionCalls,
   servers: readonly ServerAddress[],
   graceMs: number,
+  onSharedPrefix?: (otherClusters: readonly string[]) => void,
 ): Promise<SweepOutcome[]> {
   const collection = randomBytes(12).toString('base64url');
   const begun: ServerAddress[] = [];
@@ -279,6 +280,7 @@ export async function collectGarbage(
   for (const server of servers) {
     try {
       const state = await calls.step(server, { step: 'begin', collection });
+      if (state.otherClusters !== undefined) onSharedPrefix?.(state.otherClusters);
       if (state.shared === true)
         return await sweepAll([server], () => calls.sweep(server, { collection, grace_ms: graceMs }));
       epoch = Math.max(epoch, state.epoch + 1);

@@ -190,7 +190,9 @@ class S3AsideBlocks implements AsideBlocks {
     if (block === undefined) throw new BlocksUnavailableError(`the object store does not find ${name} now`);
     if (keyOf(block) === hash) await this.objects.put(nameOf(hash), block);
     else if (!(await this.isIntact(hash)))
-      throw new BlocksUnavailableError(`${name} is damaged, and a file needs it: run blocks verify`);
+      throw new BlocksUnavailableError(
+        `${name} is damaged, and a file needs it: run surfstore blocks verify`,
+      );
     if (this.endangered.delete(hash))
       throw new BlocksUnavailableError(
         `${name} stays for now: the object store may yet carry out a DELETE of the block that it did not answer`,

@@ -17,11 +17,13 @@ export function alertConditionsOf(
   replica: Pick<Replica, 'state' | 'levels' | 'elections' | 'checksums' | 'diskLimit' | 'status'>,
   blocks: Pick<ReplicaBlocks, 'concerns'>,
   restart: RestartCheck,
+  marks?: { readonly others: readonly string[] },
 ): AlertConditions {
   const { tokens, tls, options } = setup;
   const { state, levels, elections, checksums, diskLimit } = replica;
   return {
     ...blocks.concerns(),
+    ...(marks !== undefined && { otherClusters: marks.others }),
     restartProblems: restart.problems,
     hasOpenHooks: hasOpenHooks(setup),
     isOpenToWrites: isOpenToWrites(setup),

@@ -1,7 +1,8 @@
 import type { Principal } from '../../../config/tokensFile.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { UnknownCollectionError } from '../../blocks/collectedStore.js';
-import { GRACE_MS } from '../../../protocol/blockCollection.js';
+import type { PrefixMarks } from '../../blocks/prefixMarks.js';
+import { GRACE_MS, type PrefixSharing } from '../../../protocol/blockCollection.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { type GarbageCollectionService, OutOfStepError } from '../../service/garbageCollectionService.js';
 import type { RequestContext } from '../../service/context.js';
@@ -21,7 +22,10 @@ export class CollectionHttp implements Route {
     'POST /blocks/collection': 'operate',
   } as const;
 
-  constructor(private readonly service: GarbageCollectionService) {}
+  constructor(
+    private readonly service: GarbageCollectionService,
+    private readonly marks?: Pick<PrefixMarks, 'check'>,
+  ) {}
 
   matches(path: string): boolean {
     return path === USAGE || path === HISTORY || path === COLLECTION;
@@ -52,6 +56,11 @@ export class CollectionHttp implements Route {
     sendLongJson(call, await this.service.replacedVersions(after, context));
   }
 
+  private async sharing(): Promise<PrefixSharing> {
+    const otherClusters = (await this.marks?.check()) ?? [];
+    return otherClusters.length === 0 ? {} : { otherClusters };
+  }
+
   private async step(text: string, context: RequestContext): Promise<object> {
     const { service } = this;
     const shared = service.isShared;
@@ -59,7 +68,11 @@ export class CollectionHttp implements Route {
     const fields = jsonObjectIn(text);
     switch (fields['step']) {
       case 'begin':
-        return { epoch: await service.begin(shared ? '' : nameIn(fields), context), shared };
+        return {
+          epoch: await service.begin(shared ? '' : nameIn(fields), context),
+          shared,
+          ...(await this.sharing()),
+        };
       case 'raise':
         return { epoch: await service.raise(numberIn(fields, 'epoch'), context) };
       case 'sweep': {
@@ -69,7 +82,7 @@ export class CollectionHttp implements Route {
           collection: isDry ? undefined : nameIn(fields),
           epoch: isDry || shared ? undefined : numberIn(fields, 'epoch'),
         };
-        return { ...(await service.sweep(sweep, context)), shared };
+        return { ...(await service.sweep(sweep, context)), shared, ...(isDry && (await this.sharing())) };
       }
       case 'end':
         return { epoch: service.end(nameIn(fields), context) };
