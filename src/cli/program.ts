@@ -16,7 +16,7 @@ import { blocksCommand } from './operate/blocksCommand.js';
 import { certsCommand } from './operate/certsCommand.js';
 import { faultCommands, fileCommands } from './data/clientCommands.js';
 import { clusterCommand } from './run/clusterCommand.js';
-import { CommandError, EXIT, START_ADVICE, warn } from './shared/command.js';
+import { CommandError, EXIT, warn } from './shared/command.js';
 import { contentCommands } from './data/contentCommands.js';
 import { demoCommand } from './run/demoCommand.js';
 import { forgetCommand } from './undo/forgetCommand.js';
@@ -38,6 +38,7 @@ import { SurfStoreCommand } from './surfstoreCommand.js';
 import { syncCommand } from './data/syncCommand.js';
 import { chaosCommand, gradeCommand, learnCommand, simCommand } from './run/toolCommands.js';
 import { transferCommand } from './operate/transferCommand.js';
+import { rememberCluster, startAdvice, withCluster } from './shared/advice.js';
 
 export function createProgram(): Command {
   const program = new SurfStoreCommand('surfstore')
@@ -52,6 +53,7 @@ export function createProgram(): Command {
         ),
     })
     .enablePositionalOptions()
+    .hook('preAction', (_program, command) => rememberCluster(command))
     .exitOverride();
   serverCommand(program);
   clusterCommand(program);
@@ -96,8 +98,8 @@ function hintFor(text: string): string {
 function report(error: unknown): number {
   // Commander has already printed its message; help and version are not errors.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
-  const message = redactUrls(messageOf(error));
-  printError(`surfstore: ${message}${isNothingListening(error) ? `: ${START_ADVICE}` : ''}`);
+  const message = withCluster(redactUrls(messageOf(error)));
+  printError(`surfstore: ${message}${isNothingListening(error) ? `: ${startAdvice()}` : ''}`);
   // A leader without a majority keeps its callers waiting.
   if (error instanceof ClientError)
     return error.code === 'noLeader' || error.code === 'deadline' ? EXIT.noLeader : EXIT.failure;

@@ -3,6 +3,7 @@ import type { ClusterSample, HealthStatus, Point, ServerView } from '../protocol
 import type { StreamState } from './feed.js';
 import { roleOf } from './roles.js';
 import { followStream } from './stream.js';
+import { completeCommands, printableWord } from '../config/advice.js';
 
 /** The latest sample from the server, or null before the first one arrives. */
 export const sample = signal<ClusterSample | null>(null);
@@ -19,6 +20,13 @@ export const servers = computed<readonly ServerView[]>(() => sample.value?.serve
 export const ownSample = computed(
   () => servers.value.find(({ id }) => id === sample.value?.self)?.sample ?? null,
 );
+
+/** The message, with this server in each command that it recommends. Commands cannot use the path prefix of a proxy. */
+export function withCluster(text: string): string {
+  const own = servers.peek().find(({ id }) => id === sample.peek()?.self);
+  const address = location.pathname.startsWith('/ui/') ? location.origin : (own?.address ?? 'HOST:PORT');
+  return completeCommands(text, { word: printableWord(address), isFile: false });
+}
 
 /** The health status for the first line of the page: the server's, or a notice that the server does not answer. */
 export const health = computed<HealthStatus>(() => {
@@ -41,7 +49,13 @@ export const health = computed<HealthStatus>(() => {
       notes: [],
       warnings: [],
     };
-  return told.verdict;
+  const { next, notes, warnings } = told.verdict;
+  return {
+    ...told.verdict,
+    next: next && withCluster(next),
+    notes: notes.map(withCluster),
+    warnings: warnings.map(withCluster),
+  };
 });
 
 /** Whether the fault hooks are enabled on all servers that have answered. */

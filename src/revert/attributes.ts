@@ -11,7 +11,6 @@ import {
   parseLines,
   TEXT_BYTES_MAX,
 } from '../protocol/attributeLines.js';
-import { matcherOf } from '../protocol/authors.js';
 import { versionsOf, type Version } from '../protocol/pagedReads.js';
 import { liveRecord, type NamedRecord, versionOf } from '../protocol/records.js';
 import { attributesEntryOf, directoryOf, isAttributesEntry } from '../protocol/treeNames.js';
@@ -21,6 +20,7 @@ import { AuthorLines } from './authorLines.js';
 import { type Comparison, covers, namesIn, type Plan } from './plan.js';
 import { CONCURRENT_WRITE, type Report } from './report.js';
 import { bytesOf, type Past, RevertError, type RevertStore } from './store.js';
+import { selectorOf } from './selection.js';
 
 const FOLDERS_AT_ONCE = 16;
 /** How often an entry is written again because a sync client has replaced it. */
@@ -150,7 +150,7 @@ export class AttributeRevert {
     current: NamedRecord | undefined,
   ): Promise<AttributeLines | undefined> {
     const { past } = this.comparison;
-    const matches = matcherOf(this.comparison);
+    const matches = selectorOf(this.comparison);
     const isByAuthor = (version: Version): boolean => version.revision > past.revision && matches(version);
     const versions: Version[] = [];
     const [name, newest] = [attributesEntryOf(directory), current?.revision ?? 0];

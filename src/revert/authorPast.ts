@@ -1,10 +1,11 @@
 // The past of `revert --by`: each name as it was before the author's latest unbroken run of changes to it.
-import { authorText, matcherOf, REVERT_NOTE } from '../protocol/authors.js';
+import { authorText, isFiltering, REVERT_NOTE } from '../protocol/authors.js';
 import type { Listing, Version } from '../protocol/pagedReads.js';
 import { liveRecord, type NamedRecord } from '../protocol/records.js';
 import { isAttributesEntry } from '../protocol/treeNames.js';
 import { type Comparison, contentOf } from './plan.js';
 import { type Past, RevertError, type LaterChanges } from './store.js';
+import { selectorOf } from './selection.js';
 
 /** The author's latest run of changes to one name. */
 interface Run {
@@ -25,7 +26,7 @@ export async function authorPast(
   { to, from }: { readonly to: number; readonly from: number },
   listener: { warning(text: string): void },
 ): Promise<Pick<Past, 'records' | 'revision' | 'authored' | 'unknown'>> {
-  const matches = matcherOf(filter);
+  const matches = selectorOf(filter);
   const latest = new Map<string, NamedRecord>();
   const runs = new Map<string, Run>();
   const kinds = new Set<string | undefined>();
@@ -34,7 +35,7 @@ export async function authorPast(
     for (const record of records) {
       const { name, revision, author } = record;
       const run = runs.get(name);
-      if (matches(record)) {
+      if (revision > from && matches(record)) {
         kinds.add(author?.kind);
         if (run === undefined || run.next !== undefined) runs.set(name, { before: latest.get(name) });
       } else if (run !== undefined) run.next ??= record;
@@ -43,7 +44,7 @@ export async function authorPast(
     }
   if (filter.by !== undefined && kinds.size > 1)
     throw new RevertError(`several authors have this name; add --by-kind ${[...kinds].sort().join(' or ')}`);
-  if (unrecorded > 0)
+  if (unrecorded > 0 && isFiltering(filter))
     listener.warning(`${unrecorded} of the changes since then have no recorded author, and stay`);
 
   const records = new Map(present.records);
@@ -54,7 +55,9 @@ export async function authorPast(
     const isLeft = next !== undefined && !isDone;
     authored.set(
       name,
-      isLeft ? `somebody else has changed it afterwards (${authorText(next.author)})` : undefined,
+      isLeft
+        ? `${filter.onlyRevisions === undefined ? 'somebody else has changed it' : 'it was changed'} afterwards (${authorText(next.author)})`
+        : undefined,
     );
     // A file that an interrupted revert has restored still needs its permissions and time.
     const isResumed = isDone && of === 'files' && next?.note?.startsWith(REVERT_NOTE) === true;

@@ -2,7 +2,7 @@
 import { liveRecord, type NamedRecord } from '../protocol/records.js';
 import { folderOf, IGNORE_FILE, isAttributesEntry, isIgnoreFile } from '../protocol/treeNames.js';
 import { decodeText } from '../util/decodeText.js';
-import { shellWord } from '../util/shellWord.js';
+import { printableWord } from '../config/advice.js';
 import { type Comparison, covers, foldersOf, namesIn, type Plan, refuse } from './plan.js';
 import { bytesOf, fileIfPermitted, type Past, RevertError, type RevertStore } from './store.js';
 
@@ -40,7 +40,7 @@ export async function respectIgnoreRules(store: RevertStore, scope: Comparison, 
       if (returns(name) && !isOldRule) refuse(plan, name, `${cause}; change that file, or ${remedy}`);
       else if (rules !== undefined && isStored && (plan.steps.has(name) || rules !== then || now !== then))
         plan.warnings.push(
-          `${JSON.stringify(name)} is in the store after the revert, although ${reason}, so sync leaves its local copies alone; to delete it, run: surfstore rm ${shellWord(name)}`,
+          `${JSON.stringify(name)} is in the store after the revert, although ${reason}, so sync leaves its local copies alone; to delete it, run: surfstore rm ${name.startsWith('-') ? '-- ' : ''}${printableWord(name)}`,
         );
     }
   }

@@ -1,5 +1,4 @@
 // Compares the past with the present, and decides what a revert writes.
-import type { AuthorFilter } from '../protocol/authors.js';
 import { stepOnKey } from '../protocol/binaryNames.js';
 import type { Listing } from '../protocol/pagedReads.js';
 import {
@@ -12,10 +11,11 @@ import {
   type Step,
 } from '../protocol/records.js';
 import { directoryOf, isAttributesEntry } from '../protocol/treeNames.js';
+import type { Selection } from './selection.js';
 import type { Past } from './store.js';
 
-/** The names that a revert covers, and the author whose changes it undoes, if not everybody's. */
-export interface Scope extends AuthorFilter {
+/** The names that a revert covers, and the changes to them that it undoes. */
+export interface Scope extends Selection {
   readonly of: NameSpace;
   readonly name: string;
   readonly isPrefix: boolean;

@@ -5,7 +5,7 @@ import type { RevertStore } from './store.js';
 
 /** What a revert has done, or would do. */
 export interface RevertResult {
-  /** The revision before the revert. A revert to this revision, with `deleteNewer`, undoes the revert. */
+  /** The revision before the revert. A revert to this revision, with `deleteNewer`, undoes the revert and all later changes. */
   readonly from: number;
   /** False if a name has `failed`, or if the revert was partial. */
   readonly isComplete: boolean;

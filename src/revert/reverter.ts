@@ -1,5 +1,5 @@
 import { SiblingCheck } from '../protocol/activity.js';
-import { filterText, isFiltering } from '../protocol/authors.js';
+import { isFiltering } from '../protocol/authors.js';
 import type { Moment } from '../protocol/history.js';
 import { type Listing, versionsOf } from '../protocol/pagedReads.js';
 import { liveRecord, type NamedRecord, NOUNS } from '../protocol/records.js';
@@ -16,6 +16,7 @@ import { previewsOf } from './previews.js';
 import { Report, type RevertListener } from './report.js';
 import { reportSteps, StepWriter } from './steps.js';
 import { type Past, RevertError, type RevertStore } from './store.js';
+import { isSelective, selectionText } from './selection.js';
 
 export interface RevertRequest extends Scope {
   readonly isDryRun: boolean;
@@ -49,7 +50,7 @@ export class Reverter {
 
   async revert(to: Moment): Promise<void> {
     try {
-      const comparison = isFiltering(this.request)
+      const comparison = isSelective(this.request)
         ? await this.compareForAuthor(to)
         : await this.compare(to).catch((error: unknown) => {
             if (this.store.kindOf(error) !== 'compacted') throw error;
@@ -181,7 +182,9 @@ export class Reverter {
     )
       throw nothingFound(comparison);
     if (past.authored?.size === 0 && !attributes.hasEdits)
-      plan.warnings.push(`no change since ${past.title} is by ${filterText(comparison)}; see log --prefix`);
+      plan.warnings.push(
+        `no change since ${past.title} is ${isFiltering(comparison) ? 'by' : 'in'} ${selectionText(comparison)}; see log --prefix`,
+      );
     const obstacles = attributes.isSynced
       ? await obstaclesToSync(store, comparison, plan, attributes.folders)
       : [];
@@ -192,7 +195,7 @@ export class Reverter {
       title:
         past.authored === undefined
           ? past.title
-          : `${past.title}, only the changes of ${filterText(comparison)}`,
+          : `${past.title}, only the changes of ${selectionText(comparison)}`,
       steps: plan.steps.size,
     });
     [report.nowExpiring, report.isPartial] = [plan.nowExpiring, past.unknown !== undefined];

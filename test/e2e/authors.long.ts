@@ -181,9 +181,7 @@ describe('authors and notes', function () {
     const plan = await run(`${revert} --dry-run`, undefined, true);
     expect(plan.stdout).to.match(/restore cfg\/a \(…x{12}bad\\u001bx+… → …x{12}goodx+…\)/);
     const { status, stdout, stderr } = await run(revert);
-    expect(stdout)
-      .to.include('restore cfg/a\n')
-      .and.include(`--delete-newer --by-note 'revert to ${to}, only ci'`);
+    expect(stdout).to.include('restore cfg/a\n').and.include('--delete-newer --only-revisions ');
     expect(stderr).to.include(
       '"cfg/b" was not reverted: somebody else has changed it afterwards (token ann)',
     );

@@ -450,11 +450,27 @@ describe('the data browser of the dashboard', function () {
     expect(await stored('keys', 'app-a/<b>db/b')).to.include({ value: 1 });
     expect(await stored('keys', 'app-a/<b>db/c')).to.include({ value: 2 });
     expect(await tab.locator('main').innerHTML()).not.to.match(/hidden\/|<img/);
+    await write({ key: 'app-a/<b>db/later', value: 3 });
     await button('Undo this revert', tab).click();
     await button('Revert', tab).click();
+    await sees('Result: 0 restored', tab);
+    expect(await stored('keys', 'app-a/<b>db/later')).to.include({ value: 3 });
     await sees('Result: 0 restored, 2 deleted', tab);
     expect(await stored('keys', 'app-a/<b>db/c')).to.include({ value: 2 });
     await tab.context().close();
+  });
+
+  it('shows a difference in indentation, in the versions and in a plan', async () => {
+    const values = ['db:\n  port: 1', 'db:\n    port: 1'];
+    for (const value of values) await write({ key: 'indented', value });
+    const [before, after] = values.map((value) => JSON.stringify(value));
+    await open('keys?name=indented');
+    await button(/^Restore revision/).waitFor();
+    expect(await page.locator('.versions .summary').allInnerTexts()).to.deep.equal([after, before]);
+    await open('history?filter=indented');
+    await button('Plan a revert: indented overwritten').click();
+    expect(await page.getByText('restore: ').innerText()).to.equal(`restore: ${after} → ${before}`);
+    await open('keys');
   });
 
   it('undoes the latest work of one author in three clicks, and shows notes as text', async () => {

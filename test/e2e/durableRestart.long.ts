@@ -103,7 +103,7 @@ describe('a server with --data-dir', function () {
       },
       'that of a smaller cluster with another member': {
         args: () => [writeClusterFile([1, cluster.port(1), 2]), '1', '--data-dir', cluster.dataDir(1)],
-        says: /belongs to a cluster of .*surfstore member list --file prints/,
+        says: /belongs to a cluster of .*surfstore member list \S+ --file prints/,
       },
       'one that is in use': {
         args: () => [cluster.configFile, '0', '--data-dir', cluster.dataDir(0)],

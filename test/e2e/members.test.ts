@@ -114,6 +114,7 @@ describe('surfstore member, while clients that know only server 0 are running', 
 
     const removal = await member('remove', first, '0');
     expect(removal).to.include('server 0 was removed').and.include('a cluster of two voters');
+    expect(removal.trimEnd().split('\n').at(-1)).to.match(/surfstore blocks verify \S+ .*--repair$/);
     await original.kill();
   });
 

@@ -94,7 +94,7 @@ describe('what is private', function () {
       for (const flag of ['--dry-run', '']) {
         const { status, stdout, stderr } = await server.run(`admin ${revert} ${flag}`);
         expect(stderr).to.match(
-          /the rule "\.e\*" in "app\/back\/.surfignore".*surfstore rm app\/back\/sub\/.env\n/,
+          /the rule "\.e\*" in "app\/back\/.surfignore".*surfstore rm \S+ app\/back\/sub\/.env\n/,
         );
         expect([status, stdout.includes('restore app/back/sub/.env')]).to.deep.equal([0, true]);
       }

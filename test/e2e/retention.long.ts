@@ -112,6 +112,17 @@ describe('a retention time', function () {
     expect((await versions()).slice(1)).to.deep.equal(before);
   });
 
+  it('is not shortened by the command that blocks gc recommends', async () => {
+    await start();
+    await client.keepHistory({ files_for_ms: 90 * DAY_MS });
+    for (const value of ['1', '2']) await write(value);
+    await serverTime(client);
+    await restartWithClock(100);
+    const { stderr } = await run('surfstore blocks gc --dry-run');
+    await run(/run: (.*)/.exec(stderr)?.[1] ?? 'false');
+    expect((await client.getHistory()).files_for_ms).to.equal(180 * DAY_MS);
+  });
+
   it('survives one server of three whose clock is 60 days ahead from its start', async () => {
     await start(3);
     for (const value of ['1', '2']) await write(value);
@@ -174,7 +185,7 @@ describe('a retention time', function () {
       LONG_TIMEOUT_MS,
     );
     expect(await metrics()).to.include('surfstore_history_retention_at_risk 1');
-    expect((await run('surfstore health --wait 1m')).stdout).to.include('history keep --keys SIZE');
+    expect((await run('surfstore health --wait 1m')).stdout).to.match(/history keep \S+ --keys SIZE/);
     expect((await client.getHistory()).keys.oldest).to.equal(keys.oldest);
   });
 });

@@ -2,7 +2,7 @@ import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { ServerAddress } from '../../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../../protocol/blocks.js';
 import { hasFeature } from '../../protocol/levels.js';
-import { GRACE_MS, type ReplacedVersions } from '../../protocol/blockCollection.js';
+import { GRACE_MS, type ReplacedVersions, sharedPrefixWarning } from '../../protocol/blockCollection.js';
 import { MetadataClient, SurfStoreClient } from '../../client/index.js';
 import { counted } from '../../util/format.js';
 import { addressOf } from '../../wire/net/connections.js';
@@ -33,6 +33,7 @@ import {
 import { VERIFY_BLOCK_BYTES } from './folderBlocks.js';
 import { withProgress } from '../shared/progress.js';
 import { table } from '../shared/table.js';
+import { withCluster } from '../shared/advice.js';
 
 type Format = 'table' | 'json';
 
@@ -53,6 +54,7 @@ interface VerifyFlags {
 
 /** The maximum number of files whose missing blocks are listed individually. */
 const BROKEN_SHOWN_MAX = 20;
+const DAY_MS = 24 * 60 * 60 * 1000;
 
 export function blocksCommand(program: Command): void {
   const blocks = program
@@ -133,16 +135,26 @@ function usageCells(usage: ServerUsage | string): string[] {
 async function collect(config: string, { grace, dryRun = false, output }: CollectFlags): Promise<void> {
   const { servers } = await findMembers(config, FIND_MS, { requiresAll: true });
   await withCalls(async (calls) => {
-    const swept = await (dryRun ? countGarbage : collectGarbage)(calls, servers, grace);
+    const warnOfOthers = (clusters: readonly string[]): void =>
+      warn(`warning: ${sharedPrefixWarning(clusters)}`);
+    const swept = await (dryRun
+      ? countGarbage(calls, servers, grace)
+      : collectGarbage(calls, servers, grace, warnOfOthers));
+    for (const { result } of swept)
+      if (result?.otherClusters !== undefined) warnOfOthers(result.otherClusters);
     if (output === 'json') print(JSON.stringify({ dryRun, servers: swept }));
     else print(`${sweptTable(swept, dryRun)}\n${sweptSummary(swept, dryRun)}`);
-    reportVersions(swept, dryRun);
+    await reportVersions(servers, swept, dryRun);
     if (swept.some(({ result }) => result === undefined || result.failed !== undefined))
       process.exitCode = EXIT.failure;
   });
 }
 
-function reportVersions(swept: readonly SweepOutcome[], dryRun: boolean): void {
+async function reportVersions(
+  servers: readonly ServerAddress[],
+  swept: readonly SweepOutcome[],
+  dryRun: boolean,
+): Promise<void> {
   const heldUntilMs = Math.max(0, ...swept.map(({ result }) => result?.heldUntilMs ?? 0));
   if (heldUntilMs > 0)
     warn(
@@ -153,8 +165,18 @@ function reportVersions(swept: readonly SweepOutcome[], dryRun: boolean): void {
   const count = dryRun ? Math.max(0, ...counts) : counts.reduce((sum, each) => sum + each, 0);
   if (count > 0)
     warn(
-      `${dryRun ? 'would discard' : 'discarded'} ${counted(count, 'old version')} of files; to keep such versions longer, run: surfstore history keep --files-for 30d`,
+      `${dryRun ? 'would discard' : 'discarded'} ${counted(count, 'old version')} of files${await adviseOnRetention(servers)}`,
     );
+}
+
+/** Empty if the present retention time is unknown, because the command might then shorten it. */
+async function adviseOnRetention(servers: readonly ServerAddress[]): Promise<string> {
+  const client = new MetadataClient({ servers, deadlineMs: FIND_MS });
+  const status = await client.getHistory().catch(() => undefined);
+  client.close();
+  if (status === undefined) return '';
+  const days = Math.max(30, 2 * Math.ceil(status.files_for_ms / DAY_MS));
+  return `; to keep such versions longer, run: surfstore history keep --files-for ${days}d`;
 }
 
 function sweptTable(swept: readonly SweepOutcome[], dryRun: boolean): string {
@@ -257,7 +279,11 @@ function findings({ whole, thin, repaired, broken, silent, failed, failures }: V
   if (broken.length > BROKEN_SHOWN_MAX)
     lines.push(`${fate}: blocks of ${broken.length - BROKEN_SHOWN_MAX} more files`);
   if (broken.some(({ revision }) => revision !== undefined))
-    lines.push('to give up the old versions, run: surfstore history compact --files --all');
+    lines.push(
+      withCluster(
+        'to discard the old versions of all files, including the intact ones, run: surfstore history compact --files --all',
+      ),
+    );
   return lines;
 }
 

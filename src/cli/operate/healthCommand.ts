@@ -30,6 +30,7 @@ import {
 } from '../shared/command.js';
 import { askListed, nonMembersAmong, splitAmong } from '../shared/listedClusters.js';
 import { SampleRelay } from './sampleRelay.js';
+import { withCluster } from '../shared/advice.js';
 
 /** The pause between two rounds of polling. */
 const STEP_MS = 250;
@@ -220,6 +221,6 @@ function textOf({ headline, next, notes, warnings }: HealthStatus): string {
     ...(next === null ? [] : [`next: ${next}`]),
     ...warnings.map((warning) => `warning: ${warning}`),
   ]
-    .map((line) => terminalText(line))
+    .map((line) => terminalText(withCluster(line)))
     .join('\n');
 }

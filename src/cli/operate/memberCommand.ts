@@ -13,7 +13,6 @@ import { MemberSurvey } from '../../client/cluster/memberSurvey.js';
 import { memberIn } from '../../client/released/memberChanges.js';
 import { parseAddress } from '../../config/address.js';
 import { areSameServers, clusterSizeMax, serverOf } from '../../config/clusterFile.js';
-import { shellWord } from '../../config/ownCommand.js';
 import { isPlaceholder } from '../../config/placeholder.js';
 import type { AccessLevel } from '../../config/tokensFile.js';
 import { serverNames } from '../../health/clusterSummary.js';
@@ -33,6 +32,7 @@ import { askListed, splitAmong } from '../shared/listedClusters.js';
 import { clusterFileOf, membersTable } from './memberOutput.js';
 import { ProgressLines, STEP_MS, waitForBlocks, waitForVoters } from './memberWaits.js';
 import { reportMissingBlocks } from './missingBlocks.js';
+import { withCluster } from '../shared/advice.js';
 
 interface ListFlags {
   readonly timeout: number;
@@ -109,7 +109,7 @@ async function add(config: string, ids: readonly number[], { timeout, wait }: Ch
   const lines = ids.map((id) => lineOf(config, id));
   await withMembers(config, timeout, 'peer', async (client) => {
     const before = await client.members();
-    for (const line of lines) requireNew(config, line, before);
+    for (const line of lines) requireNew(line, before);
     for (const { id, address } of lines) {
       // In memory, every server of the file is a member, and the leader must explain why nothing can be added.
       if (before.cluster !== '' && memberIn(before, id) !== undefined)
@@ -122,7 +122,7 @@ async function add(config: string, ids: readonly number[], { timeout, wait }: Ch
     const view = await waitForVoters(client, ids, wait, (late) =>
       [
         'The leader promotes a learner as soon as it has caught up. Start it with --join on an empty directory,',
-        `or cancel with: ${late.map((id) => `surfstore member remove ${shellWord(config)} ${id}`).join('; ')}`,
+        `or cancel with: ${late.map((id) => `surfstore member remove ${id}`).join('; ')}`,
       ].join(' '),
     );
     reportVoters(view);
@@ -159,7 +159,8 @@ function remove(config: string, id: number, flags: ChangeFlags): Promise<void> {
     const { fetching, silent } = await waitForBlocks(client, view, wait);
     if (silent.length > 0) warn(`the blocks of ${serverNames(silent)} were not checked: no answer`);
     if (fetching.length + silent.length === 0) await reportMissingBlocks(config, view);
-    if (member !== undefined) print(afterRemoval(config, id));
+    // A run that is repeated in order to wait longer finds no member, and must end with the same advice.
+    print(withCluster(member === undefined ? VERIFY_ADVICE : afterRemoval(id)));
     if (fetching.length > 0)
       throw new CommandError(
         `blocks are still being copied to ${serverNames(fetching)}: run this command again to wait longer`,
@@ -167,12 +168,17 @@ function remove(config: string, id: number, flags: ChangeFlags): Promise<void> {
   });
 }
 
-function afterRemoval(config: string, id: number): string {
+/** The removal has only counted the remaining copies of blocks, and has not read them. */
+const VERIFY_ADVICE =
+  'Discard its data directory only after this command has passed: surfstore blocks verify --repair';
+
+function afterRemoval(id: number): string {
   return [
     'Next:',
-    `1. Stop server ${id}. Keep its data directory until surfstore blocks verify ${shellWord(config)} passes.`,
-    `2. Update the cluster files: surfstore member list ${shellWord(config)} --file prints the new one.`,
-    '3. With --tokens or --tls, its machine still holds the peer token and the key: replace both, or erase the machine.',
+    `1. Stop server ${id}, but keep its data directory, which may hold the only intact copy of a block.`,
+    '2. Update the cluster files: surfstore member list --file prints the new one.',
+    '3. With --tokens or --tls, its machine still holds the peer token and the key: replace both, or erase the machine after step 4.',
+    `4. ${VERIFY_ADVICE}`,
   ].join('\n');
 }
 
@@ -200,12 +206,12 @@ function lineOf(config: string, id: number): Line {
 }
 
 /** Checked for all servers before the first is added. @throws CommandError */
-function requireNew(config: string, { id, address }: Line, { members }: ClusterMembers): void {
+function requireNew({ id, address }: Line, { members }: ClusterMembers): void {
   for (const member of members) {
     const isThere = areSameServers([member.address], [address]);
     if (member.id === id && !isThere && member.address !== '')
       throw new CommandError(
-        `server ${id} is a member already, at ${member.address}: choose another number, or run surfstore member move ${shellWord(config)} ${id}`,
+        `server ${id} is a member already, at ${member.address}: choose another number, or run surfstore member move ${id}`,
       );
     if (member.id !== id && isThere)
       throw new CommandError(`${address} is the address of server ${member.id}: give server ${id} its own`);

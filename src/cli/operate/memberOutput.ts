@@ -33,7 +33,7 @@ export function clusterFileOf(view: ClusterMembers): string {
     const address = memberIn(view, id)?.address;
     if (address === '')
       throw new CommandError(
-        `server ${view.server} knows no address of server ${id}: give it one with surfstore member move`,
+        `server ${view.server} knows no address of server ${id}: give it one with surfstore member move ${id}`,
       );
     return `metadata${id}: ${address ?? `${placeholderFor(id)} # not a member`}`;
   });

@@ -1,5 +1,4 @@
 import type { ClusterMembers } from '../../client/index.js';
-import { shellWord } from '../../config/ownCommand.js';
 import { serverNames } from '../../health/clusterSummary.js';
 import { messageOf } from '../../util/errors.js';
 import { BlockCalls } from './blockCalls.js';
@@ -12,7 +11,6 @@ import { print, warn } from '../shared/command.js';
  */
 export async function reportMissingBlocks(config: string, { members }: ClusterMembers): Promise<void> {
   const calls = new BlockCalls();
-  const verify = `surfstore blocks verify ${shellWord(config)}`;
   try {
     const { servers } = await findMembers(config, FIND_MS, { requiresAll: true });
     const voters = servers.filter(({ id }) =>
@@ -23,11 +21,11 @@ export async function reportMissingBlocks(config: string, { members }: ClusterMe
     if (lacking.length === 0) print('the remaining voters have all their blocks');
     else
       warn(
-        `warning: ${serverNames(lacking)} found some blocks that files need on no member: ${verify} names the files. ` +
+        `warning: ${serverNames(lacking)} found some blocks that files need on no member: surfstore blocks verify names the files. ` +
           'To take the blocks from the data directory DIR of the removed server, add --repair --from DIR/blocks',
       );
   } catch (error) {
-    warn(`warning: the blocks were not counted (${messageOf(error)}): run ${verify}`);
+    warn(`warning: the blocks were not counted (${messageOf(error)}): run surfstore blocks verify`);
   } finally {
     calls.close();
   }

@@ -11,6 +11,7 @@ import { openDirectory } from '../../server/storage/dataDirectory.js';
 import { explained, firstRevisionOption } from './backupCommand.js';
 import { readCluster } from '../shared/clusterArgument.js';
 import { CommandError, EXIT, print } from '../shared/command.js';
+import { withCluster } from '../shared/advice.js';
 
 interface RecoverFlags {
   readonly dataDir: string;
@@ -54,7 +55,7 @@ async function run(
   try {
     if (isEmpty) throw nothing;
     const stored = await load(storage);
-    print(description(stored));
+    print(withCluster(description(stored)));
     if (!acceptLoss) {
       print('Nothing was changed; to recover, run it again with --accept-loss.');
       return;
@@ -63,7 +64,7 @@ async function run(
     const recovery = await recoveryOf(stored, server.id, members, { firstRevision, reader: storage.reader });
     await writeFirstSnapshot(storage, recovery.snapshot, recovery.identity);
     print(describeTimeline(recovery.firstRevision, recovery.level));
-    print(whatToDo(server.id, members.length));
+    print(withCluster(whatToDo(server.id, members.length)));
   } finally {
     await close(storage);
     restoreOwnership(dataDir);
@@ -99,7 +100,7 @@ function whatToDo(id: number, count: number): string {
     count === 1
       ? '2. Start it.'
       : `2. Start server ${id}, and all others with --join. Server ${id} is the only voter, and serves at once; the others join as\n` +
-        '   learners, and vote once they have caught up. Until then writes rest on one disk: wait for surfstore health.',
-    '3. Run surfstore blocks verify --repair.',
+        '   learners, and vote once they have caught up. Until then writes rest on one disk: wait until surfstore health passes.',
+    '3. Run: surfstore blocks verify --repair',
   ].join('\n');
 }

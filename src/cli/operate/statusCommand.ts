@@ -26,7 +26,6 @@ import {
   addOutputFlags,
   parseDuration,
   print,
-  START_ADVICE,
   warn,
   CommandError,
   EXIT,
@@ -34,6 +33,7 @@ import {
 } from '../shared/command.js';
 import { levelNotes } from './levelNotes.js';
 import { coloured, table } from '../shared/table.js';
+import { startAdvice, withCluster } from '../shared/advice.js';
 
 const WATCH_MS = 1_000;
 const WAIT_STEP_MS = 100;
@@ -91,7 +91,7 @@ async function run(config: string, flags: StatusFlags): Promise<void> {
     const views = await viewCluster(cluster, client);
     show(views, flags);
     requireAccess(views);
-    if (views.every(({ reason }) => reason === NOT_RUNNING)) warn(`no server is running: ${START_ADVICE}`);
+    if (views.every(({ reason }) => reason === NOT_RUNNING)) warn(`no server is running: ${startAdvice()}`);
     if (!canServe(views)) process.exitCode = EXIT.noLeader;
   } finally {
     client.close();
@@ -260,7 +260,7 @@ export function clusterTable(views: readonly ServerAnswer[]): string {
   );
   const notes = views.flatMap((view) =>
     [...notesOn(view, views), ...STATE_NOTES[view.state ?? 'voter']].map(
-      (note) => `server ${view.server.id}: ${terminalText(note)}`,
+      (note) => `server ${view.server.id}: ${terminalText(withCluster(note))}`,
     ),
   );
   const statuses = views.flatMap(({ status }) => status ?? []);

@@ -23,6 +23,7 @@ import { printError } from '../../process/journal.js';
 import { createLogger } from '../../process/logger.js';
 import { onStopSignal } from '../../process/signals.js';
 import { tuneV8 } from '../../process/v8.js';
+import { withCluster } from '../shared/advice.js';
 
 /** A start that takes longer than this is logged once. */
 const SLOW_START_MS = 1_000;
@@ -53,7 +54,9 @@ async function run(config: string, idText: string, flags: Partial<ServerOptions>
   const server = serverOf(cluster, idText);
   const tls = options.tls === undefined ? undefined : watchTlsFiles(options.tls, server.host);
   const tokens = options.tokens === undefined ? undefined : watchedTokens(options.tokens);
-  const log = await createLogger(options, server.id);
+  const complete = (text: unknown): unknown => (typeof text === 'string' ? withCluster(text) : text);
+  const logger = await createLogger(options, server.id);
+  const log = logger.child({}, { serializers: { msg: complete, reason: complete } });
   for (const warning of cluster.warnings ?? []) log.warn(warning);
   for (const name of loweredOptions)
     if (flags[name] !== defaultOptions[name] && flags[name] !== undefined && flags[name] > options[name])

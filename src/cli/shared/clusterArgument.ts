@@ -25,7 +25,7 @@ const CLUSTER_FILE_NAME = /\.(?:txt|conf|config|cfg|ini|cluster)$|^(?:\.{1,2}|~|
 /** A larger file is not read to find out whether it is a cluster file. */
 const CLUSTER_FILE_BYTES_MAX = 64 * 1_024;
 
-const clustersRead = new Map<string, ClusterConfig>();
+export const clustersRead = new Map<string, ClusterConfig>();
 
 /**
  * Reads a cluster file for a command, with a line on stderr for each of its warnings. Later calls return the first

@@ -7,13 +7,12 @@ import { NOTE_CHARS_MAX, cleanNote } from '../../protocol/authors.js';
 import { escapedName } from '../../protocol/binaryNames.js';
 import { TTL_MS_MAX, TTL_MS_MIN } from '../../protocol/records.js';
 import { CLUSTER_HELP, findCluster, findMembers } from './clusterArgument.js';
+import { withCluster } from './advice.js';
 
 /** The exit codes of commands. */
 export const EXIT = { ok: 0, failure: 1, usage: 2, noLeader: 3 } as const;
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
-
-export const START_ADVICE = 'start the servers with run-server.sh CONFIG all, or surfstore cluster CONFIG';
 
 /** Ends a command with one line on stderr. */
 export class CommandError extends Error {
@@ -99,7 +98,7 @@ export async function withClientOf<Client>(
 
 /** Prints a line on stderr that does not end the command. */
 export function warn(line: string): void {
-  process.stderr.write(`surfstore: ${terminalText(line, process.stderr.isTTY)}\n`);
+  process.stderr.write(`surfstore: ${terminalText(withCluster(line), process.stderr.isTTY)}\n`);
 }
 
 /** Points a person to the command that was probably meant. Scripts see nothing. */

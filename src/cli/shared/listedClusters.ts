@@ -2,11 +2,11 @@
 // outnumber the one that has the data.
 import { ConnectionPool } from '../../client/cluster/pool.js';
 import type { ServerInfo } from '../../client/index.js';
-import { shellWord } from '../../config/ownCommand.js';
 import { serverNames } from '../../health/clusterSummary.js';
 import { clusterReportIn, type ClusterReport } from '../../protocol/clusterReport.js';
 import { ANSWER_MS } from '../../health/sampleAnswers.js';
 import { counted } from '../../util/format.js';
+import { clusterAccess } from './advice.js';
 
 const MERGE =
   'stop the other servers, move their data directories aside, and start them with --join on empty ones; then add ' +
@@ -63,7 +63,7 @@ export function nonMembersAmong(
 ): FileMismatch | undefined {
   const others = servers.map(({ id }) => id).filter((id) => !members.includes(id));
   if (others.length === 0) return undefined;
-  const file = shellWord(config);
+  const file = clusterAccess(config).word;
   return {
     problem: `the cluster file lists ${serverNames(others)}, but the cluster consists of ${serverNames(members)}`,
     notes: [],

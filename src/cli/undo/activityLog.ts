@@ -1,13 +1,17 @@
 // The output of `log --prefix` and `kv log --prefix`.
 import type { Burst, Moment, NameSpace } from '../../client/index.js';
-import { shellWord } from '../../config/ownCommand.js';
 import { BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
-import { linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
-import { type AuthorFilter, filterText, isAttributed, isFiltering } from '../../protocol/authors.js';
+import { type Line, linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
+import { type AuthorFilter, filterText, isFiltering } from '../../protocol/authors.js';
 import { print, printJsonLines, terminalText, warn } from '../shared/command.js';
 import { localTime } from '../shared/moment.js';
-import { authorFlagsText, tableWithAuthors } from './authorFlags.js';
+import { tableWithAuthors } from './authorFlags.js';
 import type { LogSource } from './logSources.js';
+import { filterForAuthor } from '../../revert/selection.js';
+import { type RevertArguments, revertLine } from './revertLine.js';
+
+/** The number of authors for whom a revert is offered. */
+const AUTHORS_MAX = 3;
 
 export interface LogFlags extends AuthorFilter {
   readonly timeout: number;
@@ -20,7 +24,6 @@ export interface LogFlags extends AuthorFilter {
 
 export async function printActivity(
   source: LogSource,
-  config: string,
   of: NameSpace,
   prefix: string,
   flags: LogFlags,
@@ -54,12 +57,7 @@ export async function printActivity(
       (line) => [line, String(line.before), periodOf(line), terminalText(lineText(of, line), true)] as const,
     );
     print(tableWithAuthors(['BEFORE', 'LOCAL TIME', 'CHANGE'], rows));
-    const command = `surfstore revert ${shellWord(config)} ${shellWord(prefix)} --prefix${of === 'keys' ? ' --keys' : ''}${fromBackup === undefined ? '' : ` --from-backup ${shellWord(fromBackup)}`}`;
-    const whose = isFiltering(flags) ? "this author's" : 'all';
-    if (!isFiltering(flags) && lines.some(isAttributed))
-      print('to undo only the changes of one author, add --by NAME or --by-note NOTE to the next command');
-    const full = `${command}${authorFlagsText(flags)} --to BEFORE`;
-    print(terminalText(`to undo a line and ${whose} later changes: ${full}`));
+    printReverts(lines, { of, name: prefix, isPrefix: true, fromBackup, by, byKind, byNote, to: 'BEFORE' });
   }
   if (more || lines.length < all.length)
     warn(
@@ -69,6 +67,24 @@ export async function printActivity(
     warn(
       `the changes before revision ${oldest} have been discarded; for those, see revert --partial and --from-backup`,
     );
+}
+
+/** Offers a revert for each of the latest authors, and then the form for any line. */
+function printReverts(lines: readonly Line[], revert: RevertArguments): void {
+  const offered = new Set<string>();
+  for (const line of isFiltering(revert) ? [] : lines) {
+    const author = filterForAuthor(line);
+    // A revert skips expiring keys.
+    if (author === undefined || line.kind === 'expiring') continue;
+    const who = filterText(author);
+    if (offered.has(who) || offered.size === AUTHORS_MAX) continue;
+    offered.add(who);
+    const deletesNewer = line.parts.some(({ kind }) => kind === 'created');
+    const command = revertLine({ ...revert, ...author, deletesNewer, to: line.before });
+    print(terminalText(`to undo only the changes of ${who} after revision ${line.before}: ${command}`));
+  }
+  const whose = isFiltering(revert) ? "this author's" : "everybody's";
+  print(`to undo a line and ${whose} later changes, but keep new names: ${revertLine(revert)}`);
 }
 
 /** Such as `2026-12-01 14:02:11 to 14:02:14`. */

@@ -1,10 +1,8 @@
 // The flags that select an author, and the columns that show one.
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { shellWord } from '../../config/ownCommand.js';
 import {
   type Attribution,
   AUTHOR_KINDS,
-  type AuthorFilter,
   authorText,
   isAttributed,
   cleanNote,
@@ -23,12 +21,6 @@ export function addAuthorFlags(command: Command): Command {
 function requireText(text: string): string {
   if (cleanNote(text) === '') throw new InvalidArgumentError('It cannot be empty; log shows the authors.');
   return text;
-}
-
-/** The flags as words for a shell, each after a space. */
-export function authorFlagsText({ by, byKind, byNote }: AuthorFilter): string {
-  const flags = Object.entries({ '--by': by, '--by-kind': byKind, '--by-note': byNote });
-  return flags.map(([flag, text]) => (text === undefined ? '' : ` ${flag} ${shellWord(text)}`)).join('');
 }
 
 /** A table with columns for authors and notes, unless they would say nothing. */

@@ -51,7 +51,7 @@ export function logCommand(parent: Command, of: NameSpace): void {
       const printFrom = (source: LogSource): Promise<void> => {
         treatOutputAs('stream');
         return flags.prefix === true
-          ? printActivity(source, config, of, name, flags)
+          ? printActivity(source, of, name, flags)
           : printVersions(source, of, name, flags);
       };
       return fromBackup === undefined

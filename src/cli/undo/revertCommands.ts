@@ -1,16 +1,17 @@
 import { basename } from 'node:path';
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { backupPast } from '../../backup/backupPast.js';
 import { SavedBlocks } from '../../backup/savedBlocks.js';
 import { withLimits } from '../../client/api/collection.js';
 import { MetadataClient, type Moment } from '../../client/index.js';
 import { revertStore } from '../../client/api/revertStore.js';
-import { shellWord } from '../../config/ownCommand.js';
 import { momentText } from '../../protocol/allChanges.js';
-import { isFiltering, type AuthorFilter, revertNote } from '../../protocol/authors.js';
+import { isFiltering, revertNote } from '../../protocol/authors.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../../revert/request.js';
 import { NothingFoundError, Reverter, type RevertRequest } from '../../revert/reverter.js';
+import { RevisionSet } from '../../revert/revisionSet.js';
+import type { Selection } from '../../revert/selection.js';
 import { RevertError } from '../../revert/store.js';
 import { explained } from '../operate/backupCommand.js';
 import { foundText, readMoment } from '../operate/followCommand.js';
@@ -19,10 +20,10 @@ import { withContents, fileName } from '../data/contentCommands.js';
 import type { FileContents } from '../shared/fileContents.js';
 import { otherSpaceHint } from '../shared/hints.js';
 import { MOMENT_HELP, parseMoment, timeText } from '../shared/moment.js';
-import { addAuthorFlags, authorFlagsText } from './authorFlags.js';
+import { addAuthorFlags } from './authorFlags.js';
 import { RevertOutput } from './revertOutput.js';
 
-interface Flags extends RevertFlags, AuthorFilter, ClientFlags {
+interface Flags extends RevertFlags, Selection, ClientFlags {
   /** Required by `revert`, except with a backup. */
   readonly to?: Moment | undefined;
   readonly fromBackup?: string;
@@ -48,6 +49,11 @@ export function revertCommands(program: Command): void {
     .on('option:from-backup', () => to.makeOptionMandatory(false))
     .option('--prefix', 'revert all names that begin with NAME')
     .option('--keys', 'revert keys instead of files')
+    .addOption(
+      new Option('--only-revisions <list>', 'only the changes with these revisions, such as 12-15,19')
+        .argParser(parseRevisions)
+        .conflicts('fromBackup'),
+    )
     .option('--delete-newer', 'also delete the names that did not exist then')
     .option(
       '--overwrite-expiring',
@@ -65,6 +71,14 @@ export function revertCommands(program: Command): void {
     )
     .option('--dry-run', 'only show the plan')
     .action(revert);
+}
+
+function parseRevisions(text: string): RevisionSet {
+  const revisions = RevisionSet.parse(text);
+  if (revisions !== undefined) return revisions;
+  throw new InvalidArgumentError(
+    'Write revisions or ascending ranges, separated by commas, such as 12-15,19.',
+  );
 }
 
 async function revert(config: string, name: string, flags: Flags): Promise<void> {
@@ -114,34 +128,36 @@ function requestOf(name: string, flags: Flags): RevertRequest {
     throw new CommandError('only keys expire: --overwrite-expiring needs --keys', EXIT.usage);
   // Scripts read the lines of a plan, so only a terminal gets more.
   const hasPreviews = process.stdout.isTTY;
-  return { ...requestFor({ of: keys ? 'keys' : 'files', name, isPrefix: prefix }, flags), hasPreviews };
+  return {
+    ...requestFor({ of: keys ? 'keys' : 'files', name, isPrefix: prefix }, flags),
+    hasPreviews,
+    onlyRevisions: flags.onlyRevisions,
+  };
 }
 
 function withReverter(
   config: string,
   request: RevertRequest,
-  { timeout, to, fromBackup, partial, note: given }: Flags,
+  { timeout, to, fromBackup, note: given }: Flags,
   action: (reverter: Reverter, contents: FileContents) => Promise<void>,
 ): Promise<void> {
-  const { of, name } = request;
+  const { of } = request;
   const target = to ?? (fromBackup && basename(fromBackup));
   const note = given ?? (target === undefined ? 'undelete' : revertNote(target, request));
-  const output = new RevertOutput(request, given === undefined ? note : undefined);
-  // An age, or the newest backup, would mean a later moment in a second run.
-  const source = (): string =>
-    fromBackup === undefined
-      ? `--to ${output.plan?.to ?? 0}${partial === true ? ' --partial' : ''}${authorFlagsText(request)}`
-      : `--from-backup ${shellWord(fromBackup)}${to === undefined ? '' : ` --to ${to}${authorFlagsText(request)}`}`;
+  const output = new RevertOutput({ ...request, to, fromBackup, note: given });
   return withContents(config, { timeout, note }, async (contents) => {
     const client = new MetadataClient(contents.session.connection);
-    const reverter = new Reverter(revertStore(withLimits(client, {}), contents.blocks), request, output);
-    let canUndo: boolean;
+    const reverter = new Reverter(
+      revertStore(output.written.recordWrites(withLimits(client, {})), contents.blocks),
+      request,
+      output,
+    );
+    let canUndo = false;
     try {
       canUndo = fromBackup === undefined || (await client.getHistory())[of].bytes_max > 0;
       await action(reverter, contents);
     } catch (error) {
-      if (output.plan !== undefined)
-        warn(`the revert is incomplete; to continue, run revert with ${source()}`);
+      output.interrupted(canUndo);
       if (!(error instanceof RevertError)) throw error;
       const hint =
         error instanceof NothingFoundError
@@ -149,11 +165,6 @@ function withReverter(
           : '';
       throw new CommandError(error.message + hint);
     }
-    output.end(
-      reverter.report,
-      canUndo,
-      (flag) =>
-        `surfstore revert ${shellWord(config)} --keys --prefix ${source()} ${flag} -- ${shellWord(name)}`,
-    );
+    output.end(reverter.report, canUndo);
   });
 }

@@ -1,9 +1,10 @@
-import { isFiltering } from '../../protocol/authors.js';
 import type { Action, Report, RevertListener } from '../../revert/report.js';
 import type { RevertRequest } from '../../revert/reverter.js';
+import { RevisionSet } from '../../revert/revisionSet.js';
+import { isSelective } from '../../revert/selection.js';
 import { counted, listed } from '../../util/format.js';
 import { CommandError, print, terminalText, warn } from '../shared/command.js';
-import { authorFlagsText } from './authorFlags.js';
+import { type RevertArguments, revertLine } from './revertLine.js';
 
 const NAMES_SHOWN = 10;
 
@@ -20,13 +21,11 @@ type Planned = Parameters<RevertListener['planned']>[0];
 /** Prints a line for each name of a revert, and the summary. */
 export class RevertOutput implements RevertListener {
   /** Undefined until the revert begins to write. */
-  plan: Planned | undefined;
+  private plan: Planned | undefined;
+  /** The revisions of the revert's own writes. */
+  readonly written = new RevisionSet();
 
-  /** @param note of the revert's own writes, if it tells them from those of other clients */
-  constructor(
-    private readonly request: RevertRequest,
-    private readonly note: string | undefined,
-  ) {}
+  constructor(private readonly request: RevertRequest & RevertArguments) {}
 
   planned(plan: Planned): void {
     this.plan = plan;
@@ -47,36 +46,67 @@ export class RevertOutput implements RevertListener {
     warn(`warning: ${text}`);
   }
 
-  /**
-   * @param commandWith the command that repeats this revert with one more flag
-   * @throws CommandError if the revert is not complete
-   */
-  end(report: Report, canUndo: boolean, commandWith: (flag: string) => string): void {
+  /** Says how to go on after an error, if the revert had begun to write. */
+  interrupted(canUndo: boolean): void {
+    if (this.plan === undefined) return;
+    warn(`the revert is incomplete; to continue, run: ${this.repeatLine({})}`);
+    const undo = canUndo ? this.undoLine() : undefined;
+    if (undo !== undefined) warn(`to undo the changes that are listed above, run: ${undo}`);
+  }
+
+  /** @throws CommandError if the revert is not complete */
+  end(report: Report, canUndo: boolean): void {
     const { of, isDryRun } = this.request;
     const { hasChanges, nowExpiring, failures, isPartial } = report;
-    // The undo of one author's revert must leave the others' work alone, too.
-    const own = isFiltering(this.request) ? authorFlagsText({ byNote: this.note }) : '';
-    const flags = `--to ${this.plan?.from ?? 0} --delete-newer${own}`;
-    const isUndoable = hasChanges && canUndo && (own !== '' || !isFiltering(this.request));
-    const undo = isUndoable ? `; to undo, run revert with ${flags}` : '';
+    const undoLine = canUndo ? this.undoLine() : undefined;
+    const undo = undoLine === undefined ? '' : `; to undo, run: ${undoLine}`;
     print(
       isDryRun ? `dry run: ${report.summary(LABELS)}; nothing was changed` : report.summary(LABELS) + undo,
     );
-    if (nowExpiring.length > 0) {
-      const names = nowExpiring.slice(0, NAMES_SHOWN).map((name) => JSON.stringify(name));
-      if (nowExpiring.length > NAMES_SHOWN) names.push(`${nowExpiring.length - NAMES_SHOWN} more`);
-      this.warning(
-        `${listed(names)} did not expire then, but will now; unless that is intended, run: ${commandWith('--overwrite-expiring')}`,
-      );
-    }
+    this.warnOfExpiring(nowExpiring);
     if (isPartial)
       throw new CommandError(
         `the revert is partial: ${counted(failures, 'name')} could not be reverted, and names that were removed before the history begins are unknown; revert --from-backup can restore the rest`,
       );
     if (failures > 0) throw new CommandError(`${counted(failures, 'name')} could not be reverted`);
-    if (!hasChanges && of === 'files' && !isFiltering(this.request) && process.stderr.isTTY)
+    if (!hasChanges && of === 'files' && !isSelective(this.request) && process.stderr.isTTY)
       warn(
         'the store already has these versions; if files are missing only in a folder, run sync with --fetch-missing',
       );
+  }
+
+  /** A second revert of the whole prefix would also reset what others have written since the first. */
+  private warnOfExpiring(keys: readonly string[]): void {
+    const problem = 'did not expire then, but will now; unless that is intended';
+    const lineFor = (name: string): string =>
+      this.repeatLine({ name, isPrefix: false, overwritesExpiring: true });
+    // An argument of a command cannot hold a binary name.
+    if (keys.length <= NAMES_SHOWN && keys.every((key) => key.isWellFormed() && !key.includes('\0'))) {
+      for (const key of keys) this.warning(`${JSON.stringify(key)} ${problem}, run: ${lineFor(key)}`);
+      return;
+    }
+    const names = keys.slice(0, NAMES_SHOWN).map((name) => JSON.stringify(name));
+    if (keys.length > NAMES_SHOWN) names.push(`${keys.length - NAMES_SHOWN} more`);
+    this.warning(
+      `${listed(names)} ${problem}, revert the whole prefix again, including any changes since this revert: ${this.repeatLine({ overwritesExpiring: true, deletesNewer: false })}`,
+    );
+  }
+
+  private repeatLine(changes: Partial<RevertRequest>): string {
+    const { request, plan } = this;
+    // An age would mean a later moment in a second run.
+    return revertLine({
+      ...request,
+      to: request.fromBackup === undefined ? plan?.to : request.to,
+      ...changes,
+    });
+  }
+
+  private undoLine(): string | undefined {
+    const { of, name, isPrefix } = this.request;
+    const to = this.written.before;
+    return to === undefined
+      ? undefined
+      : revertLine({ of, name, isPrefix, to, deletesNewer: true, onlyRevisions: this.written });
   }
 }

@@ -2,12 +2,12 @@
 import type { JSX } from 'preact';
 import { type Attribution, authorText } from '../../protocol/authors.js';
 import { duration } from '../format.js';
-import { sample, health, ownSample, stream } from '../store.js';
+import { sample, health, ownSample, stream, withCluster } from '../store.js';
 
 export function Problem({ text }: { readonly text: string | null | undefined }): JSX.Element | null {
   return text === null || text === undefined ? null : (
     <p class="problem" role="alert">
-      {text}
+      {withCluster(text)}
     </p>
   );
 }

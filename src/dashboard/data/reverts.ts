@@ -1,16 +1,19 @@
 // Connects the planner of reverts, which the command line uses too, to the HTTP API.
 import { revertNote } from '../../protocol/authors.js';
 import { hashListOf } from '../../protocol/hashLists.js';
-import type { TransactionOutcome } from '../../protocol/records.js';
 import { Reverter } from '../../revert/reverter.js';
 import { RevertError, type RevertStore } from '../../revert/store.js';
 import { CallError, postJson } from './calls.js';
 import { listHashes, readBlock, storeContent } from './fileContent.js';
 import type { Place } from './place.js';
+import { RevisionSet } from '../../revert/revisionSet.js';
 
-/** @param note of the writes */
-export const revertStore = (note?: string): RevertStore => ({
-  client: {
+/**
+ * @param note of the writes
+ * @param written receives their revisions
+ */
+export const revertStore = (note?: string, written = new RevisionSet()): RevertStore => ({
+  client: written.recordWrites({
     getChanges: ({ binaryNames, everyChange, ...query }) =>
       postJson('../feed', { ...query, binary_names: binaryNames, every_change: everyChange }),
     getVersions: (query) => postJson('../versions', query),
@@ -18,7 +21,7 @@ export const revertStore = (note?: string): RevertStore => ({
     getHistory: () => postJson('../history', {}),
     holdHistory: (query) => postJson('../history/hold', query),
     transact: (steps, { epoch }) => postJson('../transactions', { steps, epoch }, note),
-  },
+  }),
   async *read({ hashlist }) {
     const hashes = listHashes(hashlist);
     if (hashes === null) throw new RevertError('its hash list names no blocks');
@@ -30,7 +33,7 @@ export const revertStore = (note?: string): RevertStore => ({
         ? { hashlist: hashListOf(null), epoch: undefined }
         : await storeContent(new Blob(blocks.map((block) => block.slice())), () => undefined);
     const steps = [{ file, version, hashlist }];
-    return (await postJson<TransactionOutcome>('../transactions', { steps, epoch }, note)).applied;
+    return (await this.client.transact(steps, { epoch })).applied;
   },
   kindOf(error) {
     if (error instanceof Error && error.cause instanceof CallError && error.cause.status === 404)

@@ -10,6 +10,7 @@ import { useAction, useLive } from './hooks.js';
 import { AuthorCell, Problem } from './parts.js';
 import { goTo, type Place } from './place.js';
 import { restoreName } from './reverts.js';
+import { withCluster } from '../store.js';
 
 interface Props {
   readonly place: Place;
@@ -34,7 +35,11 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
   if (list === undefined) return null;
   if (!list.isKept)
     return (
-      <p class="muted">{`This cluster keeps no earlier versions of ${of}. To turn that on, run: surfstore history keep`}</p>
+      <p class="muted">
+        {withCluster(
+          `This cluster keeps no earlier versions of ${of}. To turn that on, run: surfstore history keep --${of} 16MiB`,
+        )}
+      </p>
     );
   if (list.versions.length === 0 && before === undefined) return null;
   // The list is read apart from the record, and may not have the deletion yet.
@@ -80,7 +85,7 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
                 <th scope="row">{version.revision}</th>
                 <td>{version.time === undefined ? '–' : new Date(version.time).toLocaleString()}</td>
                 <AuthorCell {...version} />
-                <td class="summary">{version.summary}</td>
+                <td class={of === 'keys' ? 'summary value' : 'summary'}>{version.summary}</td>
                 <td>
                   {!version.isDeleted && (
                     <input

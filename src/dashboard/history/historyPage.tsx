@@ -2,7 +2,6 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { type Activity, BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
-import { isAttributed } from '../../protocol/authors.js';
 import { writeQuery } from '../../protocol/binaryNames.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
@@ -11,6 +10,8 @@ import { FilterField, focusTitle, Problem, StaleWarning } from '../data/parts.js
 import { ActivityChart, type Row } from './activityChart.js';
 import { ChangeTable, latestWork } from './changeTable.js';
 import { RevertPanel, type Target } from './revertPanel.js';
+import { filterForAuthor } from '../../revert/selection.js';
+import { withCluster } from '../store.js';
 
 /** A summary may read the whole history. */
 const REFRESH_MS = 2_000;
@@ -114,7 +115,11 @@ function HistoryEnd({
 }): JSX.Element | null {
   if (oldest === undefined)
     return (
-      <p class="muted">{`This cluster keeps no history of ${of}. To turn that on, run: surfstore history keep --for 30d`}</p>
+      <p class="muted">
+        {withCluster(
+          `This cluster keeps no history of ${of}. To turn that on, run: surfstore history keep --${of} 16MiB`,
+        )}
+      </p>
     );
   return truncated === true ? (
     <p class="muted">{`The changes of ${of} before revision ${oldest} have been discarded.`}</p>
@@ -123,7 +128,7 @@ function HistoryEnd({
 
 /** The narrowest scope that covers the burst. */
 function targetOf(row: Row, filter: string): Target {
-  const { of, parts, names, folder, before, author, note } = row;
+  const { of, parts, names, folder, before } = row;
   const kinds = new Set(parts.map(({ kind }) => kind).filter((kind) => kind !== 'attributes'));
   const isPrefix = names.length > 1 || isAttributesEntry(names.join());
   const prefix = filter.startsWith(folder) ? filter : folder;
@@ -135,8 +140,6 @@ function targetOf(row: Row, filter: string): Target {
     deletesNewer: kinds.size === 1 && kinds.has('created'),
     to: before,
     event: lineText(of, row),
-    author: isAttributed(row)
-      ? { by: author?.name === '' ? undefined : author?.name, byKind: author?.kind, byNote: note }
-      : undefined,
+    author: filterForAuthor(row),
   };
 }

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { type AuthorFilter, filterText, isFiltering, revertNote } from '../../protocol/authors.js';
+import { type AuthorFilter, filterText, isFiltering } from '../../protocol/authors.js';
 import { escapedName } from '../../protocol/binaryNames.js';
 import { NOUNS } from '../../protocol/records.js';
 import type { Scope } from '../../revert/plan.js';
@@ -45,6 +45,7 @@ export function RevertPanel({
   };
   const { from, hasChanges = false, request } = outcome ?? {};
   const isDone = request?.isDryRun === false;
+  const undo = outcome && undoOf(scope, outcome);
   const mayWrite = writablePath(scope.of, scope.name) === scope.name;
   const revert = async (reviewed: number): Promise<void> => {
     const confirmLeaving = (event: Event): void => event.preventDefault();
@@ -90,8 +91,8 @@ export function RevertPanel({
             Revert
           </button>
         )}
-        {from !== undefined && hasChanges && isDone && (
-          <button type="button" onClick={() => show(undoOf(scope, target.to, from))}>
+        {undo !== undefined && (
+          <button type="button" onClick={() => show(undo)}>
             Undo this revert
           </button>
         )}
@@ -113,7 +114,9 @@ export function RevertPanel({
               <bdi class="name">{escapedName(name)}</bdi>
             </th>
             <td>
-              <bdi>{reason === undefined ? action : `${action}: ${reason}`}</bdi>
+              <bdi class={action === 'restore' || action === 'delete' ? 'preview' : undefined}>
+                {reason === undefined ? action : `${action}: ${reason}`}
+              </bdi>
             </td>
           </tr>
         ))}
@@ -125,11 +128,18 @@ export function RevertPanel({
   );
 }
 
-/** The undo of one author's revert leaves the others' work alone, too. */
-function undoOf(scope: Scope, to: number, from: number): Target {
-  const author = { ...EVERYBODY, byNote: revertNote(to, scope) };
-  const plain = { ...scope, ...EVERYBODY, deletesNewer: true, to: from, event: 'the revert' };
-  return { ...plain, author: isFiltering(scope) ? author : undefined };
+/** Selects the writes of the revert, and no others. Undefined if the run has written nothing. */
+function undoOf(scope: Scope, { written }: RevertRun): Target | undefined {
+  const to = written.before;
+  if (to === undefined) return undefined;
+  const selection = { ...EVERYBODY, author: undefined, onlyRevisions: written };
+  return {
+    ...scope,
+    ...selection,
+    deletesNewer: true,
+    to,
+    event: 'the revert (only its own changes are undone)',
+  };
 }
 
 function Options({

@@ -1,0 +1,203 @@
+import { expect } from 'chai';
+import {
+  Cluster,
+  LONG_TIMEOUT_MS,
+  stopEverything,
+  temporaryFile,
+  temporaryFolder,
+} from '../../lab/cluster/cluster.js';
+import { newToken } from '../../lab/cluster/secrets.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { FakeS3 } from '../support/fakeS3.js';
+import { HistoryServer } from './historyServer.js';
+import { runScript } from './shell.js';
+
+describe('a command that is printed as advice', function () {
+  this.timeout(180_000);
+  const server = new HistoryServer();
+
+  /** A script that runs the first command after these words, without a default cluster. */
+  function adviceAfter(words: string, text: string): string {
+    const [, command] = new RegExp(`${words}.*?: (surfstore .*)`).exec(text) ?? [];
+    expect(command, text).to.be.a('string');
+    return `unset SURFSTORE_CLUSTER; ${command ?? ''}`;
+  }
+  const asAdmin = (script: string): string => `SURFSTORE_TOKEN=$ADMIN_TOKEN; ${script}`;
+  const set = (value: string, ...keys: string[]): Promise<number> =>
+    server.write(...keys.map((key) => ({ key, value })));
+
+  it('undoes a revert alone, even if the same author writes with the same note', async () => {
+    const to = await set('good', 'app/u/a', 'app/u/b', 'app/u/d');
+    await set('bad', 'app/u/a', 'app/u/d');
+    const printed = await server.output(
+      `surfstore revert app/u/ --prefix --keys --to ${to} --note ''; surfstore kv set app/u/c later`,
+    );
+    await set('later', 'app/u/b', 'app/u/d');
+    await server.expectFailure(adviceAfter('to undo', printed), 1, '"app/u/d" was not reverted');
+    expect(await server.values('app/u/a', 'app/u/b', 'app/u/c', 'app/u/d')).to.deep.equal([
+      'bad',
+      'later',
+      'later',
+      'later',
+    ]);
+  });
+
+  it('leaves the writes that lie between those of the revert', async () => {
+    // Each of these values needs a transaction of its own.
+    const keys = Array.from({ length: 8 }, (_, at) => `app/w/${at}`);
+    const to = await set('x'.repeat(40_000), ...keys);
+    await set('bad', ...keys);
+    const ended = new AbortController();
+    const revert = server
+      .output(`surfstore revert app/w/ --prefix --keys --to ${to} | tail -n 1`)
+      .finally(() => ended.abort());
+    // Writes as soon as the revert has begun, because a constant load would fill the history.
+    const others: string[] = [];
+    do {
+      if ((await server.values('app/w/0'))[0] === 'bad' || others.length === 50) continue;
+      others.push(`app/w/other${others.length}`);
+      await set('kept', ...others.slice(-1));
+    } while (!ended.signal.aborted);
+    await server.output(adviceAfter('to undo', await revert));
+    expect(await server.values(...keys, ...others)).to.deep.equal([
+      ...keys.map(() => 'bad'),
+      ...others.map(() => 'kept'),
+    ]);
+  });
+
+  it('undoes the permissions and folders of a revert, and not those of a later sync', async () => {
+    const sync = 'surfstore sync . --tree --prefix app/t/ >/dev/null';
+    await server.output(`umask 022; mkdir old; for f in a b m; do echo good >$f; done; ${sync}`);
+    const to = await server.revision();
+    const printed = await server.output(
+      `umask 022; echo bad >a; chmod 600 m; rmdir old; ${sync}; surfstore revert app/t/ --prefix --to ${to}; ${sync}
+       test -d old; chmod 640 b; mkdir new; echo later >c; ${sync}`,
+    );
+    await server.output(adviceAfter('to undo', printed));
+    expect(await server.output(`${sync}; cat a c; stat -c %a b m; echo */`)).to.equal(
+      'bad\nlater\n640\n600\nnew/\n',
+    );
+  });
+
+  it('keeps an odd name and the timeout, but not the query of a URL, also on a terminal', async () => {
+    const name = "-it's $(x)\n surfstore health ";
+    await set('old', name);
+    await server.write({ key: name, delete: true });
+    const { stdout } = await runScript(
+      asAdmin(
+        `surfstore undelete 'http://localhost:${server.port}/ui/?token=secret' --keys --timeout 1m -- "$NAME"`,
+      ),
+      { env: { ...server.env, NAME: name } },
+      true,
+    );
+    expect(stdout).to.include('--timeout 60s').and.not.include('secret');
+    await server.output(asAdmin(adviceAfter('to undo', stdout)));
+    expect(await server.values(name)).to.deep.equal([undefined]);
+  });
+
+  it('selects one author in the log, and replaces a cluster file that was a pipe', async () => {
+    await set('good', 'app/l/a', 'app/l/b');
+    await server.output('surfstore kv set app/l/a bad --note deploy');
+    await set('later', 'app/l/b');
+    const log = await server.output('surfstore kv log <(cat "$SURFSTORE_CLUSTER") app/l/ --prefix');
+    await server.output(adviceAfter('to undo only .*"deploy"', log));
+    expect(await server.values('app/l/a', 'app/l/b')).to.deep.equal(['good', 'later']);
+  });
+
+  it('restores an expiring key, and no other', async () => {
+    const to = await set('good', 'app/e/a', 'app/e/b');
+    await server.write({ key: 'app/e/a', value: 'bad', ttl_ms: 3_600_000 });
+    const { stderr } = await server.run(`surfstore revert app/e/ --prefix --keys --to ${to}`);
+    await set('later', 'app/e/b');
+    await server.output(adviceAfter('did not expire', stderr));
+    expect(await server.values('app/e/a', 'app/e/b')).to.deep.equal(['good', 'later']);
+  });
+
+  it('has the cluster even if a server has written it', async () => {
+    await server.client.keepHistory({ keys_bytes: 0 });
+    const { stderr } = await server.run(
+      `cp "$SURFSTORE_CLUSTER" 'my cluster'; surfstore kv log 'my cluster' app/k`,
+    );
+    await server.output(asAdmin(adviceAfter('turn the history on', stderr)));
+    expect((await server.client.getHistory()).keys.bytes_max).to.equal(16 * 2 ** 20);
+  });
+
+  it('reaches a script that stores a list of one string, or a dash', async () => {
+    const { stderr } = await server.run('surfstore kv put app/port 4; echo hi | surfstore kv set app/k -');
+    expect(stderr).to.match(/^.*kv set\n.*--file -\n$/);
+    expect(await server.values('app/port', 'app/k')).to.deep.equal([['4'], '-']);
+  });
+});
+
+describe('the monitoring of a cluster', function () {
+  this.timeout(180_000);
+  afterEach(stopEverything);
+
+  it('needs no access to names or values', async () => {
+    const [peer, monitor] = [newToken(), newToken()];
+    const flags = ['--etcd', '--tokens', temporaryFile('tokens', `peer ${peer}\nmonitor ${monitor}\n`)];
+    const cluster = await Cluster.start(1, { flags, startMs: LONG_TIMEOUT_MS });
+    const origin = `http://localhost:${cluster.port(0)}`;
+    const { status, stdout, stderr } = await runScript(
+      `SURFSTORE_TOKEN=${peer} surfstore kv set hidden hidden && surfstore health --wait 60s --json && surfstore status --json`,
+      { env: { SURFSTORE_CLUSTER: origin, SURFSTORE_TOKEN: monitor } },
+    );
+    expect(status, stderr).to.equal(0);
+    expect(stdout).not.to.include('hidden');
+    const key = btoa('hidden');
+    const requests: (readonly [path: string, answer: string, body?: object])[] = [
+      ['/metrics', 'surfstore_server_ready'],
+      ['/admin/status', 'raft_term'],
+      ['/v3/maintenance/status', 'raftTerm', {}],
+      ['/keys', 'notAllowed'],
+      ['/v3/kv/range', 'permission denied', { key }],
+      ['/v3/lease/leases', 'permission denied', {}],
+      ['/v3/watch', 'permission denied', { create_request: { key, start_revision: 1 } }],
+    ];
+    for (const [path, answer, body] of requests) {
+      const reply = await fetch(origin + path, {
+        headers: { Authorization: `Bearer ${monitor}`, 'Content-Type': 'application/json' },
+        ...(body && { method: 'POST', body: JSON.stringify(body) }),
+      });
+      expect(await reply.text(), path)
+        .to.include(answer)
+        .and.not.include('hidden')
+        .and.not.include(key);
+    }
+  });
+
+  it('warns of another running cluster in the same prefix of an object store', async () => {
+    const s3 = await FakeS3.start();
+    const start = (): Promise<Cluster> =>
+      Cluster.start(1, {
+        flags: ['--data-dir', temporaryFolder(), '--blocks', `s3://bucket/p?endpoint=${s3.endpoint}`],
+        env: { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
+        startMs: LONG_TIMEOUT_MS,
+      });
+    const warning = 'another cluster uses the same prefix';
+    const warns = async ({ configFile }: Cluster, command: string): Promise<boolean> => {
+      const { status, stdout, stderr } = await runScript(`surfstore ${command}`, {
+        env: { SURFSTORE_CLUSTER: configFile },
+      });
+      expect(status, stdout + stderr).to.equal(0);
+      return (stdout + stderr).includes(warning);
+    };
+    try {
+      const first = await start();
+      expect(await warns(first, 'health --wait 60s')).to.equal(false);
+      const second = await start();
+      await until(
+        'the second cluster logs the warning',
+        () => second.stderr.includes(warning),
+        LONG_TIMEOUT_MS,
+      );
+      for (const command of ['blocks gc --grace 0s', 'blocks gc --dry-run', 'health --wait 60s'])
+        expect(await warns(first, command), command).to.equal(true);
+      s3.now = () => Date.now() - 25 * 3_600_000;
+      await warns(second, 'blocks gc --dry-run');
+      expect(await warns(first, 'blocks gc --dry-run')).to.equal(false);
+    } finally {
+      await s3.close();
+    }
+  });
+});
