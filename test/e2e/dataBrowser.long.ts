@@ -441,6 +441,7 @@ describe('the data browser of the dashboard', function () {
     await choice.waitFor();
     expect(await axeProblems(tab)).to.deep.equal([]);
     await choice.click();
+    await tab.getByRole('checkbox', { name: 'Only the changes of' }).uncheck();
     await sees(MARKUP, tab);
     expect(await axeProblems(tab)).to.deep.equal([]);
     // The plan that the user has reviewed does not include this write.

@@ -66,7 +66,7 @@ describe('the commands for history, plain values and leases', function () {
     await server.expectFailure(
       'admin history keep --files 64MiB --keys 0 --files-for 30d; surfstore kv log app/a',
       1,
-      'history keep --keys',
+      `history keep ${server.env['SURFSTORE_CLUSTER'] ?? ''} --keys`,
     );
     expect(await server.output('admin history keep >/dev/null; surfstore history status')).to.match(
       /files +│ 64MiB.*keys +│ 16MiB.*: 30d/s,

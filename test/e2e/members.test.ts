@@ -51,7 +51,7 @@ describe('surfstore member, while clients that know only server 0 are running', 
   async function output(...args: readonly string[]): Promise<string> {
     const { status, stdout, stderr } = await run(...args);
     expect(status, stdout + stderr).to.equal(0);
-    return stdout + stderr;
+    return stderr + stdout;
   }
 
   const member = (...args: readonly string[]): Promise<string> =>

@@ -181,7 +181,7 @@ describe('revert and undelete', function () {
     await server.expectFailure(
       `surfstore revert app/ --prefix --keys --to ${revision}`,
       1,
-      'history keep --keys 1MiB',
+      `history keep ${server.env['SURFSTORE_CLUSTER'] ?? ''} --keys 1MiB`,
     );
     expect((await server.values('app/large'))[0]).to.have.length(10_000);
   });

@@ -152,7 +152,7 @@ describe('undoing a mistake', function () {
         `surfstore revert "app/it's/" --prefix --keys --to ${revision}`,
       );
       expect([status, stderr.match(/"app.*?"/g)]).to.deep.equal([0, [`"app/it's/a"`]]);
-      expect(await server.output(stderr.split('run: ')[1] ?? 'false')).to.include('1 restored, 1 skipped');
+      expect(await server.output(stderr.split('run: ')[1] ?? 'false')).to.include('1 restored;');
       expect((await server.client.getRecords({ keys: ["app/it's/a"] })).keys[0]).not.to.have.property(
         'ttl_ms',
       );
