@@ -234,7 +234,9 @@ describe('authors and notes', function () {
        ${revert} --by nobody; ${revert} --by ci --note mine`,
       cwd,
     );
-    expect(stdout).to.match(/\n0 restored\n.*\nrestore own\/k\ndelete own\/n\/x\n1 restored, 1 deleted\n$/);
+    expect(stdout).to.match(
+      /\n0 restored\n.*\nrestore own\/k\ndelete own\/n\/x\n1 restored, 1 deleted; to undo, .*\n$/,
+    );
     expect(stderr).to.include(
       '"own/k" was not reverted: synced folders cannot get it while the newer "own/K"',
     );

@@ -283,7 +283,10 @@ describe('blocks on real servers', function () {
     try {
       const url = `s3://bucket/blocks?endpoint=${fake.endpoint}`;
       const env = { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' };
+      let listings = 0;
+      fake.faultOf = ({ kind }) => void (listings += Number(kind === 'list'));
       const shared = await Cluster.start(2, { flags: [...quickElections, '--blocks', url], env });
+      await until('both servers have looked for the marks of other clusters', () => listings >= 2);
       const { block, hash } = newBlock();
       expect(await shared.call(0, 'putblock', [block])).to.equal(true);
       expect(await shared.call(1, 'getblock', [hash])).to.deep.equal(block);
