@@ -8,7 +8,7 @@ import { Client } from './clients/client.js';
 import type { ClientLog } from './clients/workload.js';
 import { KeyClient } from './clients/keyClient.js';
 import { KeyServer } from './calls/keyServer.js';
-import { Server, type Dialect } from './calls/server.js';
+import { Server } from './calls/server.js';
 import type { Cluster } from './cluster/cluster.js';
 import type { ServerId } from '../lab/kit/runRecord.js';
 
@@ -17,7 +17,8 @@ const EQUAL_MS = 10_000;
 const SPREAD_MS = 3_000;
 const POLL_INTERVAL_MS = 100;
 const IDLE_MS = 3_000;
-const READ_OPTIONS = { timeoutMs: 5_000, retryMs: 7_000 };
+const READ_MS = 5_000;
+const RETRY_MS = 7_000;
 
 /**
  * The map as the leader returns it; part of the history. Undefined: no server returned it.
@@ -30,7 +31,7 @@ export async function finalRead(
   files: readonly string[],
   findLeader: () => Promise<ServerId | undefined>,
 ): Promise<Readonly<Record<string, FileState>> | undefined> {
-  const { dialect } = cluster;
+  const { dialect, allowance = 1 } = cluster;
   let { servers } = cluster;
   if (dialect !== 'own') {
     await finalReplicas(cluster, files, [], SPREAD_MS);
@@ -38,7 +39,10 @@ export async function finalRead(
     if (leader === undefined) return undefined;
     servers = servers.filter(({ id }) => id === leader);
   }
-  const client = new Client(LAST_READER, { servers, dialect }, log, READ_OPTIONS);
+  const client = new Client(LAST_READER, { servers, dialect, allowance }, log, {
+    timeoutMs: READ_MS * allowance,
+    retryMs: RETRY_MS * allowance,
+  });
   const map = await client.read(files);
   client.hangUp();
   return map;
@@ -72,13 +76,13 @@ export async function finalReplicas(
   keys: readonly string[],
   withinMs = EQUAL_MS,
 ): Promise<Replicas> {
-  const readers = cluster.servers.map((address) => new ReplicaReader(address, cluster.dialect));
+  const readers = cluster.servers.map((address) => new ReplicaReader(address, cluster));
   const since = performance.now();
   for (;;) {
     const states = await Promise.all(readers.map((reader) => reader.state(files).catch(() => undefined)));
     const afterMs = performance.now() - since;
     const answered = states.filter((state) => state !== undefined);
-    const isLastPoll = afterMs >= withinMs;
+    const isLastPoll = afterMs >= withinMs * (cluster.allowance ?? 1);
     if (areEqual(answered) || isLastPoll) {
       const replicas = await Promise.all(
         readers.map((reader, server) => reader.withLists(states[server], keys).catch(() => undefined)),
@@ -99,8 +103,8 @@ class ReplicaReader {
   private readonly server: Server;
   private readonly keyServer: KeyServer;
 
-  constructor(address: ServerAddress, dialect: Dialect) {
-    this.server = new Server(address, dialect);
+  constructor(address: ServerAddress, { dialect, allowance }: Cluster) {
+    this.server = new Server(address, dialect, allowance);
     this.keyServer = new KeyServer(address);
   }
 

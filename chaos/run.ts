@@ -64,8 +64,6 @@ export interface RunSettings {
   readonly needsHooks: boolean;
   /** False when the servers return no usable map: clients then learn versions from `tester_getversion` alone. */
   readonly readsMap?: boolean;
-  /** The factor by which an election or an answer may take longer on this machine; 1 by default. */
-  readonly allowance?: number;
   /** Whether the run is part of a larger one. If so, it shows no progress, and counts no messages at the end. */
   readonly isPart?: boolean;
   readonly command: string;
@@ -147,7 +145,7 @@ class Run {
     const { settings, cluster, control, runner } = this;
     if (settings.needsHooks) await control.prepare();
     const findLeader = (): Promise<ServerId | undefined> =>
-      this.leadership.wait(LEADER_MS, settings.interrupted).catch(ignoreAbort);
+      this.leadership.wait(LEADER_MS * this.allowance, settings.interrupted).catch(ignoreAbort);
     await (settings.application === undefined ? findLeader() : this.requireLeader());
     const keyPool = new KeyPool(settings.nameFor);
     const revisionWork =
@@ -170,7 +168,7 @@ class Run {
       this.application?.heal();
       unhealed = await control.healAll();
       application = await this.application?.finish(settings.interrupted);
-      await workload.end(GRACE_MS);
+      await workload.end(GRACE_MS * this.allowance);
       this.expectations.close();
     }
     const finalMap =
@@ -211,6 +209,10 @@ class Run {
       throw new ClusterError(
         'the command was not started, because the servers have elected no leader: see their logs in the folder of the results',
       );
+  }
+
+  private get allowance(): number {
+    return this.cluster.allowance ?? 1;
   }
 
   private idle(): Promise<IdleTraffic | undefined> {
@@ -277,7 +279,7 @@ class Run {
       crashObservations: control.crashObservations,
       expectations: this.expectations.results,
       pollGapMs: watcher.pollGapMsMax,
-      allowance: settings.allowance ?? 1,
+      allowance: this.allowance,
       endedAt,
     };
     const checks = runChecks(facts);

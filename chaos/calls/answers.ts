@@ -1,3 +1,4 @@
+// What a server's answers mean. The chaos monkey and the grader both read them here, so that they cannot disagree.
 import type { ServerStatus } from '../../src/client/index.js';
 import { canonicalJson, type FileState, type RecordedValue } from '../../lab/kit/linearizability/index.js';
 import { NoAnswerError } from './outcome.js';
@@ -15,19 +16,50 @@ export type SeenStatus = Pick<
   | 'lastIndex'
   | 'waitingCalls'
   | 'unreachableFrom'
-> & { readonly stateBytes?: number };
+> & {
+  readonly stateBytes?: number;
+  /** The server has said only whether it leads and whether it is crashed: the numbers must not be shown. */
+  readonly isPartial?: true;
+};
+
+/** A file of the map. */
+export interface MapEntry {
+  readonly version: number;
+  readonly hashList: unknown;
+}
+
+/** The version of a file that was never written. A server of the assignment may give `None` or a fault instead. */
+export const MISSING_VERSION = 0;
+
+/** True and False, or 1 and 0; undefined for any other value. */
+export function readTruth(value: unknown): boolean | undefined {
+  if (value === true || value === false) return value;
+  const number = wholeNumber(value);
+  return number === 0 || number === 1 ? number === 1 : undefined;
+}
+
+/** An `i8` arrives as a string of digits. */
+export function wholeNumber(value: unknown): number | undefined {
+  const number = typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value;
+  return typeof number === 'number' && Number.isInteger(number) ? number : undefined;
+}
+
+/** The result of `tester_getversion`; undefined if it is no version. */
+export function readVersion(value: unknown): number | undefined {
+  return wholeNumber(value ?? MISSING_VERSION);
+}
 
 /** @throws NoAnswerError for any other value: an answer that cannot be understood tells nothing */
 export function asBoolean(value: unknown): boolean {
-  if (typeof value !== 'boolean') throw unexpected('a boolean', value);
-  return value;
+  const truth = readTruth(value);
+  if (truth === undefined) throw unexpected('a boolean', value);
+  return truth;
 }
 
 /** @throws NoAnswerError */
 export function asInt(value: unknown): number {
-  // The package returns an i8 as a string.
-  const number = typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value;
-  if (typeof number !== 'number') throw unexpected('an int', value);
+  const number = wholeNumber(value);
+  if (number === undefined) throw unexpected('an int', value);
   return number;
 }
 
@@ -52,13 +84,21 @@ export function asStatus(value: unknown): SeenStatus {
 }
 
 /** @throws NoAnswerError */
-export function asFileMap(value: unknown): Map<string, FileState> {
-  const files = new Map<string, FileState>();
+export function asEntries(value: unknown): Map<string, MapEntry> {
+  const files = new Map<string, MapEntry>();
   for (const [name, info] of asStruct(value)) {
     if (!Array.isArray(info)) throw unexpected('[version, hashlist]', info);
     const [version, hashList] = info as readonly unknown[];
-    files.set(name, { version: asInt(version), content: canonicalJson(hashList as RecordedValue) });
+    files.set(name, { version: asInt(version), hashList });
   }
+  return files;
+}
+
+/** @throws NoAnswerError */
+export function asFileMap(value: unknown): Map<string, FileState> {
+  const files = new Map<string, FileState>();
+  for (const [name, { version, hashList }] of asEntries(value))
+    files.set(name, { version, content: canonicalJson(hashList as RecordedValue) });
   return files;
 }
 

@@ -2,11 +2,20 @@ import { addressOf } from '../../src/wire/net/connections.js';
 import type { FileState } from '../../lab/kit/linearizability/index.js';
 import type { ServerId } from '../../lab/kit/runRecord.js';
 import type { CalledServer } from './agent.js';
-import { asBoolean, asFileMap, asInt, asStatus, type SeenStatus } from './answers.js';
+import {
+  asBoolean,
+  asFileMap,
+  asInt,
+  asStatus,
+  MISSING_VERSION,
+  readVersion,
+  type SeenStatus,
+} from './answers.js';
+import { RpcFault } from './outcome.js';
 import { RpcClient } from './rpcClient.js';
 
 /** The time limit for calls that a server answers without its peers. */
-const OWN_CALL_MS = 2_000;
+export const OWN_CALL_MS = 2_000;
 
 /**
  * The calls that a server supports: this product's own, including `surfstore.status`, or only those of the assignment.
@@ -18,11 +27,15 @@ export class Server {
   readonly id: ServerId;
   readonly address: string;
   private readonly client: RpcClient;
+  private readonly ownCallMs: number;
 
+  /** @param allowance the factor by which time limits are stretched on this machine */
   constructor(
     server: CalledServer,
     readonly dialect: Dialect = 'own',
+    allowance = 1,
   ) {
+    this.ownCallMs = OWN_CALL_MS * allowance;
     this.id = server.id;
     this.address = addressOf(server);
     this.client = new RpcClient(server.host, server.port, server.credentials);
@@ -42,15 +55,22 @@ export class Server {
   }
 
   async version(file: string): Promise<number> {
-    return asInt(await this.client.call('surfstore.tester_getversion', [file], OWN_CALL_MS));
+    try {
+      const value = await this.client.call('surfstore.tester_getversion', [file], this.ownCallMs);
+      return asInt(readVersion(value) ?? value);
+    } catch (error) {
+      if (this.dialect === 'assignment' && error instanceof RpcFault) return MISSING_VERSION;
+      throw error;
+    }
   }
 
   /** A server of the assignment reveals only whether it is the leader and whether it is crashed. */
-  async status(timeoutMs = OWN_CALL_MS): Promise<SeenStatus> {
+  async status(timeoutMs = this.ownCallMs): Promise<SeenStatus> {
     if (this.dialect === 'own') return asStatus(await this.client.call('surfstore.status', [], timeoutMs));
     const leads = await this.isLeader(timeoutMs);
     const crashed = await this.isCrashed(timeoutMs);
     return {
+      isPartial: true,
       ...{
         role: leads ? 'leader' : 'follower',
         crashed,
@@ -62,24 +82,24 @@ export class Server {
     };
   }
 
-  async isLeader(timeoutMs = OWN_CALL_MS): Promise<boolean> {
+  async isLeader(timeoutMs = this.ownCallMs): Promise<boolean> {
     return asBoolean(await this.client.call('surfstore.isLeader', [], timeoutMs));
   }
 
-  async isCrashed(timeoutMs = OWN_CALL_MS): Promise<boolean> {
+  async isCrashed(timeoutMs = this.ownCallMs): Promise<boolean> {
     return asBoolean(await this.client.call('surfstore.isCrashed', [], timeoutMs));
   }
 
   async crash(): Promise<void> {
-    await this.client.call('surfstore.crash', [], OWN_CALL_MS);
+    await this.client.call('surfstore.crash', [], this.ownCallMs);
   }
 
   async restore(): Promise<void> {
-    await this.client.call('surfstore.restore', [], OWN_CALL_MS);
+    await this.client.call('surfstore.restore', [], this.ownCallMs);
   }
 
   async makeUnreachableFrom(servers: readonly ServerId[]): Promise<void> {
-    await this.client.call('surfstore.makeUnreachableFrom', [servers], OWN_CALL_MS);
+    await this.client.call('surfstore.makeUnreachableFrom', [servers], this.ownCallMs);
   }
 
   hangUp(): void {

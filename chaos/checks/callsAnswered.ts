@@ -3,6 +3,7 @@ import type { Attempt } from '../clients/attempts.js';
 import type { CheckResult, RunMs, StatusSample } from '../../lab/kit/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
+import { isAcknowledged } from './nothingLost.js';
 import { duration } from '../format.js';
 
 /** A server that is the leader again so soon after it stopped may have refused the call in between. */
@@ -26,7 +27,7 @@ export function callsAnswered(facts: RunFacts): CheckResult {
   const ended = facts.attempts.filter(({ endedAt }) => endedAt !== null);
   const eligible = ended
     .filter((attempt) => isAtSettledLeader(attempt, facts.samples, periods))
-    .filter((attempt) => !wasGivenUpEarly(attempt, facts.allowance));
+    .filter((attempt) => !wasGivenUpEarly(attempt, facts.allowance) && !isRefusedVersion(attempt, facts));
   const unanswered = eligible.filter(({ gaveResult }) => !gaveResult);
   const figures = `${counted(eligible.length, 'call')} to a leader with a majority`;
   const details = unanswered.map(attemptText);
@@ -70,6 +71,24 @@ function isAtSettledLeader(
   return periods
     .filter((period) => period.from < endedAt + SETTLED_MS && period.to > sentAt - SETTLED_MS)
     .every((period) => period.hasMajority(period.servers, server));
+}
+
+/** A server of the assignment may refuse a version with a fault. It had reason to if another update took that version. */
+function isRefusedVersion(
+  { operation, answered, gaveResult, endedAt }: Attempt,
+  { dialect, operations }: RunFacts,
+): boolean {
+  if (dialect === 'own' || gaveResult || !answered) return false;
+  const update = operations.find(({ id }) => id === operation);
+  if (update?.kind !== 'update') return false;
+  return operations.some(
+    (other) =>
+      other !== update &&
+      isAcknowledged(other) &&
+      other.file === update.file &&
+      other.version >= update.version &&
+      other.invokedAt <= (endedAt ?? Infinity),
+  );
 }
 
 /** A slow machine might have answered later. */

@@ -5,7 +5,7 @@ import type { RunFacts } from './facts.js';
 import { duration } from '../format.js';
 
 /** Whether a server's state stayed the same from right after `crash` to right before `restore`. */
-export function crashedStateUnchanged({ crashObservations }: RunFacts): CheckResult {
+export function crashedStateUnchanged({ crashObservations, dialect }: RunFacts): CheckResult {
   const name = 'crashed servers stand still';
   if (crashObservations.length === 0)
     return {
@@ -24,7 +24,8 @@ export function crashedStateUnchanged({ crashObservations }: RunFacts): CheckRes
     return { name, verdict: 'fail', summary, details: changes };
   }
   const longest = Math.max(...crashObservations.map(({ crashedAt, restoredAt }) => restoredAt - crashedAt));
-  const summary = `No version, term, vote or index changed during ${count} of up to ${duration(longest)}.`;
+  const compared = dialect === 'own' ? 'version, term, vote or index' : 'version';
+  const summary = `No ${compared} changed during ${count} of up to ${duration(longest)}.`;
   return { name, verdict: 'pass', summary, details: [] };
 }
 

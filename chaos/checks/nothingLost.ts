@@ -70,7 +70,7 @@ function versionOfAll(seen: RunFacts['replicas'], file: string): number {
   return versions.length === 0 ? 0 : Math.min(...versions);
 }
 
-function isAcknowledged(operation: RunOperation): operation is RunOperation & Update {
+export function isAcknowledged(operation: RunOperation): operation is RunOperation & Update {
   return operation.kind === 'update' && isAnswered(operation) && operation.outcome.applied;
 }
 

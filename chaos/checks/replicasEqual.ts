@@ -5,7 +5,7 @@ import type { Replica, RunFacts } from './facts.js';
 import { duration } from '../format.js';
 
 /** Whether all servers had the same applied state within 10 s of everything being healed. */
-export function replicasEqual({ replicas: seen, unhealed, application }: RunFacts): CheckResult {
+export function replicasEqual({ replicas: seen, unhealed, application, dialect }: RunFacts): CheckResult {
   const name = 'replicas are equal';
   if (seen === undefined)
     return { name, verdict: 'unknown', summary: 'The replicas were not compared.', details: unhealed };
@@ -15,7 +15,7 @@ export function replicasEqual({ replicas: seen, unhealed, application }: RunFact
     return { name, verdict: 'fail', summary, details: unhealed };
   }
   const details = seen.replicas.map((replica, server) =>
-    replica === undefined ? `server ${server}: no answer` : replicaText(replica),
+    replica === undefined ? `server ${server}: no answer` : replicaText(replica, dialect),
   );
   if (!areEqual(seen.replicas)) {
     const differing = differingLists(seen.replicas);
@@ -37,9 +37,12 @@ export function replicasEqual({ replicas: seen, unhealed, application }: RunFact
       summary: 'Nothing was written, so there is nothing to compare.',
       details,
     };
-  const summary =
-    `${counted(seen.replicas.length, 'server')} had the same state ${duration(seen.afterMs)} after all faults were healed: ` +
-    `commit index ${first?.commitIndex ?? 0}, ${counted(Object.keys(first?.versions ?? {}).length, 'file')}, ${counted(Object.keys(first?.lists ?? {}).length, 'key')}.`;
+  const files = counted(Object.keys(first?.versions ?? {}).length, 'file');
+  const state =
+    dialect === 'own'
+      ? `commit index ${first?.commitIndex ?? 0}, ${files}, ${counted(Object.keys(first?.lists ?? {}).length, 'key')}`
+      : `the versions of ${files}`;
+  const summary = `${counted(seen.replicas.length, 'server')} had the same state ${duration(seen.afterMs)} after all faults were healed: ${state}.`;
   return { name, verdict: 'pass', summary, details };
 }
 
@@ -80,7 +83,12 @@ function differingLists(replicas: readonly (Replica | undefined)[]): string[] {
   });
 }
 
-function replicaText({ server, commitIndex, lastApplied, versions }: Replica): string {
+/** A server of the assignment reveals no indexes. */
+function replicaText(
+  { server, commitIndex, lastApplied, versions }: Replica,
+  dialect: RunFacts['dialect'],
+): string {
   const files = Object.entries(versions).map(([file, version]) => `${file} ${version}`);
-  return `server ${server}: commit index ${commitIndex}, applied ${lastApplied}, ${files.join(', ')}`;
+  const indexes = dialect === 'own' ? [`commit index ${commitIndex}`, `applied ${lastApplied}`] : [];
+  return `server ${server}: ${[...indexes, ...files].join(', ')}`;
 }

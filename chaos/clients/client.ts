@@ -43,12 +43,12 @@ export class Client {
 
   constructor(
     readonly name: string,
-    { servers, dialect }: Pick<Cluster, 'servers' | 'dialect'>,
+    { servers, dialect, allowance }: Pick<Cluster, 'servers' | 'dialect' | 'allowance'>,
     private readonly log: ClientLog,
     private readonly options: ClientOptions,
   ) {
     this.dialect = dialect;
-    this.servers = servers.map((address) => new Server(address, dialect));
+    this.servers = servers.map((address) => new Server(address, dialect, allowance));
   }
 
   /**

@@ -24,7 +24,7 @@ const WITHOUT_MAP_INDEX = 2;
 
 interface FileWorkPlan {
   readonly clients: number;
-  readonly cluster: Pick<Cluster, 'servers' | 'dialect'>;
+  readonly cluster: Pick<Cluster, 'servers' | 'dialect' | 'allowance'>;
   /** The files that these clients write. */
   readonly files: readonly string[];
   /** All files of the run, including those that these clients do not write. */

@@ -24,6 +24,8 @@ export interface Cluster {
   readonly servers: readonly ServerAddress[];
   /** The calls that they offer. Only servers with this product's own calls have links that can be cut, and keys. */
   readonly dialect: Dialect;
+  /** The factor by which the time limits of calls are stretched on this machine; 1 by default. */
+  readonly allowance?: number;
   /** Undefined: they were running before the monkey, and keep running after it. */
   readonly processes: Processes | undefined;
   /** Whether they keep their state on disk, as far as this is known here. */

@@ -30,7 +30,7 @@ export class FaultControl {
     private readonly now: () => RunMs,
   ) {
     this.ledger = new FaultLedger(now);
-    this.servers = cluster.servers.map((address) => new Server(address, cluster.dialect));
+    this.servers = cluster.servers.map((address) => new Server(address, cluster.dialect, cluster.allowance));
   }
 
   get ids(): ServerId[] {

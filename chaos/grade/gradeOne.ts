@@ -10,7 +10,7 @@ import { gradeMarkdown } from './output/markdown.js';
 import { gradePage } from './output/page.js';
 import { resultOf, startFailureOf, type GradeResult } from './result.js';
 import { Scorecard } from './scorecard.js';
-import { killAllOf, type Confinement } from './subject/confinement.js';
+import { explainThreadLimit, killAllOf, type Confinement } from './subject/confinement.js';
 import { fixScript } from './subject/scripts.js';
 import { enclosedFolder, SubmissionError, SubmissionFolder } from './subject/submissionFolder.js';
 import { wordsOf } from './subject/template.js';
@@ -58,7 +58,15 @@ export async function gradeOne(
     const run = copy === undefined ? bestRun : runWhereItStarts;
     const { best, seed, seeds } = await run({ ...options, submission }, bestOf, listener);
     const logs = best.logs.map((file) => relative(options.out, file));
-    result = resultOf(best, { ...about, seed, seeds, logs, ...(digest === undefined ? {} : { digest }) });
+    const limitNote = explainThreadLimit(confinement, best.logs);
+    result = resultOf(best, {
+      ...about,
+      seed,
+      seeds,
+      logs,
+      ...(limitNote === undefined ? {} : { limitNote }),
+      ...(digest === undefined ? {} : { digest }),
+    });
   } catch (error) {
     if (!(error instanceof SubmissionError)) throw error;
     result = ungraded(name, start, options, error);

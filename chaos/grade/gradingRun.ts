@@ -50,9 +50,18 @@ export interface GradingListener {
   onAssertion(assertion: Assertion, result: AssertionResult): void;
 }
 
+export interface ScenarioCounts {
+  readonly total: number;
+  /** The steered scenarios that ran to their end, or proved a failure. */
+  readonly played: number;
+  /** Those that did not fit into the budget. */
+  readonly outOfTime: number;
+}
+
 /** What became of the steered part of a run. */
 export interface SteeringOutcome {
   readonly durationMs: number;
+  readonly counts: ScenarioCounts;
   readonly hasProvedFailure: boolean;
   /** Whether a scenario did not fit into the budget. */
   readonly isOutOfTime: boolean;
@@ -133,7 +142,8 @@ export class GradingRun {
   /** The options of a cluster whose logs get a folder of this name. */
   clusterOptions(size: number, name: string): SubjectClusterOptions {
     const { submission, out } = this.options;
-    return { submission, size, logDir: `${out}/logs/${name}`, startMs: START_MS * this.allowance };
+    const { allowance } = this;
+    return { submission, size, allowance, logDir: `${out}/logs/${name}`, startMs: START_MS * allowance };
   }
 
   /** Closes a harness after its use, however that ends, and immediately when the time is up. */
@@ -151,7 +161,7 @@ export class GradingRun {
   }
 
   async perform<R extends ClosableHarness>(step: Step<R>, harness: R): Promise<void> {
-    if (this.isOver || !this.isWanted(step.assertionIds)) return;
+    if (this.isOver || !this.isWanted([...step.assertionIds, ...(step.alsoChecks ?? [])])) return;
     this.listener.onStep(step.title);
     let stalledBefore = this.stalls.totalMs;
     await performStep(step, harness, this.card, {

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
 import { seconds } from '../format.js';
+import type { ScenarioCounts } from './gradingRun.js';
 import type { GradingOutcome } from './runGrading.js';
 import type { AssignmentName } from './assertions/assertion.js';
 import {
@@ -55,6 +56,10 @@ export interface GradeResult {
   readonly manyClients: string | null;
   /** The steered scenarios that were not measured, each with its reason. */
   readonly unmeasured?: readonly string[];
+  /** How many steered scenarios were played; absent if the steered part did not take place, and before 0.8. */
+  readonly steered?: ScenarioCounts;
+  /** Says that the servers probably ran into a limit of their confinement. */
+  readonly limitNote?: string;
   /** The files into which the servers printed something, beside the result. */
   readonly logs?: readonly string[];
   /** A digest of the names and contents in its folder, if it was graded in a copy. */
@@ -82,6 +87,7 @@ export function resultOf(
     | 'seed'
     | 'seeds'
     | 'logs'
+    | 'limitNote'
     | 'digest'
   >,
 ): GradeResult {
@@ -99,7 +105,7 @@ export function resultOf(
     caps: score.caps,
     rows: score.rows,
     manyClients: concurrent === undefined ? null : manyClientsIn(about),
-    ...(steering && { unmeasured: steering.unmeasured }),
+    ...(steering && { unmeasured: steering.unmeasured, steered: steering.counts }),
   };
 }
 
@@ -133,7 +139,7 @@ export function notesOf(result: GradeResult): string[] {
     hasFailed && result.logs?.length === 0 ? `The servers printed nothing. ${FLUSH_HINT}` : undefined;
   const { unmeasured = [] } = result;
   const skipped = unmeasured.length === 0 ? undefined : `${unmeasured.join(' ')} This costs no points.`;
-  return [...caps, ...runsNotes(result), doubtOf(result), silence, skipped].filter(
+  return [...caps, ...runsNotes(result), doubtOf(result), result.limitNote, silence, skipped].filter(
     (note) => note !== undefined,
   );
 }

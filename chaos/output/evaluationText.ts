@@ -54,6 +54,8 @@ function statusTable({ statuses }: Statuses): string {
     if (status === undefined) return `| ${server} | no answer | | | | | | |`;
     const { role, crashed, term, leader, votedFor, commitIndex, lastApplied, lastIndex } = status;
     const state = crashed ? 'crashed' : role;
+    if (status.isPartial)
+      return `| ${server} | ${state === 'follower' ? 'not the leader' : state} | | | | | | |`;
     const cells = [server, state, term, known(leader), known(votedFor), lastIndex, commitIndex, lastApplied];
     return `| ${cells.join(' | ')} |`;
   });
@@ -68,11 +70,13 @@ function meaning(now: Statuses, before: Statuses | undefined): string[] {
   const up = upIn(now);
   const leader = leaderIn(now);
   const termNow = Math.max(0, ...up.map(({ term }) => term));
+  const isPartial = now.statuses.some((status) => status?.isPartial);
   const lines = [
     leader === undefined
       ? `- There is no leader: ${up.length} of ${now.statuses.length} servers are up, and a majority is ${majorityOf(now.statuses.length)}.`
-      : `- Server ${leader} is the leader of term ${now.statuses[leader]?.term ?? '?'}; ${up.length} of ${now.statuses.length} servers are up.`,
+      : `- Server ${leader} is the leader${isPartial ? '' : ` of term ${now.statuses[leader]?.term ?? '?'}`}; ${up.length} of ${now.statuses.length} servers are up.`,
   ];
+  if (isPartial) return lines;
   if (before !== undefined) {
     const earlier = leaderIn(before);
     const termBefore = Math.max(0, ...upIn(before).map(({ term }) => term));

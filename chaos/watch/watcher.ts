@@ -5,10 +5,8 @@ import type { Cluster } from '../cluster/cluster.js';
 import type { RunMs, ServerId, StatusSample } from '../../lab/kit/runRecord.js';
 
 const POLL_INTERVAL_MS = 75;
-/**
- * A server of this product answers immediately. Other implementations may be slow, and their faults are known anyway.
- */
-const TIMEOUT_MS = { own: 400, assignment: 2_000 } as const;
+/** A server of this product answers immediately. Other implementations may be slow, and get the usual limit of a call. */
+const OWN_STATUS_MS = 400;
 
 const roles = ['leader', 'candidate', 'preCandidate', 'follower'] as const;
 
@@ -23,10 +21,10 @@ export class Watcher {
   private longestGapMs = 0;
 
   constructor(
-    { servers, dialect }: Pick<Cluster, 'servers' | 'dialect'>,
+    { servers, dialect, allowance }: Pick<Cluster, 'servers' | 'dialect' | 'allowance'>,
     private readonly now: () => RunMs,
   ) {
-    this.servers = servers.map((address) => new Server(address, dialect));
+    this.servers = servers.map((address) => new Server(address, dialect, allowance));
     this.loops = this.servers.map((server) => this.watch(server));
   }
 
@@ -49,7 +47,9 @@ export class Watcher {
   private async watch(server: Server): Promise<void> {
     let answeredAt: RunMs | null = null;
     while (!this.isEnding) {
-      const status = await server.status(TIMEOUT_MS[server.dialect]).catch(() => undefined);
+      const status = await server
+        .status(server.dialect === 'own' ? OWN_STATUS_MS : undefined)
+        .catch(() => undefined);
       const at = this.now();
       if (status !== undefined && answeredAt !== null) {
         this.longestGapMs = Math.max(this.longestGapMs, at - answeredAt);

@@ -2,9 +2,10 @@ import { expect } from 'chai';
 import { callsAnswered } from '../../chaos/checks/callsAnswered.js';
 import { noMajorityNoAnswer } from '../../chaos/checks/noMajorityNoAnswer.js';
 import { oneLeaderAtATime } from '../../chaos/checks/leaders.js';
+import { replicasEqual } from '../../chaos/checks/replicasEqual.js';
 import type { Attempt } from '../../chaos/clients/attempts.js';
 import type { FaultSpan } from '../../lab/kit/runRecord.js';
-import { facts, follows, leads } from './support/facts.js';
+import { facts, follows, leads, updated } from './support/facts.js';
 
 describe('chaos: the checks of answers and leaders', () => {
   const attempt = (sentAt: number, result: 'value' | 'fault', changes: Partial<Attempt> = {}): Attempt => ({
@@ -33,6 +34,15 @@ describe('chaos: the checks of answers and leaders', () => {
       const result = callsAnswered(facts({ samples, attempts }));
       expect(result.verdict).to.equal('fail');
       expect(result.summary).to.contain('5 of 50 calls').and.contain('Exception: KeyError');
+    });
+
+    it('takes a fault of another implementation for a refusal only if another update took the version', () => {
+      const verdictFor = (version: number): string => {
+        const operations = [updated(0, 1, 'x'), updated(1, version, 'y', false)];
+        const attempts = many(['value', 'fault', 'fault', 'fault']);
+        return callsAnswered(facts({ dialect: 'assignment', samples, attempts, operations })).verdict;
+      };
+      expect([1, 2].map(verdictFor)).to.deep.equal(['pass', 'fail']);
     });
 
     it('fails when servers refuse every call, even if no leader is observed', () => {
@@ -100,6 +110,26 @@ describe('chaos: the checks of answers and leaders', () => {
       const result = noMajorityNoAnswer(facts({ faults: unsure, attempts: [attempt(12_000, 'value')] }));
       expect(result.verdict).to.equal('unknown');
     });
+  });
+
+  it('name no indexes of servers that reveal none', () => {
+    for (const versions of [
+      [1, 1],
+      [1, 2],
+    ]) {
+      const replicas = versions.map((a, server) => ({
+        server,
+        commitIndex: 0,
+        lastApplied: 0,
+        versions: { a },
+        lists: {},
+      }));
+      const { summary, details } = replicasEqual(
+        facts({ dialect: 'assignment', replicas: { afterMs: 1, replicas } }),
+      );
+      expect(details[0]).to.equal('server 0: a 1');
+      expect(summary).not.to.contain('index');
+    }
   });
 
   describe('one leader at a time', () => {

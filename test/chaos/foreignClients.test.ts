@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { once } from 'node:events';
 import xmlrpc from 'xmlrpc';
+import { Server } from '../../chaos/calls/server.js';
 import { Client } from '../../chaos/clients/client.js';
 import { ClientLog } from '../../chaos/clients/workload.js';
 import { attachedCluster, findDialect } from '../../chaos/cluster/attached.js';
@@ -54,6 +55,16 @@ describe('chaos: clients of other implementations', () => {
     const log = new ClientLog(() => performance.now());
     const map = await finalRead(attachedCluster(servers, 'assignment'), log, ['a'], () => Promise.resolve(1));
     expect(map).to.deep.equal({ a: { version: 3, content: '["h"]' } });
+  });
+
+  it('read 1 and 0 as True and False, and None or a fault as the version of a missing file', async () => {
+    for (const tester_getversion of [() => null, () => fail('KeyError')]) {
+      const methods = { isLeader: () => 1, isCrashed: () => 0, updatefile: () => 1, tester_getversion };
+      const server = new Server(await serverWith(methods), 'assignment');
+      expect(await server.status()).to.include({ role: 'leader', crashed: false });
+      expect(await server.updateFile('a', 1, [], 30_000)).to.equal(true);
+      expect(await server.version('b')).to.equal(0);
+    }
   });
 
   async function outcomeOf(methods: Methods): Promise<string | undefined> {

@@ -21,6 +21,7 @@ export function overviewPage(results: readonly GradeResult[]): string {
     }))
     .filter(({ failed }) => failed > 0)
     .sort((one, other) => other.failed - one.failed);
+  const hasSteering = results.some(({ steered }) => steered !== undefined);
   const page = markup`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
@@ -30,15 +31,17 @@ export function overviewPage(results: readonly GradeResult[]): string {
 <h1>${counted(results.length, 'submission')}</h1>
 ${figures(results.filter(wasGraded))}${warning(results)}
 <section aria-labelledby="all-title"><h2 id="all-title">Submissions</h2>
-<div class="scroll"><table class="overview"><thead><tr><th scope="col">submission</th><th scope="col" class="number">score</th>${parts.map(({ title }) => markup`<th scope="col" class="number part">${title}</th>`)}${columns.map(({ assertion }) => markup`<th scope="col" class="turned" title="${assertion.title}"><span>${assertion.id}</span></th>`)}</tr></thead><tbody>
+<div class="scroll"><table class="overview"><thead><tr><th scope="col">submission</th><th scope="col" class="number">score</th>${parts.map(({ title }) => markup`<th scope="col" class="number part">${title}</th>`)}${hasSteering ? markup`<th scope="col" class="number part">steered scenarios</th>` : undefined}${columns.map(({ assertion }) => markup`<th scope="col" class="turned" title="${assertion.title}"><span>${assertion.id}</span></th>`)}</tr></thead><tbody>
 ${results.map((result) =>
   row(
     result,
     columns.map(({ assertion }) => assertion),
+    hasSteering,
   ),
 )}</tbody></table></div>
 <p class="legend">✗ failed (click it for the reason); · not reached; ? this row cannot be trusted.</p></section>
 ${reasons('doubts', 'Rows that cannot be trusted', results, (result) => doubtOf(result))}
+${reasons('limits', 'Limits of the grader', results, ({ limitNote }) => limitNote)}
 ${reasons('never-started', 'Never started', results, (result) => startFailureOf(result)?.join('\n'))}
 ${columns.length === 0 ? undefined : mistakes(columns, results.length)}
 <footer>Written by surfstore grade.</footer>
@@ -94,7 +97,7 @@ function nameOf(result: GradeResult): Markup {
     : markup`${result.name}`;
 }
 
-function row(result: GradeResult, columns: readonly Assertion[]): Markup {
+function row(result: GradeResult, columns: readonly Assertion[], hasSteering: boolean): Markup {
   const { points, pointsMax, parts } = result;
   const report = reportOf(result);
   const doubt = doubtOf(result);
@@ -103,8 +106,14 @@ function row(result: GradeResult, columns: readonly Assertion[]): Markup {
       ? undefined
       : markup`<a class="badge notReached" href="#doubts" title="${doubt}" aria-label="cannot be trusted: ${doubt}">?</a> `;
   const share = pointsMax === 0 ? 0 : points / pointsMax;
-  return markup`<tr><th scope="row">${nameOf(result)}</th><td class="number">${sign}<span class="bar" style="--share: ${Math.round(100 * share)}%">${wasGraded(result) ? pointsText(points) : 'not graded'}</span></td>${parts.map((part) => markup`<td class="number part">${pointsText(part.points)}</td>`)}${columns.map((assertion) => cell(result, assertion, report))}</tr>
+  return markup`<tr><th scope="row">${nameOf(result)}</th><td class="number">${sign}<span class="bar" style="--share: ${Math.round(100 * share)}%">${wasGraded(result) ? pointsText(points) : 'not graded'}</span></td>${parts.map((part) => markup`<td class="number part">${pointsText(part.points)}</td>`)}${hasSteering ? markup`<td class="number part">${steeredText(result)}</td>` : undefined}${columns.map((assertion) => cell(result, assertion, report))}</tr>
 `;
+}
+
+function steeredText({ steered }: GradeResult): string {
+  if (steered === undefined) return signs.notMeasured;
+  const { played, total, outOfTime } = steered;
+  return `${played} of ${total}${outOfTime === 0 ? '' : ` (no time for ${outOfTime})`}`;
 }
 
 function cell(result: GradeResult, assertion: Assertion, report: string): Markup {

@@ -1,5 +1,5 @@
 // What the recorded calls say about files. An answer of the wrong form says nothing: other assertions judge it.
-import { entriesOf, entryOf, updateSays, wholeNumber } from '../subject/reply.js';
+import { asVersion, entriesOf, entryOf, updateSays } from '../subject/reply.js';
 import type { Call } from './callHistory.js';
 
 /** A version of a file, and the call that mentions it. */
@@ -39,12 +39,25 @@ export function isHook({ method }: Pick<Call, 'method'>): boolean {
   return method === 'crash' || method === 'restore';
 }
 
-/** The version of a file in the answer to a call; undefined if the answer does not tell. */
-export function versionIn(call: Call, file: string): number | undefined {
+/** Whether the servers have answered with a fault when they were asked for a file that no call has written. */
+export function reportsMissingByFault(calls: readonly Call[]): boolean {
+  const written = new Set<unknown>(updatesIn(calls).map(({ file }) => file));
+  const replies = calls
+    .filter(({ method, params }) => method === 'tester_getversion' && !written.has(params[0]))
+    .map(({ reply }) => reply?.kind);
+  return replies.includes('fault') && !replies.includes('value');
+}
+
+/**
+ * The version of a file in the answer to a call; undefined if the answer does not tell.
+ *
+ * @param isFaultMissing whether a fault is known to mean that the file is missing
+ */
+export function versionIn(call: Call, file: string, isFaultMissing = false): number | undefined {
   const { method, params, reply } = call;
-  if (reply?.kind !== 'value') return undefined;
+  if (reply === undefined || (reply.kind === 'fault' && !isFaultMissing)) return undefined;
   if (isAnsweredMap(call)) return entryOf(reply, file)?.version ?? 0;
-  return method === 'tester_getversion' && params[0] === file ? wholeNumber(reply.value ?? 0) : undefined;
+  return method === 'tester_getversion' && params[0] === file ? asVersion(reply) : undefined;
 }
 
 /** The hash list of a file in an answered map, as JSON. */

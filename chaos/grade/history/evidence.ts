@@ -41,7 +41,7 @@ export function wasCrashedDuring(call: Call, history: readonly Call[]): boolean 
 function describeCall(call: Call, files: readonly string[], history: readonly Call[]): string {
   const { server, method, params, reply } = call;
   const entryText = (file: string): string =>
-    versionIn(call, file) === 0
+    contentIn(call, file) === undefined
       ? `no ${inWords(file)}`
       : `${inWords(file)}: [${versionIn(call, file) ?? 0}, ${contentIn(call, file) ?? ''}]`;
   const plain = reply === undefined ? 'no answer' : replyText(reply);

@@ -1,7 +1,15 @@
 // Finds versions that are gone. A low version alone proves no loss, because a server may lag and a read may be stale. But
 // entries are applied in the order of the log, and an update that is sent after a version was committed follows it in
 // every log. So a server that has applied such a later update, and lacks the version, has lost it.
-import { contentIn, isAnsweredMap, isHook, isSameVersion, updatesIn, versionIn } from './answers.js';
+import {
+  contentIn,
+  isAnsweredMap,
+  isHook,
+  isSameVersion,
+  reportsMissingByFault,
+  updatesIn,
+  versionIn,
+} from './answers.js';
 import type { FileVersion, Update } from './answers.js';
 import type { Call } from './callHistory.js';
 
@@ -31,8 +39,9 @@ export function findLosses(calls: readonly Call[]): Loss[] {
     const call = calls.find((each) => version > 0 && versionIn(each, file) === version);
     return call === undefined ? [] : [{ call, file, version }];
   });
+  const isFaultMissing = reportsMissingByFault(calls);
   return [...acknowledged, ...shown].flatMap((lost) => {
-    const losses = findLossesOf(lost, calls, updates);
+    const losses = findLossesOf(lost, calls, updates, isFaultMissing);
     return [true, false].flatMap((isAtLeader) => losses.find((loss) => loss.isAtLeader === isAtLeader) ?? []);
   });
 }
@@ -51,13 +60,19 @@ export function findReplacement(calls: readonly Call[]): Replacement | undefined
   return undefined;
 }
 
-function findLossesOf(lost: FileVersion, calls: readonly Call[], updates: readonly Update[]): Loss[] {
+function findLossesOf(
+  lost: FileVersion,
+  calls: readonly Call[],
+  updates: readonly Update[],
+  isFaultMissing: boolean,
+): Loss[] {
   const isLater = ({ call }: Update): boolean => call.invokedAt > lost.call.returnedAt;
   // If an earlier call asked for the same version, that version does not prove that the later call was applied.
   const isOnlyLater = (update: Update): boolean =>
     updates.every((other) => !isSameVersion(other, update) || isLater(other));
   return calls.flatMap((call) => {
-    const version = call.invokedAt > lost.call.returnedAt ? versionIn(call, lost.file) : undefined;
+    const version =
+      call.invokedAt > lost.call.returnedAt ? versionIn(call, lost.file, isFaultMissing) : undefined;
     if (version === undefined || version >= lost.version) return [];
     const sameState = isAnsweredMap(call) ? [call] : callsBeforeWithoutCrash(call, calls);
     return updates

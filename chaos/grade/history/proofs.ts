@@ -1,13 +1,14 @@
+import { majorityOf } from '../../../src/raft/config.js';
 import { sentence } from '../../format.js';
 import type { Finding, Proof } from '../scorecard.js';
-import { isSameVersion, updatesIn } from './answers.js';
+import { isHook, isSameVersion, updatesIn } from './answers.js';
 import type { Call } from './callHistory.js';
 import { describeProof, wasCrashedDuring } from './evidence.js';
 import { findLosses, findReplacement, type Loss } from './losses.js';
 import { findDisorder } from './order.js';
 import { divergenceRules, lossRules, rules } from './rules.js';
 
-/** The assertions that a history can fail. */
+/** The assertions that `findProofs` can fail. */
 export const provableIds = ['nothing-lost', 'old-terms', 'replicas-equal', 'linearizable'] as const;
 
 /** The failures that a history proves. No delay of a server, of the network or of the grader can explain them. */
@@ -28,6 +29,29 @@ export function findProofs(history: readonly Call[]): Proof[] {
   return provableIds.flatMap((id): Proof[] => (findings[id] ? [[id, findings[id]]] : []));
 }
 
+/** An update that was acknowledged although too many servers were crashed from before the call until after its answer. */
+export function findEarlyAnswer(history: readonly Call[], size: number): Proof[] {
+  const hooks = history.filter(isHook);
+  for (const { call, file, version, outcome } of updatesIn(history)) {
+    if (outcome !== 'applied') continue;
+    const earlier = hooks.filter(({ invokedAt }) => invokedAt < call.returnedAt);
+    // A hook that was not answered may take effect at any time.
+    if (earlier.some(({ reply }) => reply?.kind !== 'value')) break;
+    const latest = [...new Map(earlier.map((hook) => [hook.server, hook])).values()];
+    const up =
+      size -
+      latest.filter(({ method, returnedAt }) => method === 'crash' && returnedAt < call.invokedAt).length;
+    if (up >= majorityOf(size)) continue;
+    const summary = `Server ${call.server} acknowledged version ${version} of "${file}" with ${up} of ${size} servers up: it has to wait for a majority.`;
+    const finding = failure(summary, describeProof([call], [file], history), [
+      rules.waitingCalls,
+      rules.countReplicas,
+    ]);
+    return [[size % 2 === 0 ? 'even-update-waits' : 'update-waits', finding]];
+  }
+  return [];
+}
+
 function proveLoss(loss: Loss, history: readonly Call[]): Finding {
   const { lost, later, showsLater, showsLower, isAtLeader } = loss;
   const how = lost.call.method === 'updatefile' ? 'acknowledged' : 'showed';
@@ -35,6 +59,24 @@ function proveLoss(loss: Loss, history: readonly Call[]): Finding {
   const lower = showsLower.version === 0 ? 'no' : `only version ${showsLower.version} of`;
   // A version that was only shown is easier to understand with the update that it came from.
   const origin = updatesIn(history).find((update) => isSameVersion(update, lost))?.call;
+  // The grader sends wrong versions on purpose, and a server that stores one goes back to it.
+  const lowering = updatesIn(history).findLast(
+    (update) =>
+      isSameVersion(update, showsLower) &&
+      update.call.invokedAt > lost.call.returnedAt &&
+      update.call.invokedAt < showsLower.call.returnedAt,
+  );
+  const opening = `Server ${lost.call.server} ${how} version ${lost.version} of "${lost.file}".`;
+  if (lowering !== undefined)
+    return failure(
+      `${opening} After an update to version ${lowering.version}, which must be refused, ${who} had version ${showsLower.version}.`,
+      describeProof([lost.call, lowering.call, showsLower.call], [lost.file], history),
+      [rules.checkVersion],
+    );
+  const state =
+    later.file === lost.file
+      ? `went back from version ${later.version} to version ${showsLower.version}`
+      : `had "${later.file}", which was written afterwards, but ${lower} "${lost.file}"`;
   const calls = [
     lost.call.method === 'updatefile' ? lost.call : (origin ?? lost.call),
     lost.call,
@@ -43,7 +85,7 @@ function proveLoss(loss: Loss, history: readonly Call[]): Finding {
     showsLower.call,
   ];
   return failure(
-    `Server ${lost.call.server} ${how} version ${lost.version} of "${lost.file}". Later, ${who} had "${later.file}", which was written afterwards, but ${lower} "${lost.file}".`,
+    `${opening} Later, ${who} ${state}.`,
     describeProof(calls, [later.file, lost.file], history),
     rulesFor(loss, history),
   );

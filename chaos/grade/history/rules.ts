@@ -6,6 +6,8 @@ export const rules = {
   keepState: 'Keep the term, the vote and the whole log through a crash and an election (figure 2).',
   countReplicas:
     'Count a follower only for the entries that it has accepted from this leader in this term (matchIndex, 5.3).',
+  lowerNextIndex:
+    'When a follower rejects an append, lower its nextIndex and send the earlier entries (5.3).',
   checkPrevious: 'Reject an append unless the entry before it exists and has prevLogTerm (5.3).',
   deleteConflicts: 'Delete an entry that conflicts with a new one, and all entries after it (5.3).',
   followCommit:

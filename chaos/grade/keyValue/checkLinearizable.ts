@@ -1,7 +1,7 @@
 import { checkKeyValues, type Operation } from '../../../lab/kit/linearizability/index.js';
 import { operationText } from '../../checks/linearizable.js';
 import { sentence } from '../../format.js';
-import type { StepResults } from '../steps/step.js';
+import { provedIf, type StepResults } from '../steps/step.js';
 
 /** Whether a single server that handles the calls one at a time could have given the same answers. */
 export function checkLinearizable(
@@ -14,6 +14,6 @@ export function checkLinearizable(
     results.pass('linearizable', `One sequential order explains the answers to ${operations.length} calls.`);
   } else if (verdict.ok === false) {
     for (const operation of verdict.operations) say(operationText(operation));
-    results.fail('linearizable', sentence(verdict.reason));
+    results.fail('linearizable', sentence(verdict.reason), provedIf(true));
   } else results.notMeasured('linearizable', `Not decided: ${verdict.reason}.`);
 }

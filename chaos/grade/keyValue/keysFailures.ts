@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { seconds } from '../../format.js';
 import { StepEnded } from '../steps/rpcHarness.js';
-import type { Step, StepResults } from '../steps/step.js';
+import { provedIf, type Step, type StepResults } from '../steps/step.js';
 import { until } from '../subject/subject.js';
 import { ELECTION_MS, type KeysHarness } from './keysHarness.js';
 import { answerText, type KeysServer } from './keysServer.js';
@@ -29,7 +29,7 @@ export const keysLeaderDown: Step<KeysHarness> = {
     if (next === undefined) {
       results.fail(
         'next-leader',
-        `The leader, server ${old.id}, was shut down; ${seconds(ELECTION_MS)} later there is no new leader.`,
+        `The leader, server ${old.id}, was shut down; ${seconds(ELECTION_MS * harness.allowance, 0)} later there is no new leader.`,
       );
       throw new StepEnded('No new leader was elected after the leader was shut down.');
     }
@@ -129,7 +129,7 @@ async function comesBack(
   results.fail('returns-quietly', `Twice a server came back and the leader changed: ${problems.join('; ')}.`);
 }
 
-/** Two of three servers are shut down, the leader last, and started again. */
+/** Two of three servers are shut down, the leader last, and started again. Then the leader is left alone. */
 export const keysMinority: Step<KeysHarness> = {
   title: 'Two of three servers are shut down',
   assertionIds: ['minority-no-leader', 'minority-no-writes', 'minority-no-reads', 'serves-again'],
@@ -152,29 +152,45 @@ export const keysMinority: Step<KeysHarness> = {
         : `Server ${wrong} is the only running server of three, and claims to be the leader.`,
       `Server ${left.id} was alone for ${seconds(MINORITY_MS)} and did not become the leader.`,
     );
-    const put = await left.put(harness.newKey(), ['alone'], WRITE_MS);
-    const append = await left.append(harness.newKey(), 'alone', harness.appendForm, WRITE_MS);
-    const isTaken = [put, append].some(({ kind }) => kind === 'value');
-    results.check(
-      'minority-no-writes',
-      isTaken
-        ? `Server ${left.id} is the only running server of three; PUT gave ${answerText(put)}, APPEND ${answerText(append)}. A write must not be acknowledged before a majority has it. (Status 202 would mean that it is not done yet.)`
-        : undefined,
-      `PUT gave ${answerText(put)}, APPEND ${answerText(append)}.`,
-    );
-    if (harness.consistency === 'linearizable') {
-      const read = await left.get(key, WRITE_MS);
-      results.check(
-        'minority-no-reads',
-        read.kind === 'value'
-          ? `Server ${left.id} is the only running server of three, and GET gave ${answerText(read)}.`
-          : undefined,
-        `GET gave ${answerText(read)}.`,
-      );
-    }
+    await checkAlone(harness, results, left, key);
     await again(harness, results);
+    const last = await harness.settled();
+    await last.put(key, ['stored']);
+    for (const { id } of harness.up) if (id !== last.id) await harness.cluster.kill(id);
+    harness.addTrace(`both followers of server ${last.id} are shut down`);
+    await checkAlone(harness, results, last, key);
   },
 };
+
+async function checkAlone(
+  harness: KeysHarness,
+  results: StepResults,
+  left: KeysServer,
+  key: string,
+): Promise<void> {
+  const put = await left.put(harness.newKey(), ['alone'], WRITE_MS);
+  const append = await left.append(harness.newKey(), 'alone', harness.appendForm, WRITE_MS);
+  const isTaken = [put, append].some(({ kind }) => kind === 'value');
+  results.check(
+    'minority-no-writes',
+    isTaken
+      ? `Server ${left.id} is the only running server of three; PUT gave ${answerText(put)}, APPEND ${answerText(append)}. A write must not be acknowledged before a majority has it. (Status 202 would mean that it is not done yet.)`
+      : undefined,
+    `PUT gave ${answerText(put)}, APPEND ${answerText(append)}.`,
+    provedIf(true),
+  );
+  if (harness.consistency === 'linearizable') {
+    const read = await left.get(key, WRITE_MS);
+    results.check(
+      'minority-no-reads',
+      read.kind === 'value'
+        ? `Server ${left.id} is the only running server of three, and GET gave ${answerText(read)}.`
+        : undefined,
+      `GET gave ${answerText(read)}.`,
+      provedIf(true),
+    );
+  }
+}
 
 async function again(harness: KeysHarness, results: StepResults): Promise<void> {
   const leader = await harness.settled();

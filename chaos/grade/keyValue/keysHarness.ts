@@ -26,7 +26,7 @@ export class KeysHarness {
     readonly consistency: Consistency,
   ) {
     const trace = (line: string): void => void this.lines.push(line);
-    this.servers = cluster.servers.map(({ id, port }) => new KeysServer(id, port, trace));
+    this.servers = cluster.servers.map(({ id, port }) => new KeysServer(id, port, trace, allowance));
   }
 
   static async prepare(
@@ -117,7 +117,7 @@ export class KeysHarness {
       throw new StepEnded(
         leaders.length > 1
           ? `This needs one leader, and servers ${listed(leaders)} claim to be the leader at the same time.`
-          : `All servers are running, but none became the leader within ${seconds(ELECTION_MS)}.`,
+          : `All servers are running, but none became the leader within ${seconds(ELECTION_MS * this.allowance, 0)}.`,
       );
     }
     this.takeTrace();

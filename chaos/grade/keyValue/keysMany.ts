@@ -9,14 +9,13 @@ import {
 } from '../../../lab/kit/linearizability/index.js';
 import { Prng } from '../../../lab/kit/prng.js';
 import { comparedLists } from '../output/comparedLists.js';
-import type { Step, StepResults } from '../steps/step.js';
+import { provedIf, type Step, type StepResults } from '../steps/step.js';
 import type { Reply } from '../subject/reply.js';
 import { checkLinearizable } from './checkLinearizable.js';
 import { sameList, type KeysHarness } from './keysHarness.js';
 import { listOf, REFUSED } from './keysServer.js';
 
 const CLIENTS = 4;
-const KEYS = ['many-a', 'many-b'] as const;
 const GET_SHARE = 0.35;
 const CALL_MS = 3_000;
 const PAUSE_MS = 25;
@@ -32,12 +31,14 @@ export function keysMany(seed: number): Step<KeysHarness> {
     assertionIds: ['nothing-lost', 'reads-plausible', 'linearizable'],
     async perform(harness, results) {
       const leader = await harness.settled();
+      // The servers may have stored the keys of an earlier attempt.
+      const keys = [harness.newKey(), harness.newKey()];
       const since = performance.now();
       const history = new HistoryRecorder(() => performance.now() - since);
       const ending = new AbortController();
       const work = Promise.all(
         Array.from({ length: CLIENTS }, (_, number) =>
-          client(harness, history, `c${number}`, new Prng(seed).fork(number), ending.signal),
+          client(harness, history, keys, `c${number}`, new Prng(seed).fork(number), ending.signal),
         ),
       );
       await sleep(BEFORE_MS);
@@ -50,7 +51,7 @@ export function keysMany(seed: number): Step<KeysHarness> {
       await sleep(AFTER_MS);
       ending.abort();
       await work;
-      await checkHistory(harness, results, history);
+      await checkHistory(harness, results, history, keys);
     },
   };
 }
@@ -58,23 +59,24 @@ export function keysMany(seed: number): Step<KeysHarness> {
 async function client(
   harness: KeysHarness,
   history: HistoryRecorder,
+  keys: readonly string[],
   name: string,
   prng: Prng,
   ending: AbortSignal,
 ): Promise<void> {
   for (let number = 1; !ending.aborted; number += 1) {
-    const key = prng.pick(KEYS);
+    const key = prng.pick(keys);
     const server = prng.pick(harness.servers);
     if (prng.chance(GET_SHARE)) {
       const call = history.invoke(name, { kind: 'kvGet', key });
-      const reply = await server.getUntraced(key, CALL_MS);
+      const reply = await server.getUntraced(key, CALL_MS * harness.allowance);
       const read = listOf(reply);
       if (read === undefined) call.unknown('no list');
       else call.ok(read.list.length === 0 ? {} : { value: read.list.map(String) });
     } else {
       const value = `${name}-${number}`;
       const call = history.invoke(name, { kind: 'kvAppend', key, value });
-      const reply = await server.appendUntraced(key, value, harness.appendForm, CALL_MS);
+      const reply = await server.appendUntraced(key, value, harness.appendForm, CALL_MS * harness.allowance);
       if (reply.kind === 'value') call.ok({});
       else if (isRefused(reply)) call.fail(REFUSED);
       else call.unknown(reply.text);
@@ -97,6 +99,7 @@ async function checkHistory(
   harness: KeysHarness,
   results: StepResults,
   history: HistoryRecorder,
+  keys: readonly string[],
 ): Promise<void> {
   const operations = history.operations();
   const appends = operations.filter((operation): operation is KvAppend => operation.kind === 'kvAppend');
@@ -108,7 +111,7 @@ async function checkHistory(
   }
   const problems: string[] = [];
   const implausible: string[] = [];
-  for (const key of KEYS) {
+  for (const key of keys) {
     const expected = acknowledged.filter((append) => append.key === key).map(({ value }) => textOf(value));
     const lists = await harness.equalLists(key, expected.length, EQUAL_MS);
     const list = (lists[0] ?? []).map(String);
@@ -124,7 +127,12 @@ async function checkHistory(
         `${lost.length} of ${expected.length} acknowledged strings are missing on at least one server, such as "${lost[0] ?? ''}"`,
       );
     const doubled = list.find((item, place) => list.indexOf(item) !== place);
-    if (doubled !== undefined) problems.push(`"${doubled}" was appended once, and is in the list twice`);
+    if (doubled !== undefined)
+      results.fail(
+        'nothing-lost',
+        `"${doubled}" was appended once, and is in the list twice.`,
+        provedIf(true),
+      );
     for (const get of gets.filter((each) => each.key === key && isAnswered(each))) {
       const read = get.outcome.status === 'ok' && Array.isArray(get.outcome.value) ? get.outcome.value : [];
       if (!sameList(read, list.slice(0, read.length)))

@@ -28,13 +28,15 @@ export class KeysServer {
     readonly id: number,
     private readonly port: number,
     private readonly trace: Trace,
+    /** The factor by which the default time limits are stretched on this machine. */
+    private readonly allowance = 1,
   ) {}
 
-  put(key: string, value: readonly string[], timeoutMs = CALL_MS): Promise<Reply> {
+  put(key: string, value: readonly string[], timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
     return this.post(key, { type: 'PUT', value }, timeoutMs);
   }
 
-  append(key: string, value: string, form: AppendForm, timeoutMs = CALL_MS): Promise<Reply> {
+  append(key: string, value: string, form: AppendForm, timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
     return this.post(key, { type: 'APPEND', value: form === 'list' ? [value] : value }, timeoutMs);
   }
 
@@ -44,18 +46,18 @@ export class KeysServer {
     return this.ask('POST', `/keys/${encodeURIComponent(key)}`, body, timeoutMs);
   }
 
-  async get(key: string, timeoutMs = CALL_MS): Promise<Reply> {
+  async get(key: string, timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
     const reply = await this.getUntraced(key, timeoutMs);
     this.addTrace(`GET /keys/${key}`, reply);
     return reply;
   }
 
   /** A GET that is not traced, because it is repeated until something is there. */
-  async getUntraced(key: string, timeoutMs = CALL_MS): Promise<Reply> {
+  async getUntraced(key: string, timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
     return this.ask('GET', `/keys/${encodeURIComponent(key)}`, undefined, timeoutMs);
   }
 
-  async statusReply(timeoutMs = CALL_MS): Promise<Reply> {
+  async statusReply(timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
     const reply = await this.ask('GET', '/admin/status', undefined, timeoutMs);
     this.addTrace('GET /admin/status', reply);
     return reply;
@@ -63,7 +65,7 @@ export class KeysServer {
 
   /** Undefined: no answer, or not a status. It is polled very often, and is not traced. */
   async status(): Promise<RaftStatus | undefined> {
-    return statusOf(await this.ask('GET', '/admin/status', undefined, STATUS_MS));
+    return statusOf(await this.ask('GET', '/admin/status', undefined, STATUS_MS * this.allowance));
   }
 
   private async post(key: string, body: object, timeoutMs: number): Promise<Reply> {

@@ -2,7 +2,7 @@ import { seconds } from '../../format.js';
 import { ClusterError } from '../../cluster/cluster.js';
 import { comparedLists } from '../output/comparedLists.js';
 import { StepEnded } from '../steps/rpcHarness.js';
-import type { Step, StepResults } from '../steps/step.js';
+import { provedIf, type Step, type StepResults } from '../steps/step.js';
 import { until } from '../subject/subject.js';
 import { ELECTION_MS, sameList, type KeysHarness } from './keysHarness.js';
 import { answerText, listOf, statusOf, statusProblem, type KeysServer } from './keysServer.js';
@@ -31,7 +31,7 @@ export const keysStart: Step<KeysHarness> = {
     await statusForm(harness, results);
     if (found === undefined) {
       const roles = await Promise.all(harness.servers.map(async (server) => (await server.status())?.role));
-      const problem = `Three servers are running, and ${seconds(ELECTION_MS)} later their states are ${roles.map((role) => role ?? 'unknown').join(', ')}: exactly one must be the leader.`;
+      const problem = `Three servers are running, and ${seconds(ELECTION_MS * harness.allowance, 0)} later their states are ${roles.map((role) => role ?? 'unknown').join(', ')}: exactly one must be the leader.`;
       results.fail('one-leader', problem);
       return;
     }
@@ -54,9 +54,14 @@ export const keysStart: Step<KeysHarness> = {
 
 async function statusForm(harness: KeysHarness, results: StepResults): Promise<void> {
   for (const server of harness.servers) {
-    const problem = statusProblem(await server.statusReply());
+    const reply = await server.statusReply();
+    const problem = statusProblem(reply);
     if (problem === undefined) continue;
-    results.fail('status-form', `GET /admin/status at server ${server.id} ${problem}.`);
+    results.fail(
+      'status-form',
+      `GET /admin/status at server ${server.id} ${problem}.`,
+      provedIf(reply.kind === 'value'),
+    );
     return;
   }
   results.pass('status-form', 'All servers reported state, leader, raft_term and commit_idx.');
@@ -116,7 +121,7 @@ async function puts(harness: KeysHarness, results: StepResults, leader: KeysServ
       : list.list.every((item) => typeof item === 'string')
         ? undefined
         : `GET gave ${answerText(read)}: not every item is a string.`;
-  results.check('get-form', form, `GET gave ${answerText(read)}.`);
+  results.check('get-form', form, `GET gave ${answerText(read)}.`, provedIf(read.kind === 'value'));
   if (refused !== undefined) throw new StepEnded('The leader did not accept a PUT.');
   if (isMisread) throw new StepEnded('The answer to GET could not be parsed as a list.');
   await leader.put(key, ['cow']);
@@ -188,7 +193,7 @@ async function missing(harness: KeysHarness, results: StepResults): Promise<void
       'missing-key',
       `GET gave ${answerText(reply)}; the usual status for a missing key is 404.`,
     );
-  results.check('missing-key', problem, `GET gave ${answerText(reply)}.`);
+  results.check('missing-key', problem, `GET gave ${answerText(reply)}.`, provedIf((list?.length ?? 0) > 0));
 }
 
 async function reaches(harness: KeysHarness, results: StepResults, leader: KeysServer): Promise<void> {
@@ -228,7 +233,7 @@ async function anyServer(harness: KeysHarness, results: StepResults): Promise<vo
 async function moves(harness: KeysHarness, results: StepResults, leader: KeysServer): Promise<void> {
   const before = statusOf(await leader.statusReply());
   await leader.put(harness.newKey(), ['moves']);
-  await until(SETTLE_MS, async () => {
+  await until(SETTLE_MS * harness.allowance, async () => {
     const now = await leader.status();
     return (now?.commitIndex ?? 0) > (before?.commitIndex ?? 0) ? true : undefined;
   });

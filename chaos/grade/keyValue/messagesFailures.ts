@@ -1,7 +1,7 @@
 import { majorityOf } from '../../../src/raft/config.js';
 import { seconds } from '../../format.js';
 import { StepEnded } from '../steps/rpcHarness.js';
-import type { Step, StepResults } from '../steps/step.js';
+import { provedIf, type Step, type StepResults } from '../steps/step.js';
 import { CALL_MS, valueOf, type MessagesHarness } from './messagesHarness.js';
 import { messageText } from './messagesServer.js';
 import { stored } from './messagesService.js';
@@ -109,9 +109,14 @@ async function missingOf(harness: MessagesHarness, written: readonly string[]): 
 /** Three of five are left; then two. */
 async function minority(harness: MessagesHarness, results: StepResults): Promise<void> {
   harness.takeTrace();
-  const servers = harness.servers.length;
   const second = await killLeader(harness);
   harness.addTrace(`server ${second}, the presumed leader, was killed`);
+  await checkNoSuccess(harness, results);
+}
+
+/** No PUT may succeed at the servers that are left. */
+export async function checkNoSuccess(harness: MessagesHarness, results: StepResults): Promise<void> {
+  const servers = harness.servers.length;
   const left = `with ${harness.up.length} of ${servers} servers left`;
   if (harness.up.length >= majorityOf(servers))
     throw new StepEnded('A majority is still running, although it should have been killed.');
@@ -125,5 +130,6 @@ async function minority(harness: MessagesHarness, results: StepResults): Promise
       ? `PUT gave success at server ${put.server} ${left}, although no majority can have stored it.`
       : undefined,
     `PUT gave ${messageText(put.reply)} ${left}.`,
+    provedIf(true),
   );
 }

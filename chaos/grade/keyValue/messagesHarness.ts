@@ -77,7 +77,7 @@ export class MessagesHarness {
     if (this.wire !== undefined || server === undefined) return this.wire;
     // A server that knows no leader yet may keep a client waiting.
     this.wire = await until(CALL_MS * this.allowance, async () => {
-      for (const wire of knownWires) if (await server.speaks(wire, PROBE_MS)) return wire;
+      for (const wire of knownWires) if (await server.speaks(wire, PROBE_MS * this.allowance)) return wire;
       return undefined;
     });
     return this.wire;
@@ -107,7 +107,12 @@ export class MessagesHarness {
       const left = withinMs - (performance.now() - since);
       const server = this.servers[at % this.servers.length];
       if (server === undefined) throw new Error('there are no servers');
-      const reply = await server.send(message, wire, Math.max(100, Math.min(ATTEMPT_MS, left)), isTraced);
+      const reply = await server.send(
+        message,
+        wire,
+        Math.max(100, Math.min(ATTEMPT_MS * this.allowance, left)),
+        isTraced,
+      );
       const outcome = { reply, server: server.id, isAmbiguous, ms: performance.now() - since };
       if (reply.kind === 'success') {
         this.presumedLeader = server.id;

@@ -8,6 +8,7 @@ import { StepEnded } from '../steps/rpcHarness.js';
 import type { Step, StepResults } from '../steps/step.js';
 import { until } from '../subject/subject.js';
 import { checkLinearizable } from './checkLinearizable.js';
+import { checkNoSuccess } from './messagesFailures.js';
 import { CALL_MS, valueOf, type MessagesHarness } from './messagesHarness.js';
 import { messageText, type MessagesServer, type Message, type MessageReply } from './messagesServer.js';
 
@@ -22,6 +23,7 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
   return {
     title: 'Many clients, while two leaders are killed',
     assertionIds: ['calls-end', 'succeeds-again', 'second-leader', 'nothing-lost', 'linearizable'],
+    alsoChecks: ['minority-no-success'],
     async perform(harness, results) {
       await harness.startAll();
       if ((await harness.findWire()) === undefined) throw new StepEnded('Server 0 does not answer.');
@@ -54,13 +56,20 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
         'succeeds-again',
         waits.length === 2
           ? undefined
-          : `Server ${ended.at(-1) ?? '?'} was killed, ${harness.up.length} of ${harness.servers.length} were left, and no PUT succeeded within ${seconds(CALL_MS)}.`,
+          : `Server ${ended.at(-1) ?? '?'} was killed, ${harness.up.length} of ${harness.servers.length} were left, and no PUT succeeded within ${seconds(CALL_MS * harness.allowance, 0)}.`,
         `Calls succeeded again ${waitText} after a leader was killed.`,
       );
       work.checkCallsEnded(results);
       await work.checkNothingLost(results, waits.length === 2);
       if (consistency === 'linearizable')
         checkLinearizable(results, work.history.operations(), (line) => harness.addTrace(line));
+      const follower = harness.up.find(({ id }) => id !== harness.leader);
+      if (waits.length < 2 || follower === undefined) return;
+      await harness.cluster.kill(follower.id);
+      harness.addTrace(
+        `server ${follower.id} was killed, which leaves the presumed leader without a majority`,
+      );
+      await checkNoSuccess(harness, results);
     },
   };
 }
@@ -72,12 +81,15 @@ class ManyClients {
   private successes = 0;
   private hanging: string | undefined;
   private sent = 0;
+  /** The servers may have stored the keys of an earlier attempt. */
+  private readonly prefix: string;
 
   constructor(
     private readonly harness: MessagesHarness,
     readonly history: HistoryRecorder,
   ) {
     this.at = harness.leader;
+    this.prefix = harness.newKey();
   }
 
   get leader(): number {
@@ -94,7 +106,7 @@ class ManyClients {
       const server = this.harness.servers[this.at];
       if (server === undefined) return;
       const isRead = prng.chance(GET_SHARE);
-      const key = `counter${isRead ? prng.between(0, CLIENTS - 1) : number}`;
+      const key = `${this.prefix}-counter${isRead ? prng.between(0, CLIENTS - 1) : number}`;
       const reply = isRead
         ? await this.get(server, name, key)
         : await this.put(server, name, key, String(value));

@@ -1,7 +1,7 @@
 import { seconds } from '../../format.js';
 import { ClusterError } from '../../cluster/cluster.js';
 import { StepEnded } from '../steps/rpcHarness.js';
-import type { Step, StepResults } from '../steps/step.js';
+import { provedIf, type Step, type StepResults } from '../steps/step.js';
 import { until } from '../subject/subject.js';
 import { CALL_MS, valueOf, type MessagesHarness } from './messagesHarness.js';
 import { messageText, wireText } from './messagesServer.js';
@@ -74,6 +74,7 @@ export const messagesBasics: Step<MessagesHarness> = {
       'get-form',
       hasForm ? undefined : `GET gave ${messageText(reply)}, without "key" and "value" in its payload.`,
       'The payload has key and value.',
+      provedIf(value === 'first'),
     );
     await harness.put(key, 'second');
     const again = await stored(harness, key, 'second');
@@ -98,6 +99,7 @@ async function forms(harness: MessagesHarness, results: StepResults): Promise<vo
       ? undefined
       : `GET of a key that was never put gave ${messageText(missing)}.`,
     `GET of a key that was never put gave ${messageText(missing)}.`,
+    provedIf(missing.kind === 'success'),
   );
   let problem: string | undefined;
   for (const value of ['two words, "quoted"', 'äöü 木 \\ {}', 'x'.repeat(LONG)]) {
@@ -131,6 +133,7 @@ async function survivesInvalidMessages(harness: MessagesHarness, results: StepRe
         ? undefined
         : `After invalid messages, PUT gave ${messageText(reply)}.`,
     'The server kept running, and accepted the next PUT.',
+    provedIf(!isRunning),
   );
 }
 

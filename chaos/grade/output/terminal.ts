@@ -87,7 +87,8 @@ export class Terminal implements GradingListener {
     this.line('');
     const tried = triedText(result);
     if (tried !== undefined) {
-      for (const note of [...runsNotes(result), doubtOf(result)]) if (note !== undefined) this.indented(note);
+      for (const note of [...runsNotes(result), doubtOf(result), result.limitNote])
+        if (note !== undefined) this.indented(note);
       this.line(`${coloured('bold', tried)}\n\n${files.join('\n')}`);
       return;
     }

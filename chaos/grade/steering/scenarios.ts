@@ -110,6 +110,28 @@ const unknownOutcome: Scenario = {
   },
 };
 
+/**
+ * A follower commits only what an append has checked. The third leader begins beyond the conflict in the log of `a`, and
+ * may then go back by a whole term, so that a small batch ends before the entry that `a` must delete.
+ */
+const uncheckedEntry: Scenario = {
+  title: 'A former leader with an uncommitted entry returns two elections later',
+  async play(steering) {
+    const [a, b, c] = await steering.begin();
+    await steering.putMany(a, MISSED_UPDATES);
+    await steering.crash(b, c);
+    await steering.leaveWaiting(a, 1);
+    await steering.crash(a);
+    await steering.restore(b, c);
+    const second = await steering.elect();
+    const file = await steering.put(second);
+    const third = await replaceLeader(steering, second, second);
+    await steering.restore(a);
+    await steering.inspect(a, third, file);
+    await steering.audit(third);
+  },
+};
+
 /** A leader forgets what its followers had in its earlier term. With three servers, those entries were committed. */
 const secondLeadership: Scenario = {
   title: 'A former leader of five servers is elected again',
@@ -136,7 +158,7 @@ const secondLeadership: Scenario = {
 
 /** By the number of servers, the most telling first. */
 export const scenarios: Readonly<Record<3 | 5, readonly Scenario[]>> = {
-  3: [staleCandidate, formerLeader, laggingFollower, sameTerm, unknownOutcome],
+  3: [staleCandidate, formerLeader, laggingFollower, sameTerm, unknownOutcome, uncheckedEntry],
   5: [secondLeadership],
 };
 

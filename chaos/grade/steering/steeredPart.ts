@@ -13,7 +13,7 @@ const MARGIN_MS = 3_000;
 /** No scenario starts with less time than this. */
 const SCENARIO_MS = 5_000;
 /** No random round starts after this time of the run, or after this time of random rounds. */
-const RANDOM_MS = { until: 135_000, most: 15_000 };
+const RANDOM_MS = { until: 148_000, most: 15_000 };
 /** A later run of `--best-of` needs this much more than its duration, because its last step must be sure to fit. */
 const RERUN_MARGIN_MS = 15_000;
 
@@ -22,7 +22,8 @@ export class SteeredPart {
   private readonly endsAt: number;
   private readonly unmeasured: string[] = [];
   private hasProvedFailure = false;
-  private isOutOfTime = false;
+  private played = 0;
+  private outOfTime = 0;
   private cannotStart = false;
 
   constructor(private readonly run: GradingRun) {
@@ -35,10 +36,18 @@ export class SteeredPart {
     let randomSince: number | undefined;
     const goesOn = (): boolean =>
       run.elapsedMs < RANDOM_MS.until && run.elapsedMs - (randomSince ??= run.elapsedMs) < RANDOM_MS.most;
+    const ofFive = [...scenarios[5], randomElections(new Prng(run.options.seed), goesOn)];
     await this.playOn(3, scenarios[3]);
-    await this.playOn(5, [...scenarios[5], randomElections(new Prng(run.options.seed), goesOn)]);
-    const { hasProvedFailure, isOutOfTime } = this;
-    return { durationMs: performance.now() - since, hasProvedFailure, isOutOfTime, unmeasured };
+    await this.playOn(5, ofFive);
+    const { hasProvedFailure, played, outOfTime } = this;
+    const counts = { total: scenarios[3].length + ofFive.length, played, outOfTime };
+    return {
+      durationMs: performance.now() - since,
+      counts,
+      hasProvedFailure,
+      isOutOfTime: outOfTime > 0,
+      unmeasured,
+    };
   }
 
   /** Whether there is nothing more to learn: a loss is proved, or no assertion is left that a proof could fail. */
@@ -69,8 +78,10 @@ export class SteeredPart {
     const proofs = harness
       .findProofs()
       .map(([id, finding]): Proof => [id, { ...finding, details: [setting, ...finding.details] }]);
-    if (reason === OUT_OF_TIME) this.isOutOfTime = true;
-    if (this.run.card.recordProofs(proofs)) this.hasProvedFailure = true;
+    if (reason === OUT_OF_TIME) this.outOfTime += 1;
+    const isProved = this.run.card.recordProofs(proofs);
+    if (isProved || reason === undefined) this.played += 1;
+    if (isProved) this.hasProvedFailure = true;
     else {
       this.run.listener.onScenario(reason);
       if (reason !== undefined) this.unmeasured.push(`"${title}" was not measured, because ${reason}.`);

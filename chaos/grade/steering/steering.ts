@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { listed } from '../../../src/util/format.js';
 import { ELECTION_MS, StepEnded, type RpcHarness } from '../steps/rpcHarness.js';
 import { replyText, updateSays } from '../subject/reply.js';
-import { until, type Subject } from '../subject/subject.js';
+import { MISSING_FILE, until, type Subject } from '../subject/subject.js';
 
 const POLL_INTERVAL_MS = 70;
 /** The time for an update to reach a log, and for a heartbeat to reach a follower. */
@@ -18,6 +18,8 @@ const FAVOUR_MS = { least: 3_000, most: 5_000, perTimeout: 2.4 };
 const PERIOD_MS = 300;
 /** Restarting a voter more often than this would take too many calls, so it stays crashed for the rest of the period. */
 const RESTART_MS_MIN = 125;
+
+const NEXT_INDEX_HINT = 'check that the leader lowers nextIndex when a follower rejects an append';
 
 export const OUT_OF_TIME = 'the budget was used up';
 
@@ -58,6 +60,8 @@ export class Steering {
     await this.restore(...this.crashed);
     // A restored server with a later term causes another election, which may come at any point of the first attempt.
     const leader = await this.settle().catch(() => this.settle());
+    // The history needs to know how these servers report a missing file.
+    await leader.version(MISSING_FILE);
     const [second, third, ...others] = this.harness.followersOf(leader);
     if (second === undefined || third === undefined) throw new Error('steering needs three servers');
     return [leader, second, third, ...others];
@@ -95,7 +99,9 @@ export class Steering {
     const file = this.harness.newFile();
     const reply = await leader.update(file, 1, ['first'], UPDATE_MS * this.harness.allowance);
     if (updateSays(reply) === 'applied') return file;
-    throw new StepEnded(`an update at the leader, server ${leader.id}, gave ${replyText(reply)}`);
+    const needsEveryFollower = this.up.length === this.harness.majority;
+    const hint = needsEveryFollower && reply.kind === 'silent' ? ` (${NEXT_INDEX_HINT})` : '';
+    throw new StepEnded(`an update at the leader, server ${leader.id}, gave ${replyText(reply)}${hint}`);
   }
 
   async putMany(leader: Subject, count: number): Promise<File[]> {

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { MISSING_VERSION, wholeNumber } from '../../calls/answers.js';
 import { listed } from '../../../src/util/format.js';
 import {
   type Reply,
@@ -8,17 +9,20 @@ import {
   mapProblem,
   replyText,
   updateSays,
-  wholeNumber,
+  asTruth,
+  asVersion,
 } from '../subject/reply.js';
-import { type Subject, until } from '../subject/subject.js';
+import { MISSING_FILE, type Subject, until } from '../subject/subject.js';
 import { checkStableLeader } from './idle.js';
+import { RoleChecks } from './roles.js';
 import { type RpcHarness, StepEnded } from './rpcHarness.js';
 import { otherLeader, limitText } from './starts.js';
-import { type Step, type StepResults, notAFault } from './step.js';
+import { type Step, type StepResults, provedIf } from './step.js';
 
 const REPLICATED_MS = 2_000;
 const ROUNDS = 8;
 const AT_ONCE = 6;
+const VALID_UPDATES = 20;
 
 /** One client, one call after the other: files, versions, and the form of each answer. */
 export const basics: Step = {
@@ -40,7 +44,9 @@ export const basics: Step = {
     const first = await harness.settle();
     await missingFile(harness, results);
     const file = harness.newFile();
-    await followersRefuse(harness, results, first, file);
+    for (const follower of harness.followersOf(first))
+      await new RoleChecks(harness, results, follower).refuses('a follower', file);
+    results.pass('followers-refuse', 'Each follower answered updatefile and getfileinfomap with a fault.');
     // On a busy machine the leader may have changed by now, and everything that follows needs it.
     const leader = await harness.settle();
     await firstUpdate(results, leader, file);
@@ -62,11 +68,9 @@ export const basics: Step = {
 
 async function missingFile(harness: RpcHarness, results: StepResults): Promise<void> {
   const replies = await Promise.all(
-    harness.subjects.map((subject) => subject.call('tester_getversion', ['never written.txt'])),
+    harness.subjects.map((subject) => subject.call('tester_getversion', [MISSING_FILE])),
   );
-  const wrong = replies.findIndex(
-    (reply) => reply.kind !== 'value' || (reply.value !== null && reply.value !== 0),
-  );
+  const wrong = replies.findIndex((reply) => reply.kind !== 'value' || asVersion(reply) !== MISSING_VERSION);
   const reply = replies[wrong];
   if (replies.some((each) => each.kind === 'value' && each.value === null))
     results.remark('version-of-missing', 'None is accepted here, but other test programs expect 0.');
@@ -75,30 +79,8 @@ async function missingFile(harness: RpcHarness, results: StepResults): Promise<v
     reply === undefined
       ? undefined
       : `Server ${wrong} was asked for the version of a file that was never written, and gave ${replyText(reply)}.`,
-    'All servers gave 0 for a file that was never written.',
-  );
-}
-
-async function followersRefuse(
-  harness: RpcHarness,
-  results: StepResults,
-  leader: Subject,
-  file: string,
-): Promise<void> {
-  const problems: string[] = [];
-  for (const follower of harness.followersOf(leader)) {
-    const name = `at server ${follower.id}, a follower,`;
-    problems.push(
-      ...[
-        notAFault(await follower.update(file, 1, ['no']), `updatefile ${name}`),
-        notAFault(await follower.map(), `getfileinfomap ${name}`),
-      ].filter((problem) => problem !== undefined),
-    );
-  }
-  results.check(
-    'followers-refuse',
-    problems[0] === undefined ? undefined : `${problems[0]}.`,
-    'Each follower answered updatefile and getfileinfomap with a fault.',
+    `All servers gave ${[...new Set(replies.map(replyText))].join(' or ')} for a file that was never written.`,
+    provedIf(reply?.kind !== 'silent'),
   );
 }
 
@@ -118,14 +100,14 @@ async function firstUpdate(results: StepResults, leader: Subject, file: string):
     problem,
     `The leader, server ${leader.id}, applied version ${before + 1} in ${Math.round(reply.ms)} ms.`,
   );
-  if (reply.kind === 'value' && (reply.value === 1 || reply.value === 0))
+  const isBoolean = asTruth(reply) !== undefined;
+  if (isBoolean && reply.kind === 'value' && typeof reply.value !== 'boolean')
     results.remark('update-form', '1 and 0 are accepted, but the result should be True or False.');
-  const isBoolean =
-    reply.kind === 'value' && (typeof reply.value === 'boolean' || reply.value === 1 || reply.value === 0);
   results.check(
     'update-form',
     isBoolean ? undefined : `updatefile gave ${replyText(reply)}, neither True nor False.`,
     `updatefile gave ${replyText(reply)}.`,
+    provedIf(reply.kind === 'value'),
   );
   results.check(
     'version-form',
@@ -133,6 +115,7 @@ async function firstUpdate(results: StepResults, leader: Subject, file: string):
       ? `tester_getversion gave ${replyText(versionReply)}, not a whole number.`
       : undefined,
     `tester_getversion gave ${replyText(versionReply)}.`,
+    provedIf(versionReply.kind === 'value' && asVersion(versionReply) === undefined),
   );
   if (problem !== undefined) throw new StepEnded('The leader did not accept the first version of a file.');
   if (version === undefined)
@@ -144,6 +127,7 @@ async function firstUpdate(results: StepResults, leader: Subject, file: string):
         ? `After updatefile("${file}", ${before + 1}, ...) the leader has version ${version}.`
         : undefined,
       `After one update the leader has version ${version}.`,
+      provedIf(version > before + 1),
     );
 }
 
@@ -172,11 +156,14 @@ async function replicated(
 }
 
 async function versionsChecked(results: StepResults, leader: Subject, file: string): Promise<void> {
-  const version = (await leader.version(file)) ?? 0;
+  const version = await leader.version(file);
+  if (version === undefined)
+    return results.notReached(['versions-checked'], 'This needs a version from tester_getversion.');
   const wrong = [version, version + 4, Math.max(0, version - 1)];
   // A map that cannot be read is left to the assertions on the form of answers.
   const stored = entryOf(await leader.map(), file);
   let problem: string | undefined;
+  let proof: string | undefined;
   for (const each of wrong) {
     const reply = await leader.update(file, each, ['wrong']);
     if (reply.kind === 'fault')
@@ -184,15 +171,21 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
         'versions-checked',
         `An update with a wrong version gave ${replyText(reply)}; it should return False.`,
       );
-    if (updateSays(reply) === 'applied' || reply.kind === 'silent')
-      problem ??= `"${file}" has version ${version}, and an update to version ${each} gave ${replyText(reply)}.`;
+    if (updateSays(reply) === 'applied' || reply.kind === 'silent') {
+      const text = `"${file}" has version ${version}, and an update to version ${each} gave ${replyText(reply)}.`;
+      if (reply.kind === 'value') proof ??= text;
+      problem ??= text;
+    }
     const now = await leader.version(file);
     if (now !== version)
       problem ??= `"${file}" had version ${version}; after an update to version ${each} it has ${now === undefined ? 'no version' : `version ${now}`}.`;
+    // A delayed update can raise the version by one, but not to a wrong one.
+    if (now === each && now !== version) proof ??= problem;
     if (stored === undefined || problem !== undefined) continue;
     const kept = entryOf(await leader.map(), file);
     if (kept !== undefined && !isDeepStrictEqual(kept.hashList, stored.hashList))
       problem = `updatefile("${file}", ${each}, ["wrong"]) was refused, and changed the hash list from ${inWords(stored.hashList)} to ${inWords(kept.hashList)}: a refused update must change nothing.`;
+    if (isDeepStrictEqual(kept?.hashList, ['wrong'])) proof ??= problem;
   }
   const right = await leader.update(file, version + 1, ['d4']);
   const now = await leader.version(file);
@@ -200,8 +193,9 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
     problem ??= `"${file}" had version ${version}; an update to version ${version + 1} gave ${replyText(right)}, and the file has version ${now ?? '?'} now.`;
   results.check(
     'versions-checked',
-    problem,
+    proof ?? problem,
     `With version ${version} stored, versions ${listed(wrong)} were refused and ${version + 1} was applied.`,
+    provedIf(proof !== undefined),
   );
 }
 
@@ -224,9 +218,10 @@ async function mapOf(harness: RpcHarness, results: StepResults, leader: Subject)
     'map-form',
     form === undefined || isListProblem ? undefined : `The answer of getfileinfomap ${form}.`,
     'getfileinfomap gave name -> [version, hash list].',
+    provedIf(true),
   );
   if (form !== undefined && !isListProblem) {
-    results.notReached(
+    results.ruleOut(
       ['hashes-returned'],
       'The hash lists cannot be read, because the map has the wrong form.',
     );
@@ -236,6 +231,7 @@ async function mapOf(harness: RpcHarness, results: StepResults, leader: Subject)
     'hashes-returned',
     isListProblem ? `The answer of getfileinfomap ${form}.` : wrong[0],
     'Hash lists of strings and of numbers came back as they were written.',
+    provedIf(isListProblem || files.every((file) => entryOf(reply, file) !== undefined)),
   );
 }
 
@@ -249,6 +245,8 @@ function wrongEntry(reply: Reply, file: string, list: readonly unknown[]): strin
 
 async function oneOfConcurrent(harness: RpcHarness, results: StepResults, leader: Subject): Promise<void> {
   let problem: string | undefined;
+  let isProved = false;
+  const refusals = new Set<Reply['kind']>();
   for (let round = 0; round < ROUNDS && problem === undefined; round += 1) {
     const file = harness.newFile();
     const replies = await Promise.all(
@@ -257,20 +255,37 @@ async function oneOfConcurrent(harness: RpcHarness, results: StepResults, leader
     const applied = replies.filter((reply) => updateSays(reply) === 'applied').length;
     const unclear = replies.filter((reply) => updateSays(reply) === 'unclear');
     const version = await leader.version(file);
+    // A fault may refuse a version, but the update that is applied must return a result.
+    const unanswered = unclear.find(({ kind }) => kind === 'silent' || (kind === 'fault' && applied === 0));
+    for (const reply of replies) if (updateSays(reply) !== 'applied') refusals.add(reply.kind);
+    isProved = applied > 1;
     if (applied > 1)
       problem = `${applied} of ${AT_ONCE} updates of "${file}" to version 1 at the same moment were answered True: check the version when the log entry is applied, not when the call arrives.`;
     else if (version !== 1)
       problem = `After ${AT_ONCE} updates of "${file}" to version 1 at the same moment, the leader has version ${version ?? '?'}.`;
     else if (applied === 0 && unclear.length === 0)
       problem = `None of ${AT_ONCE} updates of "${file}" to version 1 at the same moment was answered True.`;
-    else if (unclear.some(({ kind }) => kind !== 'value'))
-      problem = `Of ${AT_ONCE} updates of "${file}" at the same moment, one gave ${replyText(unclear[0] ?? replies[0] ?? { kind: 'silent', text: 'no answer', ms: 0 })}.`;
+    else if (unanswered !== undefined)
+      problem = `Of ${AT_ONCE} updates of "${file}" at the same moment, one gave ${replyText(unanswered)}.`;
   }
+  if (refusals.has('fault') && refusals.has('value')) problem ??= await findStrayFault(harness, leader);
   results.check(
     'one-of-concurrent',
     problem,
     `In ${ROUNDS} rounds of ${AT_ONCE} updates at the same moment, exactly one was applied each time.`,
+    provedIf(isProved),
   );
+}
+
+/** If only some refusals are faults, they may be errors instead. Then updates that must be applied end in faults too. */
+async function findStrayFault(harness: RpcHarness, leader: Subject): Promise<string | undefined> {
+  const file = harness.newFile();
+  for (let version = 1; version <= VALID_UPDATES; version += 1) {
+    const reply = await leader.update(file, version, ['valid']);
+    if (reply.kind !== 'value')
+      return `Some updates at the same moment ended in a fault, and a valid update of "${file}" to version ${version} then gave ${replyText(reply)}.`;
+  }
+  return undefined;
 }
 
 const DYING_MS = 300;
@@ -296,6 +311,7 @@ export const unknownMethod: Step = {
           ? undefined
           : `After a call of surfstore.noSuchMethod, isCrashed at server 0 gave ${replyText(after)}.`,
       `surfstore.noSuchMethod gave ${replyText(reply)}, and the server kept running.`,
+      provedIf(!isRunning),
     );
   },
 };

@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { asTruth, replyText, updateSays } from '../subject/reply.js';
-import { OWN_CALL_MS, type Subject } from '../subject/subject.js';
-import { StepEnded, type RpcHarness } from './rpcHarness.js';
+import { asTruth, asVersion, replyText, updateSays } from '../subject/reply.js';
+import type { Subject } from '../subject/subject.js';
+import { checkCatchUp, deposeLeader } from './formerLeader.js';
+import { RoleChecks, roleIds } from './roles.js';
+import { RuledOut, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { otherLeader, limitText } from './starts.js';
-import { notAFault, showsLoss, unacknowledgedText, type Step, type StepResults } from './step.js';
+import { provedIf, showsLoss, unacknowledgedText, type Step, type StepResults } from './step.js';
 
 const CATCH_UP_MS = 2_000;
 const SLOW_MS = 1_000;
@@ -15,6 +17,8 @@ const QUIET_TRIES = 3;
 const ALONE_MS = 700;
 /** The old leader may be re-elected, so only frequent polling reveals a gap without a leader. */
 const QUIET_POLL_MS = 120;
+const CRASHED_FOLLOWER = 'a crashed follower';
+const CRASHED_LEADER = 'a crashed leader';
 
 /** A follower is crashed by its hook, and restored. */
 export const followerCrash: Step = {
@@ -36,11 +40,17 @@ export const followerCrash: Step = {
     const first = await leader.update(file, 1, ['before']);
     await follower.awaitVersion(file, 1, CATCH_UP_MS * harness.allowance);
     const before = await follower.version(file);
-    await crashed(results, follower);
-    await refuses(results, follower, file);
+    const checks = new RoleChecks(harness, results, follower);
+    await crashed(results, follower, checks);
+    await checks.refusesWhileCrashed(CRASHED_FOLLOWER, (before ?? 0) > 0 ? file : undefined);
+    results.pass(
+      'crashed-refuses',
+      'Updates and reads ended in a fault, and tester_getversion was answered.',
+    );
     const written = await leader.update(file, 2, ['meanwhile']);
     await sleep(CRASHED_MS);
-    const during = await follower.version(file);
+    const shown = await follower.call('tester_getversion', [file]);
+    const during = asVersion(shown);
     if (during === before && (before ?? 0) === 0)
       results.notReached(
         ['stands-still'],
@@ -51,106 +61,61 @@ export const followerCrash: Step = {
         'stands-still',
         during === before
           ? undefined
-          : `Server ${follower.id} was crashed with version ${before ?? '?'} of "${file}", and has ${during ?? 'none'} while it is crashed.`,
-        `Server ${follower.id} kept version ${before ?? '?'} while the others went on to 2.`,
+          : `Server ${follower.id} was crashed with version ${before ?? '?'} of "${file}", and tester_getversion gave ${replyText(shown)} while it was crashed.`,
+        `Server ${follower.id} kept version ${before ?? '?'} while the leader acknowledged version 2.`,
+        provedIf(during === 2 || (before === 1 && during !== undefined)),
       );
     else
       results.notReached(
         ['stands-still'],
         `This needs an update while server ${follower.id} is crashed, and updatefile("${file}", 2, ["meanwhile"]) at the leader, server ${leader.id}, gave ${replyText(written)}; version 1 before it gave ${replyText(first)}.`,
       );
-    await restored(results, follower);
+    await checks.restores(CRASHED_FOLLOWER);
+    results.pass('restored-answers', 'restore answered, and isCrashed was False at once.');
     if (during === 2)
-      results.notReached(
+      results.ruleOut(
         ['catches-up'],
         `This needs a server that missed an update, and server ${follower.id} had version 2 while it was crashed.`,
       );
-    else await catchesUp(harness, results, follower, file);
+    else await catchesUp(harness, results, checks, file);
     await isQuiet(harness, results);
   },
 };
 
-async function crashed(results: StepResults, follower: Subject): Promise<void> {
-  const form: string[] = [];
+async function crashed(results: StepResults, follower: Subject, checks: RoleChecks): Promise<void> {
   for (const method of ['isLeader', 'isCrashed']) {
     const reply = await follower.call(method);
     if (reply.kind !== 'value' || asTruth(reply) === undefined)
-      form.push(`${method} gave ${replyText(reply)}, neither True nor False`);
+      results.fail(
+        'hooks-form',
+        `${method} gave ${replyText(reply)}, neither True nor False.`,
+        provedIf(reply.kind !== 'silent'),
+      );
     else if (typeof reply.value !== 'boolean')
       results.remark('hooks-form', `${method} gave ${replyText(reply)}; it should return True or False.`);
   }
-  const crash = await follower.call('crash');
-  if (crash.kind !== 'value') form.push(`crash gave ${replyText(crash)}`);
-  const problems: string[] = [];
-  const says = async (method: string, expected: boolean): Promise<void> => {
-    const reply = await follower.call(method);
-    if (asTruth(reply) !== expected)
-      problems.push(`Server ${follower.id} was crashed, and ${method} gave ${replyText(reply)}.`);
-  };
-  await says('isCrashed', true);
-  await says('isLeader', false);
-  await follower.call('crash');
-  await says('isCrashed', true);
-  results.check(
-    'crash-state',
-    problems[0],
-    'isCrashed was True and isLeader False, and a second crash changed nothing.',
-  );
-  results.check(
-    'hooks-form',
-    form[0] === undefined ? undefined : `${form[0]}.`,
-    'isLeader and isCrashed gave True or False, crash and restore answered.',
-  );
-  if (problems.length > 0) throw new StepEnded(problems[0] ?? '');
-}
-
-async function refuses(results: StepResults, follower: Subject, file: string): Promise<void> {
-  const name = `at server ${follower.id}, which is crashed,`;
-  const problem =
-    notAFault(await follower.update(file, 2, ['no'], OWN_CALL_MS), `updatefile ${name}`) ??
-    notAFault(await follower.map(OWN_CALL_MS), `getfileinfomap ${name}`);
-  const version = await follower.call('tester_getversion', [file]);
-  const versionProblem =
-    version.kind === 'value' ? undefined : `tester_getversion ${name} gave ${replyText(version)}`;
-  const wrong = problem ?? versionProblem;
-  results.check(
-    'crashed-refuses',
-    wrong === undefined ? undefined : `${wrong}.`,
-    'Updates and reads ended in a fault, and tester_getversion was answered.',
-  );
-}
-
-async function restored(results: StepResults, follower: Subject): Promise<void> {
-  const restore = await follower.call('restore');
-  const first = await follower.call('isCrashed');
-  const problem =
-    restore.kind !== 'value'
-      ? `restore gave ${replyText(restore)}.`
-      : asTruth(first) === false
-        ? undefined
-        : `Server ${follower.id} was restored, and the first call after it, isCrashed, gave ${replyText(first)}.`;
-  results.check('restored-answers', problem, 'restore answered, and isCrashed was False at once.');
+  const wrong = await checks.crashes(CRASHED_FOLLOWER);
+  results.pass('hooks-form', 'isLeader and isCrashed gave truth values, and crash answered.');
+  if (wrong !== undefined) throw wrong.isProved ? new RuledOut(wrong.text) : new StepEnded(wrong.text);
+  results.pass('crash-state', 'isCrashed was True and isLeader False, and a second crash changed nothing.');
 }
 
 async function catchesUp(
   harness: RpcHarness,
   results: StepResults,
-  follower: Subject,
+  checks: RoleChecks,
   file: string,
 ): Promise<void> {
   const since = performance.now();
-  const caught = await follower.awaitVersion(file, 2, CATCH_UP_MS * harness.allowance);
+  if (!(await checks.catchesUp('a restored follower', file, 2, CATCH_UP_MS)))
+    return results.notReached(
+      ['catches-up'],
+      `This needs an update that the restored server has missed, and no other server showed version 2 of "${file}".`,
+    );
   const ms = Math.round(performance.now() - since);
-  if (caught && ms > SLOW_MS * harness.allowance)
+  if (ms > SLOW_MS * harness.allowance)
     results.remark('catches-up', 'Some other test programs wait for only one second.');
-  const version = caught ? 2 : await follower.version(file);
-  results.check(
-    'catches-up',
-    caught
-      ? undefined
-      : `Server ${follower.id} was restored ${limitText(harness, CATCH_UP_MS)} ago and has version ${version ?? '?'} of "${file}"; the others have 2.`,
-    `The restored server had the latest version after ${ms} ms.`,
-  );
+  results.pass('catches-up', `The restored server had the latest version after ${ms} ms.`);
 }
 
 /** Up to three times, as an election may be a coincidence. */
@@ -181,14 +146,17 @@ async function isQuiet(harness: RpcHarness, results: StepResults): Promise<void>
 
 /** The leader is crashed by its hook; the next one takes over what was acknowledged. */
 export const leaderCrash: Step = {
-  title: 'The leader is crashed and restored',
+  title: 'The leader is crashed and restored, and another one is paused',
   // The election of a successor is checked later, when leader after leader is crashed; here only if there is none.
   assertionIds: ['survives-leader', 'restored-follows'],
+  alsoChecks: [...roleIds, 'stands-still', 'catches-up'],
   async perform(harness, results) {
     const old = await harness.settle();
     const file = harness.newFile();
     const written = await old.update(file, 1, ['acknowledged']);
-    await old.call('crash');
+    const before = await old.version(file);
+    const checks = new RoleChecks(harness, results, old);
+    await checks.crashes(CRASHED_LEADER);
     const next = await harness.leader((id) => id !== old.id);
     if (next === undefined) {
       results.fail(
@@ -200,20 +168,33 @@ export const leaderCrash: Step = {
     }
     if (updateSays(written) === 'applied') await survives(harness, results, next.leader, file);
     else results.notReached(['survives-leader'], unacknowledgedText(file, old, written));
+    await checks.refusesWhileCrashed(CRASHED_LEADER, (before ?? 0) > 0 ? file : undefined);
+    const shown = await old.call('tester_getversion', [file]);
+    if (before === 1 && shown.kind === 'value' && asVersion(shown) !== before)
+      results.fail(
+        'stands-still',
+        `The leader, server ${old.id}, was crashed with version 1 of "${file}", and tester_getversion gave ${replyText(shown)} while it was crashed.`,
+        provedIf((await old.isCrashed()) === true),
+      );
     // A restored leader that wrongly carries on stops once it hears of its successor, so the others are crashed first.
     const others = harness.followersOf(old);
-    for (const other of others) await other.call('crash');
-    await old.call('restore');
+    const crashes = await Promise.all(others.map((other) => other.call('crash')));
+    await checks.restores(CRASHED_LEADER);
     const led = await harness.anyLeaderWithin([old], ALONE_MS);
-    const says = await old.call('isLeader');
     results.check(
       'restored-follows',
       led === undefined
         ? undefined
-        : `The leader, server ${old.id}, was crashed, and server ${next.leader.id} took over. Server ${old.id} was then restored while all others were crashed, and claimed to be the leader: isLeader gave ${replyText(says)}.`,
+        : `The leader, server ${old.id}, was crashed, and server ${next.leader.id} took over. Server ${old.id} was then restored while all others were crashed, and claimed to be the leader.`,
       `The leader, server ${old.id}, was crashed, and was no longer the leader when it came back.`,
+      provedIf(crashes.every(({ kind }) => kind !== 'silent')),
     );
+    if (led === undefined) await checks.refuses('a restored former leader');
     for (const other of others) await other.call('restore');
+    const third = await harness.leader((id) => id !== old.id);
+    if (third === undefined) return;
+    if (await checkCatchUp(harness, checks, third.leader, 'a restored former leader'))
+      await deposeLeader(harness, results, third.leader);
   },
 };
 

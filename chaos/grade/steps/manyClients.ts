@@ -53,12 +53,18 @@ const canFail: Partial<Record<VerdictName, string>> = {
   'blocked calls finish': 'waiting-ends',
 };
 
+/** The checks that only a wrong answer can fail. */
+const wrongAnswers: readonly VerdictName[] = [
+  'linearizable',
+  'nothing is answered without a majority',
+  'crashed servers stand still',
+];
+
 /**
  * How a failure is recorded if the answers are not linearizable, which no delay can explain. Without that, a loss may only
  * mean that the servers had no leader at the end, and lagged.
  */
 const proofs: Partial<Record<VerdictName, Pick<Finding, 'provedBy' | 'rules'>>> = {
-  linearizable: { provedBy: 'manyClients' },
   'nothing acknowledged is lost': {
     provedBy: 'manyClients',
     rules: [rules.waitingCalls, rules.checkVersion, ...lossRules],
@@ -94,7 +100,6 @@ export function manyClients(run: GradingRun): Step {
         needsHooks: true,
         // Clients learn versions elsewhere when the map cannot be read. Garbled hash lists would look like lost updates.
         readsMap: !run.hasFailed('map-form') && !run.hasFailed('hashes-returned'),
-        allowance: run.allowance,
         isPart: true,
         command,
         interrupted,
@@ -119,12 +124,12 @@ export function judgeChecks(
   checks: readonly CheckResult[],
   lastWords: readonly string[],
 ): Map<string, Finding> {
-  const isProved = checks.some(isProof);
+  const isProved = checks.some((check) => check.name === 'linearizable' && isProof(check));
   return new Map(checks.flatMap((check) => findingsOf(check, lastWords, isProved)));
 }
 
-function isProof({ name, verdict }: CheckResult): boolean {
-  return verdict === 'fail' && name === 'linearizable';
+function isProof({ name, verdict }: Pick<CheckResult, 'name' | 'verdict'>): boolean {
+  return verdict === 'fail' && wrongAnswers.includes(name);
 }
 
 function findingsOf(
@@ -138,6 +143,7 @@ function findingsOf(
     status,
     summary,
     details: verdict === 'pass' ? [] : evidence,
+    ...(isProof({ name, verdict }) && { provedBy: 'manyClients' }),
     ...(verdict === 'fail' && isProved && proofs[name]),
   };
   const id = decides[name] ?? (verdict === 'fail' ? canFail[name] : undefined);

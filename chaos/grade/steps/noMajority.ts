@@ -1,13 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { seconds } from '../../format.js';
 import { entryOf, mapProblem, replyText, updateSays, type Reply } from '../subject/reply.js';
-import type { Subject } from '../subject/subject.js';
+import { until, type Subject } from '../subject/subject.js';
 import { ELECTION_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import { unacknowledgedText, type Step, type StepResults } from './step.js';
+import { provedIf, unacknowledgedText, type Step, type StepResults } from './step.js';
 
-/** Some servers give up waiting after a few seconds and report success. */
-const WAIT_MS = 5_500;
+/** Some servers give up waiting, usually after 15 s at most, and then report success or failure. */
+const WAIT_MS = 17_000;
+/** A call that has no answer after this time is taken to be waiting. */
+const BLOCKED_MS = 300;
 const TIMEOUT_MS = 60_000;
 
 /** A call that must block. */
@@ -25,10 +27,10 @@ export const noMajority: Step = {
   assertionIds: ['update-waits', 'map-waits', 'refusal-waits', 'others-served', 'waiting-ends'],
   async perform(harness, results) {
     const leader = await harness.settle();
-    const [file, stored] = [harness.newFile(), harness.newFile()];
+    const stored = harness.newFile();
     // A call that hangs in any case does not wait for a majority.
     const written = await leader.update(stored, 1, ['stored']);
-    if (written.kind === 'silent') throw new StepEnded(unacknowledgedText(stored, leader, written));
+    if (written.kind !== 'value') throw new StepEnded(unacknowledgedText(stored, leader, written));
     if ((await leader.map()).kind === 'silent')
       results.notReached(
         ['map-waits'],
@@ -41,34 +43,61 @@ export const noMajority: Step = {
         throw new StepEnded(`Server ${follower.id} could not be crashed: ${crash.text}.`);
     }
     await sleep(100);
-    const update = wait(
-      'update-waits',
-      `updatefile("${file}", 1, ["waits"])`,
-      leader.update(file, 1, ['waits'], TIMEOUT_MS),
+    const since = performance.now();
+    const blocked = await sendCalls(harness, leader, stored);
+    const hasEnded = (): boolean => blocked.calls.every(({ reply }) => reply !== undefined);
+    const wasWaiting = blocked.calls[0].reply === undefined;
+    if (wasWaiting) await othersServed(results, blocked, down);
+    else
+      skip(
+        results,
+        'others-served',
+        [blocked.calls[0]],
+        'This needs an update that waits for a majority, and it was answered at once.',
+      );
+    await until(since + WAIT_MS - performance.now(), () => Promise.resolve(hasEnded() || undefined));
+    if (wasWaiting) await checkNotShown(harness, results, blocked);
+    results.pass(
+      'others-served',
+      'isLeader, isCrashed and tester_getversion were answered while calls waited.',
     );
-    const calls = [
-      update,
-      wait('map-waits', 'getfileinfomap()', leader.map(TIMEOUT_MS)),
-      wait(
-        'refusal-waits',
-        `updatefile("${stored}", 7, ["wrong"])`,
-        leader.update(stored, 7, ['wrong'], TIMEOUT_MS),
-      ),
-    ];
-    await othersServed(results, { leader, down, file, update });
-    await sleep(WAIT_MS / 2);
-    for (const { id, name, reply } of calls) {
+    // A delay explains a fault only if it has cost the server its leadership.
+    const stillLeads = (await leader.leads()) === true;
+    for (const { id, name, reply } of blocked.calls) {
       const early = reply === undefined ? undefined : earlyText(harness, leader, down, name, reply);
       results.check(
         id,
         early,
         `${name} still waited after ${seconds(WAIT_MS)} with ${harness.subjects.length - down.length} of ${harness.subjects.length} servers up.`,
-        { isSafe: reply?.kind !== 'value' },
+        {
+          isSafe: reply?.kind !== 'value',
+          ...provedIf(reply?.kind === 'value' || (reply?.kind === 'fault' && stillLeads)),
+        },
       );
     }
-    await ending(harness, results, { leader, back: down[0], calls, file, stored });
+    // A server that gives up too early can still show that its calls end when the majority is back.
+    await ending(harness, results, hasEnded() ? await sendCalls(harness, leader, stored) : blocked, down[0]);
   },
 };
+
+async function sendCalls(harness: RpcHarness, leader: Subject, stored: string): Promise<BlockedState> {
+  const file = harness.newFile();
+  const calls = [
+    wait(
+      'update-waits',
+      `updatefile("${file}", 1, ["waits"])`,
+      leader.update(file, 1, ['waits'], TIMEOUT_MS),
+    ),
+    wait('map-waits', 'getfileinfomap()', leader.map(TIMEOUT_MS)),
+    wait(
+      'refusal-waits',
+      `updatefile("${stored}", 7, ["wrong"])`,
+      leader.update(stored, 7, ['wrong'], TIMEOUT_MS),
+    ),
+  ] as const;
+  await sleep(BLOCKED_MS);
+  return { leader, calls, file, stored };
+}
 
 function wait(id: string, name: string, promise: Promise<Reply>): BlockedCall {
   const waiting: BlockedCall = { id, name, promise, reply: undefined };
@@ -89,15 +118,9 @@ function earlyText(
 
 async function othersServed(
   results: StepResults,
-  {
-    leader,
-    down,
-    file,
-    update,
-  }: { leader: Subject; down: readonly Subject[]; file: string; update: BlockedCall },
+  { leader, file }: BlockedState,
+  down: readonly Subject[],
 ): Promise<void> {
-  await sleep(300);
-  const wasWaiting = update.reply === undefined;
   const [crashed] = down;
   const asked: readonly (readonly [string, Promise<Reply>])[] = [
     [`isLeader at server ${leader.id}`, leader.call('isLeader')],
@@ -105,35 +128,40 @@ async function othersServed(
     [`isCrashed at server ${leader.id}`, leader.call('isCrashed')],
     [`isCrashed at server ${crashed?.id ?? '?'}`, (crashed ?? leader).call('isCrashed')],
   ];
-  const since = performance.now();
   const replies = await Promise.all(asked.map(async ([name, promise]) => [name, await promise] as const));
   const silent = replies.find(([, reply]) => reply.kind === 'silent');
-  await sleep(Math.max(0, WAIT_MS / 2 - (performance.now() - since)));
-  if (!wasWaiting) {
-    results.notReached(
-      ['others-served'],
-      'This needs an update that waits for a majority, and it was answered at once.',
+  if (silent !== undefined)
+    results.fail(
+      'others-served',
+      `While an update waited for a majority, ${silent[0]} gave ${replyText(silent[1])}: a waiting call must not hold a lock that other calls need.`,
     );
-    return;
-  }
-  const early = await leader.version(file);
-  const problem =
-    silent !== undefined
-      ? `While an update waited for a majority, ${silent[0]} gave ${replyText(silent[1])}: a waiting call must not hold a lock that other calls need.`
-      : (early ?? 0) > 0
-        ? `Server ${leader.id} reports version ${early ?? 0} of "${file}", which no majority has: tester_getversion must return the committed version.`
-        : undefined;
-  results.check(
-    'others-served',
-    problem,
-    `isLeader, isCrashed and tester_getversion were answered while calls waited.`,
-  );
+}
+
+/** Neither the leader nor its remaining follower may show the update. */
+async function checkNotShown(
+  harness: RpcHarness,
+  results: StepResults,
+  { file }: BlockedState,
+): Promise<void> {
+  const versions = await Promise.all(harness.subjects.map((subject) => subject.version(file)));
+  const id = versions.findIndex((version) => (version ?? 0) > 0);
+  if (id !== -1)
+    results.fail(
+      'others-served',
+      `Server ${id} reports version ${versions[id] ?? 0} of "${file}", which no majority has: tester_getversion must return the committed version.`,
+      provedIf(true),
+    );
+}
+
+/** An assertion is not reached because these calls have ended. A delay can explain a fault, but not a result. */
+function skip(results: StepResults, id: string, calls: readonly BlockedCall[], summary: string): void {
+  if (calls.every(({ reply }) => reply?.kind === 'value')) results.ruleOut([id], summary);
+  else results.notReached([id], summary);
 }
 
 interface BlockedState {
   readonly leader: Subject;
-  readonly back: Subject | undefined;
-  readonly calls: readonly BlockedCall[];
+  readonly calls: readonly [update: BlockedCall, ...BlockedCall[]];
   readonly file: string;
   readonly stored: string;
 }
@@ -141,35 +169,33 @@ interface BlockedState {
 async function ending(
   harness: RpcHarness,
   results: StepResults,
-  { leader, back, calls, file, stored }: BlockedState,
+  { leader, calls, file, stored }: BlockedState,
+  back: Subject | undefined,
 ): Promise<void> {
   const waiting = calls.filter(({ reply }) => reply === undefined);
-  if (waiting.length === 0) {
-    results.notReached(
-      ['waiting-ends'],
+  if (waiting.length === 0)
+    return skip(
+      results,
+      'waiting-ends',
+      calls,
       'This needs a call that waits for a majority, and all were answered without one.',
     );
-    return;
-  }
   await back?.call('restore');
   const since = performance.now();
   const limitMs = ELECTION_MS * harness.allowance;
   await Promise.race([Promise.all(waiting.map(({ promise }) => promise)), sleep(limitMs)]);
   const ms = Math.round(performance.now() - since);
   const [later = leader.id] = await harness.leaders();
-  const problem = waiting
-    .map((call) => endProblem(harness, call, { file, stored, hasSameLeader: later === leader.id }))
-    .find((each) => each !== undefined);
   if (later !== leader.id)
     results.remark(
       'waiting-ends',
       `Server ${later} became the leader meanwhile, so the waiting calls are allowed to end in a fault.`,
     );
-  results.check(
-    'waiting-ends',
-    problem,
-    `The calls that waited were answered ${ms} ms after a majority was back.`,
-  );
+  for (const call of waiting) {
+    const problem = endProblem(harness, call, { file, stored, hasSameLeader: later === leader.id });
+    if (problem !== undefined) results.fail('waiting-ends', problem, provedIf(call.reply?.kind === 'value'));
+  }
+  results.pass('waiting-ends', `The calls that waited were answered ${ms} ms after a majority was back.`);
 }
 
 function endProblem(
@@ -179,6 +205,7 @@ function endProblem(
 ): string | undefined {
   if (reply === undefined)
     return `${name} still had no answer ${limitText(harness)} after a majority was back.`;
+  if (id === 'refusal-waits' && reply.kind === 'fault') return undefined;
   if (reply.kind !== 'value') return hasSameLeader ? `${name} ended in ${replyText(reply)}.` : undefined;
   // An answer that is neither True nor False, or is not a map, is left to the assertions on the form of answers.
   if (id === 'update-waits' && updateSays(reply) === 'refused')

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listed } from '../../../src/util/format.js';
 import { divergenceRules } from '../history/rules.js';
-import { updateSays, type Reply } from '../subject/reply.js';
+import { replyText, updateSays, type Reply } from '../subject/reply.js';
 import type { Subject } from '../subject/subject.js';
-import { StepEnded, type RpcHarness } from './rpcHarness.js';
+import { RuledOut, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import { unacknowledgedText, type Step, type StepResults } from './step.js';
 
@@ -83,14 +83,14 @@ export const oldTerms: Step = {
   },
 };
 
-/** @throws StepEnded when the update takes effect although the leader has no majority */
+/** @throws RuledOut when the update takes effect although the leader has no majority */
 async function leaveUncommitted(harness: RpcHarness, leader: Subject, file: string): Promise<void> {
   const replies: Reply[] = [];
   // The answer is not awaited: the call ends when its server is crashed.
   void leader.update(file, 1, ['a'], TIMEOUT_MS).then((reply) => replies.push(reply));
   await sleep(SPREAD_MS);
   if (replies.some((reply) => updateSays(reply) === 'applied') || (await leader.version(file)) === 1)
-    throw new StepEnded(
+    throw new RuledOut(
       `This needs an uncommitted entry, and server ${leader.id} acknowledged or applied "${file}" with 2 of ${harness.subjects.length} servers up.`,
     );
 }
@@ -123,8 +123,13 @@ function noneLed(harness: RpcHarness, restored: readonly Subject[]): StepEnded {
   );
 }
 
+/** @throws StepEnded if a server does not answer, and so may still be up */
 async function crash(subjects: readonly Subject[]): Promise<void> {
-  for (const subject of subjects) await subject.call('crash');
+  for (const subject of subjects) {
+    const reply = await subject.call('crash');
+    if (reply.kind === 'silent')
+      throw new StepEnded(`Server ${subject.id} could not be crashed: crash gave ${replyText(reply)}.`);
+  }
 }
 
 async function restore(subjects: readonly Subject[]): Promise<void> {

@@ -1,11 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { majorityOf } from '../../../src/raft/config.js';
 import { listed } from '../../../src/util/format.js';
+import { updatesIn } from '../history/answers.js';
 import { CallHistory } from '../history/callHistory.js';
-import { findProofs } from '../history/proofs.js';
+import { findEarlyAnswer, findProofs } from '../history/proofs.js';
 import type { Proof } from '../scorecard.js';
 import { CallLimit } from '../subject/callLimit.js';
-import { asTruth, replyText, type Reply } from '../subject/reply.js';
+import { asTruth, replyText, updateSays, type Reply } from '../subject/reply.js';
 import { Subject, until } from '../subject/subject.js';
 import { SubjectCluster, type SubjectClusterOptions } from '../subject/subjectCluster.js';
 
@@ -24,6 +25,9 @@ export class StepEnded extends Error {
   override readonly name = 'StepEnded';
 }
 
+/** A wrong answer, which no delay explains, has made the rest of a step impossible. */
+export class RuledOut extends StepEnded {}
+
 /**
  * A cluster of the submission, with the operations that steps perform on it: one call at a time, and finding the
  * leader.
@@ -33,6 +37,7 @@ export class RpcHarness {
   private readonly history: CallHistory;
   private lines: string[] = [];
   private files = 0;
+  private hasBeenStuck = false;
   private losses: string[] = [];
   /** Why there was no leader even after all servers were restarted; once set, no leader is waited for again. */
   private noLeaderReason: string | undefined;
@@ -46,7 +51,8 @@ export class RpcHarness {
     const trace = (line: string): void => void this.lines.push(line);
     this.history = new CallHistory(() => cluster.epoch);
     this.subjects = cluster.servers.map(
-      (address) => new Subject(address, trace, this.history, isSteered ? new CallLimit() : undefined),
+      (address) =>
+        new Subject(address, trace, this.history, allowance, isSteered ? new CallLimit() : undefined),
     );
   }
 
@@ -111,7 +117,10 @@ export class RpcHarness {
   }
 
   findProofs(): Proof[] {
-    return this.history.histories.flatMap(findProofs);
+    return this.history.histories.flatMap((calls) => [
+      ...findProofs(calls),
+      ...findEarlyAnswer(calls, this.subjects.length),
+    ]);
   }
 
   /** Those of these servers that claim to be the leader. */
@@ -150,7 +159,8 @@ export class RpcHarness {
   }
 
   /**
-   * Brings all servers back and waits for one leader; if one does not come back, all are restarted.
+   * Brings all servers back and waits for one leader; if one does not come back, or the leader has stopped
+   * committing, all are restarted.
    *
    * @throws StepEnded when there is still no leader
    */
@@ -160,7 +170,8 @@ export class RpcHarness {
       await this.cluster.killAll();
       for (const { id } of this.subjects) await this.cluster.start(id);
     }
-    const found = (await this.oneLeader()) ?? (await this.afterRestart());
+    const leader = await this.oneLeader();
+    const found = leader === undefined || (await this.isStuck(leader)) ? await this.afterRestart() : leader;
     this.takeTrace();
     if (found !== undefined) return found;
     this.noLeaderReason = `This needs one leader. With all ${this.subjects.length} servers restarted, ${await this.leadershipText()}.`;
@@ -225,7 +236,20 @@ export class RpcHarness {
     return id === undefined ? undefined : this.subject(id);
   }
 
-  /** Servers that elect no leader may be stuck in a state that only a restart clears. */
+  /** Whether the leader takes no update. Servers that have never taken one get only one restart for that reason. */
+  private async isStuck(leader: Subject): Promise<boolean> {
+    const isTaken = (reply: Reply | undefined): boolean =>
+      reply?.kind === 'value' && updateSays(reply) !== 'refused';
+    const updates = this.history.histories.flatMap(updatesIn);
+    // The first update is left to the steps, so that one that hangs cannot affect the assertions on elections before it.
+    if (updates.length === 0 || (this.hasBeenStuck && !updates.some(({ call }) => isTaken(call.reply))))
+      return false;
+    if (isTaken(await leader.update(this.newFile(), 1, ['still commits']))) return false;
+    this.hasBeenStuck = true;
+    return true;
+  }
+
+  /** Servers that elect no leader, or commit nothing, may be stuck in a state that only a restart clears. */
   private async afterRestart(): Promise<Subject | undefined> {
     await this.cluster.killAll();
     for (const { id } of this.subjects) await this.cluster.start(id);

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { replyText, updateSays } from '../subject/reply.js';
 import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import { unacknowledgedText, type Step, type StepResults } from './step.js';
+import { provedIf, unacknowledgedText, type Step, type StepResults } from './step.js';
 
 const WAIT_MS = 1_500;
 
@@ -19,6 +19,7 @@ export const fourServers: Step = {
       results.fail(
         'even-number',
         `Servers 0 and 1 of four are running, and server ${wrong} claims to be the leader: a majority of 4 is 3.`,
+        provedIf(true),
       );
     else if ((await harness.leader()) === undefined) {
       results.fail(
@@ -37,7 +38,12 @@ async function halfCrashed(harness: RpcHarness, results: StepResults): Promise<v
   const file = harness.newFile();
   const first = await leader.update(file, 1, ['four of four']);
   if (updateSays(first) !== 'applied') throw new StepEnded(unacknowledgedText(file, leader, first));
-  for (const follower of harness.followersOf(leader).slice(0, 2)) await follower.call('crash');
+  const crashes = await Promise.all(
+    harness
+      .followersOf(leader)
+      .slice(0, 2)
+      .map((follower) => follower.call('crash')),
+  );
   await sleep(100);
   const reply = await leader.update(harness.newFile(), 1, ['two of four'], WAIT_MS);
   results.check(
@@ -46,6 +52,7 @@ async function halfCrashed(harness: RpcHarness, results: StepResults): Promise<v
       ? `With two of four servers crashed, an update gave ${replyText(reply)}: a majority of 4 is 3.`
       : undefined,
     'With two of four servers crashed, an update was not acknowledged.',
+    provedIf(crashes.every(({ kind }) => kind !== 'silent')),
   );
 }
 

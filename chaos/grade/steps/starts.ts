@@ -4,7 +4,7 @@ import { listed } from '../../../src/util/format.js';
 import { ClusterError } from '../../cluster/cluster.js';
 import { asTruth, replyText } from '../subject/reply.js';
 import { ELECTION_MS, NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
-import type { Step, StepResults } from './step.js';
+import { provedIf, type Step, type StepResults } from './step.js';
 
 const REMAINS_MS = 2_000;
 const POLL_INTERVAL_MS = 400;
@@ -60,8 +60,13 @@ async function staysWithout(
   // A server that does not answer is not a leader either, and must not pass for that reason.
   const says = await harness.subject(0).call('isLeader');
   if (problem === undefined && asTruth(says) === undefined)
-    results.fail(id, `Server 0 does not say whether it is the leader: isLeader gave ${replyText(says)}.`);
-  else results.check(id, problem, `${who}; there was no leader for ${seconds(NO_LEADER_MS)}.`);
+    results.fail(
+      id,
+      `Server 0 does not say whether it is the leader: isLeader gave ${replyText(says)}.`,
+      provedIf(says.kind !== 'silent'),
+    );
+  else
+    results.check(id, problem, `${who}; there was no leader for ${seconds(NO_LEADER_MS)}.`, provedIf(true));
 }
 
 /** Tried twice if necessary: starting processes may keep a busy machine from running the others. */

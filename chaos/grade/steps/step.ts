@@ -7,7 +7,7 @@ import {
   type Proof,
   type Scorecard,
 } from '../scorecard.js';
-import { StepEnded, type RpcHarness } from './rpcHarness.js';
+import { RuledOut, StepEnded, type RpcHarness } from './rpcHarness.js';
 import type { Subject } from '../subject/subject.js';
 import { isFromLog, type SubjectCluster } from '../subject/subjectCluster.js';
 
@@ -30,6 +30,8 @@ export interface Step<W extends Harness = RpcHarness> {
   /** For example "A follower crashes". */
   readonly title: string;
   readonly assertionIds: readonly string[];
+  /** Assertions of other steps that this step can fail, because it asks the same of a server in another role. */
+  readonly alsoChecks?: readonly string[];
   perform(harness: W, results: StepResults): Promise<void>;
 }
 
@@ -43,7 +45,12 @@ export interface RetryPolicy {
   onRepeat(stallMs: number, lostMs: number): void;
 }
 
-type FailureKind = Pick<Finding, 'isSafe' | 'rules'>;
+type FailureKind = Pick<Finding, 'isSafe' | 'rules' | 'provedBy'>;
+
+/** Marks a failure as final if it rests on an answer that is wrong however long anything was delayed. */
+export function provedIf(isProved: boolean): FailureKind {
+  return isProved ? { provedBy: 'calls' } : {};
+}
 
 /** The assertion results of one attempt at a step. */
 export class StepResults {
@@ -91,6 +98,13 @@ export class StepResults {
     for (const id of left) this.record(id, { status: 'notReached', summary, details });
   }
 
+  /** A wrong answer keeps these assertions from being reached, so a stall is no reason for another attempt. */
+  ruleOut(ids: readonly string[], summary: string): void {
+    const details = this.evidence();
+    for (const id of ids)
+      if (!this.provisional.has(id)) this.enter(id, { status: 'notReached', summary, details }, false);
+  }
+
   record(id: string, finding: Finding): void {
     if (!isProof(finding) && (this.provisional.has(id) || this.open?.has(id) === false)) return;
     this.enter(id, finding, this.isProvisional(id, finding));
@@ -102,9 +116,11 @@ export class StepResults {
     for (const [id, finding] of findings) this.enter(id, finding, isProvisional && !isProof(finding));
   }
 
-  /** Fails the assertions that the history of the calls disproves, whichever step they belong to. */
+  /** Fails the assertions that the history of the calls disproves, whichever step they belong to. A final failure is not retried. */
   recordProofs(): void {
     this.card.recordProofs(this.harness.findProofs?.() ?? []);
+    for (const id of this.provisional.keys())
+      if (this.card.statusOf(id) === 'fail') this.provisional.delete(id);
   }
 
   /** An assertion that does not count, or has failed for good, is not worth another attempt. */
@@ -177,7 +193,8 @@ async function perform<W extends Harness>(step: Step<W>, harness: W, results: St
   } catch (error) {
     if (!(error instanceof StepEnded) && !(error instanceof ClusterError)) throw error;
     const [reason = '', ...more] = error.message.split('\n');
-    results.notReached(step.assertionIds, error instanceof StepEnded ? reason : `${reason}.`, more);
+    if (error instanceof RuledOut) results.ruleOut(step.assertionIds, reason);
+    else results.notReached(step.assertionIds, error instanceof StepEnded ? reason : `${reason}.`, more);
   }
 }
 
@@ -192,12 +209,4 @@ export function unacknowledgedText(file: string, leader: Subject, reply: Reply):
  */
 export function showsLoss(version: number | undefined, ownUpdate: Reply): boolean {
   return version === 0 && ownUpdate.kind === 'value';
-}
-
-/** What is wrong with an answer that should have been an immediate fault. */
-export function notAFault(reply: Reply, what: string): string | undefined {
-  if (reply.kind === 'fault') return undefined;
-  return reply.kind === 'value'
-    ? `${what} gave ${replyText(reply)} instead of a fault`
-    : `${what} got no answer: ${reply.text}`;
 }

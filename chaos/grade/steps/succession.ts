@@ -3,6 +3,7 @@ import { listed } from '../../../src/util/format.js';
 import { seconds } from '../../format.js';
 import { replyText, updateSays } from '../subject/reply.js';
 import type { Subject } from '../subject/subject.js';
+import { RoleChecks, roleIds } from './roles.js';
 import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import { showsLoss, unacknowledgedText, type Step } from './step.js';
@@ -18,7 +19,9 @@ export const succession: Step = {
     const file = harness.newFile();
     const written = await first.update(file, 1, ['kept']);
     // Wait until all servers have it, so that any of them can become the leader later.
-    await Promise.all(harness.subjects.map((subject) => subject.awaitVersion(file, 1, LATE_MS)));
+    await Promise.all(
+      harness.subjects.map((subject) => subject.awaitVersion(file, 1, LATE_MS * harness.allowance)),
+    );
     const crashed = await crashLeaders(harness, first, (problem) => results.fail('next-leader', problem));
     if (crashed === undefined) {
       results.notReached(
@@ -92,6 +95,7 @@ async function crashLeaders(
 export const killedLeaders: Step = {
   title: 'Leaders are killed',
   assertionIds: ['killed-leaders'],
+  alsoChecks: roleIds,
   async perform(harness, results) {
     let leader = await harness.settle();
     const killed: number[] = [];
@@ -119,6 +123,19 @@ export const killedLeaders: Step = {
       'killed-leaders',
       wrong === undefined ? undefined : `${up}, and server ${wrong} claims to be the leader.`,
       `Successors were elected after ${listed(times)} ms; with ${left.length} processes left, there was no leader.`,
+    );
+    if (wrong !== undefined) return;
+    // These servers campaign in vain. They are asked last, because a call that hangs may block a server for good.
+    await Promise.all(
+      left.map(async (candidate) => {
+        const checks = new RoleChecks(harness, results, candidate);
+        await checks.refuses('which cannot win an election');
+        const role = 'crashed while there was no leader';
+        if ((await candidate.isCrashed()) === undefined) return;
+        await checks.crashes(role);
+        await checks.refusesWhileCrashed(role);
+        await checks.restores(role);
+      }),
     );
   },
 };

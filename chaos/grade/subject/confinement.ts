@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { chmodSync, chownSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { ServerLog } from './serverLog.js';
 
 /** Limits of a submission's processes. */
 export interface Confinement {
@@ -19,6 +20,9 @@ export interface Confinement {
 const USERS = { first: 61_200, last: 65_000 } as const;
 const FILE_MB_MAX = 256;
 const PROCESSES_MAX = 512;
+/** What Python, Java, Go, C and C++ print when they cannot start a thread. */
+const NO_THREAD =
+  /can't start new thread|unable to create (?:new )?native thread|failed to create new OS thread|pthread_create failed|what\(\): +Resource temporarily unavailable/;
 const MIB = 1_048_576;
 
 export const unconfined: Confinement = {
@@ -54,6 +58,17 @@ export function confinementText({ user, memoryMb, cpuSeconds, isOffline }: Confi
   ].filter((each) => each !== '');
   const lacks = missing.length === 0 ? '' : ` Not here: ${missing.join('; ')}.`;
   return `Confined: ${holds.join('; ')}.${lacks}`;
+}
+
+/** A note for the report if these logs suggest that the servers have reached the limit on processes. */
+export function explainThreadLimit(
+  { user, cpuSeconds }: Confinement,
+  logs: readonly string[],
+): string | undefined {
+  if (user === undefined || cpuSeconds === undefined) return undefined;
+  const text = logs.map((file) => new ServerLog(file).find(NO_THREAD)).find((found) => found !== undefined);
+  if (text === undefined) return undefined;
+  return `A server logged "${text}", probably because the grader limits all servers of a submission to ${PROCESSES_MAX} processes and threads together. Failures may follow from that. Start fewer threads, or grade on a less busy machine; for code that you trust, --no-confine lifts the limit.`;
 }
 
 /** The program and arguments that run a shell line within the limits. */

@@ -1,3 +1,12 @@
+import {
+  asEntries,
+  MISSING_VERSION,
+  readTruth,
+  readVersion,
+  wholeNumber,
+  type MapEntry,
+} from '../../calls/answers.js';
+
 /** The outcome of one call as it was observed: nothing is interpreted yet. */
 export type Reply =
   | { readonly kind: 'value'; readonly value: unknown; readonly ms: number }
@@ -8,21 +17,12 @@ export type Reply =
 /** The meaning of an answer to `updatefile`; `unclear`: neither yes nor no. */
 type UpdateSays = 'applied' | 'refused' | 'unclear';
 
-/** A file of the map, as far as it can be parsed. */
-interface MapEntry {
-  readonly version: number;
-  readonly hashList: unknown;
-}
-
 // Tolerances. An answer of the right form is what the table of the assignment asks for. Some other forms are still
 // understood by the other assertions, so that one formal mistake does not hide the rest.
 
 /** `true` and `false`; 1 and 0 are understood, too. */
 export function asTruth(reply: Reply): boolean | undefined {
-  if (reply.kind !== 'value') return undefined;
-  if (typeof reply.value === 'boolean') return reply.value;
-  if (reply.value === 1) return true;
-  return reply.value === 0 ? false : undefined;
+  return reply.kind === 'value' ? readTruth(reply.value) : undefined;
 }
 
 export function updateSays(reply: Reply): UpdateSays {
@@ -33,16 +33,8 @@ export function updateSays(reply: Reply): UpdateSays {
 
 /** A whole number; for a file that was never written `None` and a fault are understood as 0. */
 export function asVersion(reply: Reply): number | undefined {
-  if (reply.kind === 'fault') return 0;
-  if (reply.kind !== 'value') return undefined;
-  if (reply.value === null) return 0;
-  return wholeNumber(reply.value);
-}
-
-/** An `i8` arrives as a string of digits. */
-export function wholeNumber(value: unknown): number | undefined {
-  const number = typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value;
-  return typeof number === 'number' && Number.isInteger(number) ? number : undefined;
+  if (reply.kind === 'fault') return MISSING_VERSION;
+  return reply.kind === 'value' ? readVersion(reply.value) : undefined;
 }
 
 /** The history looks up every file in every map, so each map is parsed only once. */
@@ -50,13 +42,8 @@ const parsedMaps = new WeakMap<Reply, ReadonlyMap<string, MapEntry>>();
 
 /** The files of a map of the right form; undefined when the answer is no such map. */
 export function entriesOf(reply: Reply): ReadonlyMap<string, MapEntry> | undefined {
-  if (!parsedMaps.has(reply) && reply.kind === 'value' && mapProblem(reply.value) === undefined) {
-    const files = Object.entries(reply.value as Readonly<Record<string, readonly [unknown, unknown]>>);
-    const entries = files.map(
-      ([name, [version, hashList]]) => [name, { version: wholeNumber(version) ?? 0, hashList }] as const,
-    );
-    parsedMaps.set(reply, new Map(entries));
-  }
+  if (!parsedMaps.has(reply) && reply.kind === 'value' && mapProblem(reply.value) === undefined)
+    parsedMaps.set(reply, asEntries(reply.value));
   return parsedMaps.get(reply);
 }
 

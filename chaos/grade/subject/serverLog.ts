@@ -35,6 +35,16 @@ export class ServerLog {
     return lines;
   }
 
+  /** The first text in the log that matches. */
+  find(pattern: RegExp): string | undefined {
+    const { size } = this;
+    for (let start = 0; start < size; start += MIB) {
+      const found = pattern.exec(this.read(start, MIB + LINE_LENGTH_MAX).toString('utf8'));
+      if (found !== null) return found[0];
+    }
+    return undefined;
+  }
+
   /** The last lines, fit to be shown. */
   tail(count: number): string[] {
     return this.lastLines().slice(-count).map(plain);

@@ -1,20 +1,24 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RpcClient, type RpcParameter } from '../../calls/rpcClient.js';
 import { RpcFault } from '../../calls/outcome.js';
+import { OWN_CALL_MS } from '../../calls/server.js';
 import type { ServerAddress } from '../../../src/config/clusterFile.js';
 import { isHook } from '../history/answers.js';
 import type { CallHistory } from '../history/callHistory.js';
 import type { CallLimit } from './callLimit.js';
 import { asTruth, asVersion, callText, replyText, type Reply } from './reply.js';
 
-/** The time limit for calls that a server answers without its peers. */
-export const OWN_CALL_MS = 2_000;
+/** The time limit for calls that need a majority. */
+const MAJORITY_CALL_MS = 5_000;
 /** The time limit for asking a server whether it is the leader. */
 const IS_LEADER_MS = 1_000;
 /** The limit on calls per second, where there is one. The difference is kept free, so that a crash is not delayed. */
 const CALLS_MAX = { hooks: 24, others: 20 };
 /** Python writes the class of an exception in front of its text. */
 const CLASS_OF_EXCEPTION = /^<class '(?:\w+\.)*(\w+)'>:/;
+
+/** A file that the grader never writes. */
+export const MISSING_FILE = 'never written.txt';
 
 /** One line for each call, as it goes into the report of an assertion that failed. */
 export type Trace = (line: string) => void;
@@ -29,12 +33,18 @@ export class Subject {
     private readonly address: ServerAddress,
     private readonly trace: Trace,
     private readonly history: CallHistory,
+    /** The factor by which the default time limits are stretched on this machine. */
+    private readonly allowance = 1,
     private readonly limit?: CallLimit,
   ) {
     this.id = address.id;
   }
 
-  async call(method: string, params: readonly RpcParameter[] = [], timeoutMs = OWN_CALL_MS): Promise<Reply> {
+  async call(
+    method: string,
+    params: readonly RpcParameter[] = [],
+    timeoutMs = OWN_CALL_MS * this.allowance,
+  ): Promise<Reply> {
     const reply = await this.ask(method, params, timeoutMs);
     this.trace(`${callText(this.id, method, params)} -> ${replyText(reply)} (${Math.round(reply.ms)} ms)`);
     return reply;
@@ -44,18 +54,18 @@ export class Subject {
     file: string,
     version: number,
     hashList: readonly (string | number)[],
-    timeoutMs = 5_000,
+    timeoutMs = MAJORITY_CALL_MS * this.allowance,
   ): Promise<Reply> {
     return this.call('updatefile', [file, version, hashList], timeoutMs);
   }
 
-  map(timeoutMs = 5_000): Promise<Reply> {
+  map(timeoutMs = MAJORITY_CALL_MS * this.allowance): Promise<Reply> {
     return this.call('getfileinfomap', [], timeoutMs);
   }
 
   /** The version that this server has applied; undefined when it does not say. */
   async version(file: string): Promise<number | undefined> {
-    return asVersion(await this.ask('tester_getversion', [file], OWN_CALL_MS));
+    return asVersion(await this.ask('tester_getversion', [file], OWN_CALL_MS * this.allowance));
   }
 
   /** Polls until this server has applied the version, and returns whether it did so in time. */
@@ -64,12 +74,12 @@ export class Subject {
   }
 
   /** Whether it claims to be the leader. This is polled very often, and is not traced. */
-  async leads(timeoutMs = IS_LEADER_MS): Promise<boolean | undefined> {
+  async leads(timeoutMs = IS_LEADER_MS * this.allowance): Promise<boolean | undefined> {
     return asTruth(await this.ask('isLeader', [], timeoutMs));
   }
 
   async isCrashed(): Promise<boolean | undefined> {
-    return asTruth(await this.ask('isCrashed', [], OWN_CALL_MS));
+    return asTruth(await this.ask('isCrashed', [], OWN_CALL_MS * this.allowance));
   }
 
   private async ask(method: string, params: readonly RpcParameter[], timeoutMs: number): Promise<Reply> {

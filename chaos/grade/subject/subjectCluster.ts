@@ -19,6 +19,8 @@ export interface SubjectClusterOptions {
   readonly logDir: string;
   /** How long a process may take until it listens on its port. */
   readonly startMs: number;
+  /** The factor by which all time limits are stretched on this machine. */
+  readonly allowance: number;
   /**
    * Whether servers reach each other through proxies that count what they send. Without proxies, each gets a second
    * port for its peers.
@@ -63,6 +65,10 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     letRead(cluster.layout.folder, submission.confinement);
     await cluster.startProxies();
     return cluster;
+  }
+
+  get allowance(): number {
+    return this.options.allowance;
   }
 
   process(server: ServerId): SubjectProcess | undefined {

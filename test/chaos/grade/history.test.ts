@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { RpcParameter } from '../../../chaos/calls/rpcClient.js';
 import { CallHistory, type Call } from '../../../chaos/grade/history/callHistory.js';
-import { findProofs } from '../../../chaos/grade/history/proofs.js';
+import { findEarlyAnswer, findProofs } from '../../../chaos/grade/history/proofs.js';
 import { rules } from '../../../chaos/grade/history/rules.js';
 import { CallLimit } from '../../../chaos/grade/subject/callLimit.js';
 import { Prng } from '../../../lab/kit/prng.js';
@@ -100,6 +100,30 @@ describe('grade: the history of the calls', () => {
 
   it('proves a loss by two acknowledgements of one version', () => {
     expect(failedIds(put(0, 'f'), [1, 'updatefile', ['f', 1, ['other']], true])).to.include('nothing-lost');
+  });
+
+  it('shows the update to version 0 that made a file disappear', () => {
+    const write = (to: number): Exchange[] => [
+      [0, 'updatefile', ['f', to, ['h']], true],
+      version(0, 'f', to),
+    ];
+    const [lost] = findProofs(historyOf(...[1, 5, 0].flatMap(write)));
+    expect(lost?.[1].summary).to.contain('After an update to version 0, which must be refused');
+    expect(lost?.[1].details).to.include('server 0: updatefile("f", 0, ["h"]) -> True');
+  });
+
+  it('reads a fault as a missing file once the servers have used it in that sense', () => {
+    const skipped = [put(0, 'f'), put(0, 'g'), version(1, 'g', 1), version(1, 'f', FAULT)];
+    expect(failedIds(version(0, 'never', FAULT), ...skipped)).to.deep.equal(['replicas-equal']);
+  });
+
+  it('proves an early answer only if the majority was crashed throughout the call', () => {
+    const idsFor = (...exchanges: Exchange[]): string[] =>
+      findEarlyAnswer(historyOf(crash(1), ...exchanges), 3).map(([id]) => id);
+    expect(idsFor(crash(2), put(0, 'f'), restore(1))).to.deep.equal(['update-waits']);
+    expect(idsFor(put(0, 'f', true, 1), crash(2))).to.deep.equal([]);
+    expect(idsFor(crash(2), put(0, 'f', true, 2), restore(1), crash(1))).to.deep.equal([]);
+    expect(idsFor([2, 'crash', [], FAULT], put(0, 'f'))).to.deep.equal([]);
   });
 
   const innocent: Record<string, Exchange[]> = {

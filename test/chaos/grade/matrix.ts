@@ -15,6 +15,14 @@ const surfstore: Expectations = {
   'stores-refused-hashes': ['versions-checked'],
   'answers-without-majority': ['update-waits', 'map-waits'],
   'fault-without-majority': ['update-waits'],
+  'false-after-15-s': ['update-waits'],
+  'later-leaders-commit-nothing': ['survives-leader'],
+  'never-lowers-next-index': ['catches-up'],
+  'crashed-leader-reads': ['crashed-refuses'],
+  'crashed-leader-claims-to-lead': ['crash-state'],
+  'candidate-reads': ['followers-refuse'],
+  'deposed-leader-reads': ['followers-refuse'],
+  'follower-shows-uncommitted': ['others-served'],
   'commits-old-terms': ['old-terms'],
   'applies-twice': ['versions-count'],
   'even-majority': ['even-number'],
@@ -79,6 +87,13 @@ const minor: readonly string[] = [
   'fault-without-majority',
 ];
 
+/** Answers of a wrong form that the grader still understands, and all the assertions that they may cost. */
+export const ownCosts: Expectations = {
+  'no-version-of-missing-file': ['version-of-missing'],
+  'hash-list-as-string': ['hashes-returned'],
+  'map-as-two-dicts': ['map-form', 'hashes-returned'],
+};
+
 const keys: Expectations = {
   'keeps-to-itself': ['put-reaches-all'],
   'followers-refuse-writes': ['any-server'],
@@ -113,7 +128,15 @@ const ours = 'node dist/src/cli/main.js server {config} {id}';
 export const subjects: Readonly<Record<string, Subject>> = {
   honest: right('surfstore', 'python3 test/chaos/grade/servers/honest.py {config} {id}'),
   ...Object.fromEntries(
-    ['without-empty-entry', 'small-batches', 'paused-timer', 'long-timeouts'].map((name) => [
+    [
+      'without-empty-entry',
+      'small-batches',
+      'paused-timer',
+      'long-timeouts',
+      'batches-of-eight',
+      'numbers-and-none',
+      'faults-and-int64',
+    ].map((name) => [
       name,
       right('surfstore', `python3 test/chaos/grade/servers/designs.py ${name} {config} {id}`),
     ]),

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { durationText, type GradeResult } from '../../../chaos/grade/result.js';
 import { Prng } from '../../../lab/kit/prng.js';
-import { mistakes, rankingProblems, subjects } from './matrix.js';
+import { mistakes, ownCosts, rankingProblems, subjects } from './matrix.js';
 
 // Grades the servers of test/chaos/grade/servers and ours. Reports whether each broken server failed an expected
 // assertion, whether the correct ones got the full score, and, without --quick, whether grave faults cost more than
@@ -69,7 +69,9 @@ async function grade({ variant, run }: Plan): Promise<Line> {
   const failed = idsOf('fail');
   const missed = idsOf('notReached');
   const isFull = result.points >= result.pointsMax;
-  const ok = expected.length === 0 ? isFull : !isFull && expected.some((id) => failed.includes(id));
+  const isContained = [...failed, ...missed].every((id) => ownCosts[variant]?.includes(id) ?? true);
+  const ok =
+    expected.length === 0 ? isFull : !isFull && isContained && expected.some((id) => failed.includes(id));
   const score = `${result.points}/${result.pointsMax}, allowance ${result.allowance}, ${durationText(result)}`;
   const text = `${score}; failed ${failed.join(' ') || '-'}; not reached ${missed.join(' ') || '-'}`;
   return { variant, run, ok, text, seconds };

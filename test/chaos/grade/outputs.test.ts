@@ -31,6 +31,17 @@ const broken = sampleGrade('group <7> | a', {
 const { assertions } = assignments.surfstore;
 
 describe('grade: outputs', () => {
+  it('the overview shows how many steered scenarios fitted, also beside results without that figure', () => {
+    const page = overviewPage([broken, { ...broken, steered: { total: 8, played: 5, outOfTime: 2 } }]);
+    expect(page).to.contain('steered scenarios').and.contain('5 of 8 (no time for 2)');
+  });
+
+  it('the report and the overview say that a limit of the grader was reached', () => {
+    const result = { ...broken, limitNote: 'Too many threads.' };
+    for (const text of [gradePage(result), gradeMarkdown(result), overviewPage([result])])
+      expect(text).to.contain('Too many threads');
+  });
+
   it("Gradescope's results.json has points that add up", () => {
     const results = gradescopeResults(broken);
     expect(results.score).to.equal(broken.points);

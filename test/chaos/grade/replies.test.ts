@@ -67,6 +67,12 @@ describe('grade: answers', () => {
       const subject = new Subject(address, (line) => void lines.push(line), new CallHistory(() => 0));
       expect(replyText(await subject.call('isLeader', [], 50))).to.equal('no answer: within 0.05 s');
       expect(lines.join()).to.match(/^server 2: isLeader\(\) -> no answer: within 0\.05 s \(\d+ ms\)$/);
+      const allowance = 0.01;
+      const scaled = new Subject(address, () => undefined, new CallHistory(() => 0), allowance);
+      const replies = await Promise.all([scaled.call('crash'), scaled.map(), scaled.update('a', 1, [])]);
+      expect(replies.map(replyText), 'the default limits, times the allowance').to.deep.equal(
+        [0.02, 0.05, 0.05].map((limit) => `no answer: within ${limit} s`),
+      );
     } finally {
       server.close();
     }

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { appendFileSync, readFileSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
+import { explainThreadLimit, unconfined } from '../../../chaos/grade/subject/confinement.js';
 import { ServerLog } from '../../../chaos/grade/subject/serverLog.js';
 import { stopEverything } from '../../../lab/cluster/cluster.js';
 import { folderWith } from './support/folders.js';
@@ -11,6 +12,14 @@ const error = "AttributeError: 'Timer' object has no attribute 'isAlive'";
 
 describe('grade: the log of a server', () => {
   after(stopEverything);
+
+  it("points to the grader's limit on threads, if that limit applied", () => {
+    const { file } = logWith(`RuntimeError: can't start new thread\n${access.repeat(20_000)}`);
+    const confined = { ...unconfined, user: 61_200, cpuSeconds: 1 };
+    expect(explainThreadLimit(confined, [file])).to.contain('512 processes and threads');
+    expect(explainThreadLimit(unconfined, [file])).to.equal(undefined);
+    expect(explainThreadLimit(confined, [logWith(error).file])).to.equal(undefined);
+  });
 
   it('gives a traceback that access lines have buried, without its colours', () => {
     const log = logWith(`  File "server.py", line 7\r\n\u001b[31m${error}\u001b[0m\n${access.repeat(2_000)}`);

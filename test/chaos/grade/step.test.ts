@@ -163,6 +163,16 @@ describe('grade: a proof', () => {
     expect(lossWith('fail')).to.include({ status: 'fail', provedBy: 'manyClients' });
   });
 
+  it('of an answer without a majority among many clients needs nothing else', () => {
+    const check = {
+      name: 'nothing is answered without a majority',
+      verdict: 'fail',
+      summary: '',
+      details: [],
+    } as const;
+    expect(judgeChecks([check], []).get('no-early-answers')).to.include({ provedBy: 'manyClients' });
+  });
+
   it('replaces every result but an earlier failure, and one that was not asked for', () => {
     const summaryAfter = (status: Finding['status'], summary: string): string => {
       const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);

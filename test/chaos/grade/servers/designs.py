@@ -8,6 +8,7 @@ import os
 import random
 import sys
 import time
+from xmlrpc.client import Fault, Marshaller
 
 from honest import Raft
 
@@ -132,6 +133,52 @@ class StoresFiles(Raft):
         return answer
 
 
+class NumbersAndNone(Raft):
+    """Gives 1 and 0 for True and False, and None from its hooks and for a missing file."""
+
+    def methods(self):
+        return {
+            **super().methods(),
+            "isLeader": lambda: int(self.is_leader()),
+            "isCrashed": lambda: int(self.is_crashed()),
+            "updatefile": lambda *params: int(self.update_file(*params)),
+            "tester_getversion": lambda name: self.tester_get_version(name) or None,
+            "crash": lambda: self.crash() and None,
+            "restore": lambda: self.restore() and None,
+        }
+
+
+class Int64(int):
+    """Is sent as <i8>, as xmlrpc-c does."""
+
+
+Marshaller.dispatch[Int64] = lambda _, number, write: write(f"<value><i8>{number:d}</i8></value>")
+
+
+class FaultsAndInt64(Raft):
+    """Refuses a version with a fault, and gives versions as 64-bit numbers."""
+
+    def update_file(self, *params):
+        if not super().update_file(*params):
+            raise Fault(3, "wrong version")
+        return True
+
+    def tester_get_version(self, name):
+        return Int64(super().tester_get_version(name))
+
+    def get_file_info_map(self):
+        return {name: [Int64(version), hashes] for name, (version, hashes) in super().get_file_info_map().items()}
+
+
+class BatchesOfEight(Raft):
+    """Goes back by a whole term after a conflict, and sends eight entries at a time."""
+
+    retry_index = SmallBatches.retry_index
+
+    def entries_after(self, index):
+        return self.log[index + 1 : index + 9]
+
+
 DESIGNS = {
     "honest": Raft,
     "without-empty-entry": WithoutEmptyEntry,
@@ -140,6 +187,9 @@ DESIGNS = {
     "long-timeouts": LongTimeouts,
     "replays-log": ReplaysLog,
     "stores-files": StoresFiles,
+    "numbers-and-none": NumbersAndNone,
+    "faults-and-int64": FaultsAndInt64,
+    "batches-of-eight": BatchesOfEight,
 }
 
 if __name__ == "__main__":

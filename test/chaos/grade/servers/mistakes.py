@@ -186,8 +186,8 @@ class CommitsBeforeChecking:
 
 @mistake(
     "commits-unchecked-entries",
-    SMALL,
-    f"put a b c; {NO_MAJORITY}; put z; wait; crash B C; restore B C; elect; restore A; wait; look",
+    (*SMALL, "batches-of-eight"),
+    f"put a b c d e f h i j; {NO_MAJORITY}; put z; wait; crash B C; restore B C; elect; restore A; wait; look",
 )
 class CommitsUncheckedEntries:
     def follow_commit(self, commit, checked):

@@ -9,7 +9,7 @@ import random
 import sys
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from xmlrpc.client import Fault
 
 from honest import Listener, Raft
@@ -124,6 +124,30 @@ class FaultWithoutMajority(Raft):
         return ThreadPoolExecutor(1).submit(super().propose, operation).result(timeout=4)
 
 
+@variant("false-after-15-s")
+class FalseAfter15Seconds(Raft):
+    """Gives up waiting for a majority, although the update stays in its log."""
+
+    def update_file(self, *params):
+        answer = ThreadPoolExecutor(1).submit(super().update_file, *params)
+        return answer.result() if wait([answer], 15).done else False
+
+
+@variant("later-leaders-commit-nothing")
+class LaterLeadersCommitNothing(Raft):
+    def may_commit(self, index):
+        return self.log[1][0] == self.term
+
+
+@variant("never-lowers-next-index")
+class NeverLowersNextIndex(Raft):
+    def on_append_reply(self, peer, request, reply):
+        if reply[1] or reply[0] > self.term:
+            super().on_append_reply(peer, request, reply)
+        else:
+            self.changed.wait(0.1)
+
+
 @variant("commits-old-terms")
 class CommitsOldTerms(Raft):
     """Counts the holders of entries of earlier terms, too (paper, figure 8)."""
@@ -215,6 +239,58 @@ class HangsAfterRestore(Raft):
             return method(*params)
 
         return call
+
+
+# --- rules that are broken in one role only ----------------------------------------------------
+
+
+@variant("crashed-leader-reads")
+class CrashedLeaderReads(Raft):
+    crashed_as = None
+
+    def crash(self):
+        if not self.crashed:
+            self.crashed_as = self.role
+        return super().crash()
+
+    def get_file_info_map(self):
+        return self.apply(["map"]) if self.crashed and self.crashed_as == "leader" else super().get_file_info_map()
+
+
+@variant("crashed-leader-claims-to-lead")
+class CrashedLeaderClaimsToLead(CrashedLeaderReads):
+    get_file_info_map = Raft.get_file_info_map
+
+    def is_leader(self):
+        return self.crashed_as == "leader" if self.crashed else super().is_leader()
+
+
+@variant("candidate-reads")
+class CandidateReads(Raft):
+    def get_file_info_map(self):
+        return self.apply(["map"]) if self.role == "candidate" else super().get_file_info_map()
+
+
+@variant("deposed-leader-reads")
+class DeposedLeaderReads(Raft):
+    is_deposed = False
+
+    def step_down(self, term):
+        self.is_deposed |= self.role == "leader"
+        super().step_down(term)
+
+    def get_file_info_map(self):
+        if self.is_deposed and self.role == "follower" and not self.crashed:
+            return self.apply(["map"])
+        return super().get_file_info_map()
+
+
+@variant("follower-shows-uncommitted")
+class FollowerShowsUncommitted(Raft):
+    def tester_get_version(self, name):
+        with self.lock:
+            is_logged = any(operation and operation[1:3] == [name, 1] for _, operation in self.log)
+            return self.version_of(name) or int(is_logged and self.role == "follower")
 
 
 # --- elections ---------------------------------------------------------------------------------

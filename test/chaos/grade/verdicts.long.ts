@@ -1,0 +1,136 @@
+import { expect } from 'chai';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { doubtOf, type GradeResult } from '../../../chaos/grade/result.js';
+import type { Row } from '../../../chaos/grade/scorecard.js';
+import { stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
+import { Program, root } from '../../../lab/cluster/program.js';
+import { until } from '../../../lab/cluster/waiting.js';
+
+const servers = join(import.meta.dirname, 'servers');
+
+/** Grades a server against some assertions. */
+class Grading {
+  readonly program: Program;
+  private readonly out = join(temporaryFolder(), 'out');
+
+  constructor(script: string, only: string, cwd = servers) {
+    const start = `PYTHONPATH='${servers}' python3 -B ${script} {config} {id}`;
+    const flags = ['--start', start, '--cwd', cwd, '--out', this.out, '--only', only];
+    this.program = new Program([process.execPath, join(root, 'dist/chaos/grade/main.js'), ...flags]);
+  }
+
+  async result(): Promise<GradeResult> {
+    await this.program.closed;
+    return JSON.parse(readFileSync(join(this.out, 'grade.json'), 'utf8')) as GradeResult;
+  }
+
+  async row(id: string): Promise<Row | undefined> {
+    return (await this.result()).rows.find(({ assertion }) => assertion.id === id);
+  }
+
+  async expect(id: string, status: Row['status'], words = ''): Promise<void> {
+    const row = await this.row(id);
+    expect(row?.status, this.program.stdout).to.equal(status);
+    expect(row?.summary).to.contain(words);
+  }
+}
+
+/** Grades the correct server with these methods replaced. */
+function gradeWith(methods: string, only: string, folder = temporaryFolder()): Grading {
+  writeFileSync(
+    join(folder, 'server.py'),
+    `import os, sys, honest\nclass Server(honest.Raft):${methods}\nServer(sys.argv[1], int(sys.argv[2])).run()\n`,
+  );
+  return new Grading('server.py', only, folder);
+}
+
+describe('grade: verdicts', function () {
+  this.timeout(300_000);
+  afterEach(stopEverything);
+
+  it('fail a single answer without a majority, although the machine stalled', async () => {
+    const folder = temporaryFolder();
+    const grading = gradeWith(
+      `
+    def update_file(self, name, version, hashes):
+        if hashes != ["waits"] or os.path.exists("answered"):
+            return super().update_file(name, version, hashes)
+        open("answered", "w").close()
+        return True`,
+      'update-waits',
+      folder,
+    );
+    await until('the server answers', () => existsSync(join(folder, 'answered')), 120_000);
+    process.kill(grading.program.pid, 'SIGSTOP');
+    await sleep(600);
+    process.kill(grading.program.pid, 'SIGCONT');
+    await grading.expect('update-waits', 'fail', 'gave True');
+    expect(doubtOf(await grading.result())).to.equal(undefined);
+  });
+
+  it('fail an update that gives False after 15 s', async () => {
+    await new Grading('variants.py false-after-15-s', 'update-waits').expect(
+      'update-waits',
+      'fail',
+      'gave False',
+    );
+  });
+
+  it('are reached after a new leader has committed nothing', async () => {
+    const grading = new Grading('variants.py later-leaders-commit-nothing', 'survives-leader,map-waits');
+    await grading.expect('survives-leader', 'fail');
+    await grading.expect('map-waits', 'pass');
+  });
+
+  it('accept a fault as the refusal of a version, and 64-bit numbers', async () => {
+    const ids = ['one-of-concurrent', 'waiting-ends', 'version-of-missing'];
+    const grading = new Grading('designs.py faults-and-int64', ids.join());
+    for (const id of ids) await grading.expect(id, 'pass');
+  });
+
+  it('do not take an occasional exception for a refusal', () =>
+    new Grading('variants.py exception-after-write', 'one-of-concurrent').expect(
+      'one-of-concurrent',
+      'fail',
+      'KeyError',
+    ));
+
+  it('do not blame a follower for lacking a version that no server has', async () => {
+    const grading = gradeWith(
+      `
+    def update_file(self, name, version, hashes):
+        return super().update_file(name, 1, hashes)`,
+      'catches-up',
+    );
+    await grading.expect('catches-up', 'notReached', 'no other server showed version 2');
+  });
+
+  it('prove that a follower commits an entry that no append has checked', async () => {
+    const grading = new Grading('mistakes.py batches-of-eight/commits-unchecked-entries', 'old-terms');
+    await grading.expect('old-terms', 'fail', 'showed version 1');
+  });
+
+  it('name nextIndex when a steered scenario hangs', async () => {
+    const { program } = new Grading('variants.py never-lowers-next-index', 'old-terms');
+    await until(
+      'a scenario hangs',
+      () => /not measured: an update.*no answer.*\n/.test(program.stdout),
+      240_000,
+    );
+    process.kill(program.pid, 'SIGINT');
+    await program.closed;
+    expect(program.stdout).to.contain('lowers nextIndex');
+  });
+
+  for (const [variant, id, words] of [
+    ['crashed-leader-reads', 'crashed-refuses', 'a crashed leader'],
+    ['crashed-leader-claims-to-lead', 'crash-state', 'a crashed leader'],
+    ['candidate-reads', 'followers-refuse', 'getfileinfomap'],
+    ['deposed-leader-reads', 'followers-refuse', 'getfileinfomap'],
+    ['follower-shows-uncommitted', 'others-served', 'which no majority has'],
+  ] as const)
+    it(`hold in each role: ${variant}`, () =>
+      new Grading(`variants.py ${variant}`, id).expect(id, 'fail', words));
+});
