@@ -15,6 +15,8 @@ const QUIET_MS = 1_500;
 const QUIET_TRIES = 3;
 /** How long one server of five is watched on its own, when it cannot be elected. */
 const ALONE_MS = 700;
+/** The time for the last messages of a crashed server to arrive. */
+const IN_FLIGHT_MS = 200;
 /** The old leader may be re-elected, so only frequent polling reveals a gap without a leader. */
 const QUIET_POLL_MS = 120;
 const CRASHED_FOLLOWER = 'a crashed follower';
@@ -156,7 +158,8 @@ export const leaderCrash: Step = {
     const written = await old.update(file, 1, ['acknowledged']);
     const before = await old.version(file);
     const checks = new RoleChecks(harness, results, old);
-    await checks.crashes(CRASHED_LEADER);
+    // A server that fails here may hang, and further questions would only use up the budget.
+    const isCrashed = (await checks.crashes(CRASHED_LEADER)) === undefined;
     const next = await harness.leader((id) => id !== old.id);
     if (next === undefined) {
       results.fail(
@@ -168,18 +171,21 @@ export const leaderCrash: Step = {
     }
     if (updateSays(written) === 'applied') await survives(harness, results, next.leader, file);
     else results.notReached(['survives-leader'], unacknowledgedText(file, old, written));
-    await checks.refusesWhileCrashed(CRASHED_LEADER, (before ?? 0) > 0 ? file : undefined);
-    const shown = await old.call('tester_getversion', [file]);
-    if (before === 1 && shown.kind === 'value' && asVersion(shown) !== before)
-      results.fail(
-        'stands-still',
-        `The leader, server ${old.id}, was crashed with version 1 of "${file}", and tester_getversion gave ${replyText(shown)} while it was crashed.`,
-        provedIf((await old.isCrashed()) === true),
-      );
+    if (isCrashed) {
+      await checks.refusesWhileCrashed(CRASHED_LEADER, (before ?? 0) > 0 ? file : undefined);
+      const shown = await old.call('tester_getversion', [file]);
+      if (before === 1 && shown.kind === 'value' && asVersion(shown) !== before)
+        results.fail(
+          'stands-still',
+          `The leader, server ${old.id}, was crashed with version 1 of "${file}", and tester_getversion gave ${replyText(shown)} while it was crashed.`,
+          provedIf(true),
+        );
+    }
     // A restored leader that wrongly carries on stops once it hears of its successor, so the others are crashed first.
     const others = harness.followersOf(old);
     const crashes = await Promise.all(others.map((other) => other.call('crash')));
-    await checks.restores(CRASHED_LEADER);
+    await sleep(IN_FLIGHT_MS * harness.allowance);
+    await (isCrashed ? checks.restores(CRASHED_LEADER) : old.call('restore'));
     const led = await harness.anyLeaderWithin([old], ALONE_MS);
     results.check(
       'restored-follows',
@@ -189,8 +195,9 @@ export const leaderCrash: Step = {
       `The leader, server ${old.id}, was crashed, and was no longer the leader when it came back.`,
       provedIf(crashes.every(({ kind }) => kind !== 'silent')),
     );
-    if (led === undefined) await checks.refuses('a restored former leader');
+    if (isCrashed && led === undefined) await checks.refuses('a restored former leader');
     for (const other of others) await other.call('restore');
+    if (!isCrashed) return;
     const third = await harness.leader((id) => id !== old.id);
     if (third === undefined) return;
     if (await checkCatchUp(harness, checks, third.leader, 'a restored former leader'))

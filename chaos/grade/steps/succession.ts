@@ -132,7 +132,7 @@ export const killedLeaders: Step = {
         await checks.refuses('which cannot win an election');
         const role = 'crashed while there was no leader';
         if ((await candidate.isCrashed()) === undefined) return;
-        await checks.crashes(role);
+        if ((await checks.crashes(role)) !== undefined) return;
         await checks.refusesWhileCrashed(role);
         await checks.restores(role);
       }),
