@@ -136,9 +136,9 @@ function works([program = '', ...words]: readonly string[]): boolean {
 
 function freeUser(): number {
   const taken = new Set(
-    readdirSync('/proc', { withFileTypes: true })
-      .filter(({ name }) => /^\d+$/.test(name))
-      .map(({ name }) => statSync(join('/proc', name), { throwIfNoEntry: false })?.uid),
+    readdirSync('/proc')
+      .filter((name) => /^\d+$/.test(name))
+      .map((name) => statSync(join('/proc', name), { throwIfNoEntry: false })?.uid),
   );
   for (;;) {
     const user = randomInt(USERS.first, USERS.last);
