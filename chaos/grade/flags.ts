@@ -59,7 +59,7 @@ export function addGradeFlags(command: Command): Command {
     .addOption(
       new Option('--budget <time>', 'time limit for grading one submission, as in 4m or 90s')
         .argParser(time)
-        .default(BUDGET_MS, '4m, plus up to 8m if the machine stalls'),
+        .default(BUDGET_MS, '4m, plus up to 8m if the machine is slow or stalls'),
     )
     .option('--gradescope <file>', "also write Gradescope's results.json to FILE")
     .option('--out <dir>', 'where the results go (default: grade-results/DATE)')

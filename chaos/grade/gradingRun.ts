@@ -18,7 +18,7 @@ export interface GradingOptions {
   readonly submission: Submission;
   readonly rubric: Rubric;
   readonly budgetMs: number;
-  /** Time lost to stalls of the machine is added to the budget, up to this much. */
+  /** Time lost to a slow or stalling machine is added to the budget, up to this much. */
   readonly extraMsMax: number;
   readonly seed: number;
   /** How many runs of `--best-of` may follow this one. */
@@ -106,7 +106,9 @@ export class GradingRun {
 
   /** The time that was added to the budget so far. */
   get extraMs(): number {
-    return Math.min(this.options.extraMsMax, this.repeatedMs + this.stalls.totalMs);
+    // Each call that hangs takes longer by the allowance.
+    const stretchMs = this.options.budgetMs * (this.allowance - 1);
+    return Math.min(this.options.extraMsMax, stretchMs + this.repeatedMs + this.stalls.totalMs);
   }
 
   /** The logs that are not empty. */

@@ -14,7 +14,7 @@ export interface GradingOutcome {
   readonly durationMs: number;
   /** The duration of the part with one client; undefined: there is no such part, or it did not end. */
   readonly oneClientMs: number | undefined;
-  /** The time that was lost to stalls of the machine, and added to the budget. */
+  /** The time that was added to the budget, because the machine was slow or stalled. */
   readonly extraMs: number;
   /** The files into which servers printed something. */
   readonly logs: readonly string[];

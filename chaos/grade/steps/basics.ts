@@ -157,8 +157,10 @@ async function replicated(
 
 async function versionsChecked(results: StepResults, leader: Subject, file: string): Promise<void> {
   const version = await leader.version(file);
-  if (version === undefined)
-    return results.notReached(['versions-checked'], 'This needs a version from tester_getversion.');
+  if (version === undefined) {
+    results.notReached(['versions-checked'], 'This needs a version from tester_getversion.');
+    return;
+  }
   const wrong = [version, version + 4, Math.max(0, version - 1)];
   // A map that cannot be read is left to the assertions on the form of answers.
   const stored = entryOf(await leader.map(), file);

@@ -109,11 +109,13 @@ async function catchesUp(
   file: string,
 ): Promise<void> {
   const since = performance.now();
-  if (!(await checks.catchesUp('a restored follower', file, 2, CATCH_UP_MS)))
-    return results.notReached(
+  if (!(await checks.catchesUp('a restored follower', file, 2, CATCH_UP_MS))) {
+    results.notReached(
       ['catches-up'],
       `This needs an update that the restored server has missed, and no other server showed version 2 of "${file}".`,
     );
+    return;
+  }
   const ms = Math.round(performance.now() - since);
   if (ms > SLOW_MS * harness.allowance)
     results.remark('catches-up', 'Some other test programs wait for only one second.');

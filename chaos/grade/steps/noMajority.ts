@@ -173,13 +173,15 @@ async function ending(
   back: Subject | undefined,
 ): Promise<void> {
   const waiting = calls.filter(({ reply }) => reply === undefined);
-  if (waiting.length === 0)
-    return skip(
+  if (waiting.length === 0) {
+    skip(
       results,
       'waiting-ends',
       calls,
       'This needs a call that waits for a majority, and all were answered without one.',
     );
+    return;
+  }
   await back?.call('restore');
   const since = performance.now();
   const limitMs = ELECTION_MS * harness.allowance;

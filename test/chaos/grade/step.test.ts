@@ -220,11 +220,11 @@ describe('grade: a leader that should have stayed', () => {
 
 describe('grade: the budget', () => {
   /** A run of ten seconds whose one step fails after a stall of the machine, and then passes. */
-  async function runWith(extraMsMax: number): Promise<GradingRun> {
+  async function runWith(extraMsMax: number, allowance = 1): Promise<GradingRun> {
     const rubric = defaultRubric(assignments.surfstore);
     const options = { rubric, budgetMs: 10_000, extraMsMax } as GradingOptions;
     const listener = new Terminal(() => undefined);
-    const run = new GradingRun(options, 1, listener, performance.now());
+    const run = new GradingRun(options, allowance, listener, performance.now());
     let attempts = 0;
     const step: Step<Harness> = {
       title: 'Something is tried',
@@ -248,8 +248,12 @@ describe('grade: the budget', () => {
     expect(run.extraMs).to.be.at.least(390);
   });
 
+  it('grows with the time limits on a slow machine', async () => {
+    expect((await runWith(480_000, 3)).extraMs).to.be.at.least(20_000);
+  });
+
   it('does not grow when it was given explicitly', async () => {
-    const run = await runWith(0);
+    const run = await runWith(0, 3);
     expect(run.card.statusOf('stable')).to.equal('fail');
     expect(run.extraMs).to.equal(0);
   });
