@@ -11,6 +11,7 @@ from decimal import Decimal
 from typing import Any, Generic, Literal, TypeVar, Union
 
 from ._errors import RefusedError
+from ._runtime import warn
 
 Json = dict[str, Any]
 #: A revision, or a time. A ``datetime`` without a zone is local; text needs ISO 8601 with a zone.
@@ -145,7 +146,7 @@ def encode_step(step: Json) -> Json:
     for member in ("value", "hashlist"):
         if not isinstance(step.get(member, ""), str):
             json.loads(
-                json.dumps(step[member]), parse_int=_require_exact, object_pairs_hook=_require_distinct
+                json.dumps(step[member]), parse_int=_require_exact, object_pairs_hook=_warn_of_duplicates
             )
     if "lease" in step:
         step["lease"] = getattr(step["lease"], "id", step["lease"])
@@ -163,9 +164,9 @@ def _require_exact(digits: str) -> None:
         )
 
 
-def _require_distinct(members: list[tuple[str, Any]]) -> None:
+def _warn_of_duplicates(members: list[tuple[str, Any]]) -> None:
     if len(dict(members)) < len(members):
-        raise ValueError("two keys of a dict, such as 1 and '1', are the same in JSON; use only str as keys")
+        warn("two keys of a dict, such as 1 and '1', are the same in JSON, so only the last one is stored")
 
 
 def ttl_ms(seconds: float) -> int:
