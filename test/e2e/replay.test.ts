@@ -8,7 +8,7 @@ describe('a single durable server that is asked while it replays a long log', fu
   it('has every acknowledged write in its local reads, and keeps the limit of its state', async () => {
     const cluster = await Cluster.start(1, {
       durable: true,
-      flags: ['--etcd', '--state-bytes-max', '18500000'],
+      flags: ['--etcd', '--snapshot-bytes', '1000000000', '--state-bytes-max', '18500000'],
     });
     const send = (path: string, method = 'GET', body: string | null = null) =>
       fetch(`http://127.0.0.1:${cluster.port(0)}${path}`, {
@@ -20,8 +20,8 @@ describe('a single durable server that is asked while it replays a long log', fu
       send('/v3/kv/range', 'POST', JSON.stringify({ key: btoa('last'), serializable: true }));
     await range();
     const value = 'x'.repeat(1_000_000);
-    for (let key = 0; key < 18; key += 1)
-      expect((await send(`/values/k${key}`, 'PUT', value)).ok).to.equal(true);
+    for (let key = 0; key < 36; key += 1)
+      expect((await send(`/values/k${key % 18}`, 'PUT', value)).ok).to.equal(true);
     await send(
       '/messages',
       'POST',
