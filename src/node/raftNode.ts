@@ -428,7 +428,9 @@ export class RaftNode<Result> implements PeerRequestHandler {
       return errorOf(error);
     }
     const { configuration, lastIndex } = this.core.status;
-    if (!this.hasStarted && lastIndex > past.applied) this.replay = new Replay(past.applied, lastIndex);
+    // A new core knows no commit index, so a replay that a crash has interrupted must learn one again.
+    if (!this.hasStarted || this.replay !== undefined)
+      this.replay = lastIndex > past.applied ? new Replay(past.applied, lastIndex) : undefined;
     this.hasStarted = true;
     this.followConfiguration(configuration);
     this.lifecycle.enter('running');

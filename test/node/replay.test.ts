@@ -60,6 +60,16 @@ describe('node: the replay of the stored log', () => {
     expect([later.version, cluster.server(0).files.versionOf('b')]).to.deep.equal([VERSIONS, 0]);
   });
 
+  it('waits for no peer after a crash has interrupted it', async () => {
+    const cluster = await restarted(3);
+    await cluster.until(() => cluster.server(1).files.versionOf('a') > 0, 3_000);
+    expect(cluster.server(1).files.versionOf('a')).to.be.below(VERSIONS);
+    cluster.crash(0, 1, 2);
+    cluster.restore(1);
+    await cluster.advance(2_000);
+    expect(cluster.server(1).node.whenReplayed()).to.equal(undefined);
+  });
+
   it('appends the writes of its time afterwards, in order', async () => {
     const cluster = await restarted(1);
     await cluster.settle();
