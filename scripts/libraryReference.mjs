@@ -55,7 +55,8 @@ const sections = {
 function condensed(text) {
   return text
     .replaceAll(/^\*\*\*$|<a id="[^"]*"><\/a> |\\<`ArrayBufferLike`\\>/gm, '')
-    .replaceAll(/\\<`(Extra|object)`.*?\\>|^- `WithMembers`.*/gm, '')
+    .replaceAll(/\\<`(Extra|Erased|object)`.*?\\>|^- `WithMembers`.*/gm, '')
+    .replaceAll(/`Mockable`\\<(.*?), `Erased`\\>/g, '$1')
     .replaceAll('__namedParameters', 'options')
     .replaceAll(/(?<=`hashList`(?::| \|) )`XmlRpcValue`/g, '[`HashListInput`](#hashlistinput)')
     .split(/^(?=#+ )/m)
@@ -116,7 +117,7 @@ try {
     disableSources: true,
     excludeExternals: true,
     excludeInternal: true,
-    intentionallyNotExported: ['XmlRpcValue', 'ParsedValue', 'XmlRpcDouble', 'XmlRpcDateTime'],
+    intentionallyNotExported: ['Mockable', 'XmlRpcValue', 'ParsedValue', 'XmlRpcDouble', 'XmlRpcDateTime'],
     jsDocCompatibility: { defaultTag: false },
     groupOrder: ['The client', 'Classes', 'Functions', 'Type Aliases', 'Interfaces', '*'],
     sort: ['source-order'],

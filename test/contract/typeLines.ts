@@ -121,10 +121,12 @@ export class TypeLines {
 
   /** The name of an exported type. Its argument `Extra` adds members, so it is written as an intersection. */
   private nameOf(type: ts.Type): string | undefined {
+    const [result] = type.aliasSymbol?.name === 'Mockable' ? (type.aliasTypeArguments ?? []) : [];
+    if (result !== undefined) return this.nameOf(result);
     if (!isReference(type) || type.target.typeParameters?.[0]?.symbol?.name !== 'Extra')
       return this.names.get(type);
     const [extra] = this.checker.getTypeArguments(type);
-    const added = (extra?.getDefault() ?? extra)?.aliasSymbol?.name;
+    const added = extra?.aliasSymbol?.name;
     return `${type.symbol.name}${added === undefined ? '' : ` & ${added}`}`;
   }
 

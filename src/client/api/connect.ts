@@ -22,7 +22,7 @@ import { RecordCalls } from './recordCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
 import { revertStore } from './revertStore.js';
 import { requireOptions } from './strictOptions.js';
-import type { Disposal, WithMembers } from './withMembers.js';
+import type { Disposal, Mockable, WithMembers } from './withMembers.js';
 
 const LOCK_TTL_MS = 10_000;
 
@@ -59,9 +59,7 @@ export function connect(addresses: ClusterLocation, options?: ClientSettings): C
   });
 }
 
-/* eslint-disable @typescript-eslint/no-empty-object-type, @typescript-eslint/no-unsafe-declaration-merging, @typescript-eslint/no-unused-vars, @typescript-eslint/no-unnecessary-type-parameters -- see withMembers.ts.
-   The compiler erases the type parameter of an overloaded method when it checks a mock,
-   and infers the mock's parameters only if all overloads have the same type parameter. */
+/* eslint-disable @typescript-eslint/no-empty-object-type, @typescript-eslint/no-unsafe-declaration-merging, @typescript-eslint/no-unused-vars, @typescript-eslint/no-unnecessary-type-parameters -- see withMembers.ts */
 export interface Client<Extra extends object = object> extends WithMembers<Extra> {}
 
 /**
@@ -97,9 +95,12 @@ export class Client<Extra extends object = object> {
   }
 
   /** Grants a lease that renews itself. Its keys are deleted together when the lease expires or is revoked. */
-  lease<Extra extends object = Disposal>(ttlMs: number, options?: OperationOptions): Promise<Lease<Extra>>;
+  lease<Erased = unknown>(
+    ttlMs: number,
+    options?: OperationOptions,
+  ): Promise<Mockable<Lease<Disposal>, Erased>>;
   /** @hidden The released signature. */
-  lease<_Extra extends object = Disposal>(ttlMs: number, options?: OperationOptions): Promise<Lease>;
+  lease<_Erased = unknown>(ttlMs: number, options?: OperationOptions): Promise<Lease>;
   async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease> {
     return this.client.lease(ttlMs, requireOptions(options));
   }
@@ -111,12 +112,12 @@ export class Client<Extra extends object = object> {
    *
    * @throws {@link ClientError} for which {@link isConflict} is true if the lock is still held after `deadlineMs`
    */
-  lock<Extra extends object = Disposal>(
+  lock<Erased = unknown>(
     name: string,
     options?: Partial<LockOptions>,
-  ): Promise<FairLock<Extra>>;
+  ): Promise<Mockable<FairLock<Disposal>, Erased>>;
   /** @hidden The released signature. */
-  lock<_Extra extends object = Disposal>(name: string, options?: Partial<LockOptions>): Promise<FairLock>;
+  lock<_Erased = unknown>(name: string, options?: Partial<LockOptions>): Promise<FairLock>;
   async lock(name: string, options: Partial<LockOptions> = {}): Promise<FairLock> {
     requireOptions(options, ['ttlMs', 'value', 'onWait', 'onRenewal']);
     if (typeof name !== 'string' || name === '')

@@ -73,10 +73,7 @@ export class KeyValueClient {
    * Returns the value of a key, or undefined if the key does not exist. The read is linearizable. The type `T` is not
    * checked at run time.
    */
-  get<T = JsonValue>(key: string, options?: OperationOptions): Promise<T | undefined>;
-  /** @hidden With a second signature, the compiler also accepts a mock or an override that is not generic. */
-  get<T = JsonValue>(key: string, options?: OperationOptions): Promise<T | undefined>;
-  async get<T>(key: string, options: OperationOptions = {}): Promise<T | undefined> {
+  async get<T = JsonValue>(key: string, options: OperationOptions = {}): Promise<T | undefined> {
     return (await this[CONNECTION].keys.read({ type: 'get', key }, options)) as T | undefined;
   }
 

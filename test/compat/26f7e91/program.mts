@@ -25,13 +25,13 @@ export const mockFiles: Pick<SurfStoreClient, 'getFileInfoMap' | 'updateFile' | 
 };
 
 const values = new Map<string, JsonValue>();
-export const mockKeys: Pick<KeyValueClient, 'get' | 'put' | 'append'> = {
-  get: async (key) => values.get(key),
+export const mockKeys: Pick<KeyValueClient, 'put' | 'append'> = {
   put: async (key: string, item: JsonValue) => void values.set(key, item),
   append: async (key: string, item: JsonValue) => void values.set(key, [item]),
 };
 export class Cached extends KeyValueClient {
-  override async get(key: string): Promise<JsonValue | undefined> {
-    return values.get(key) ?? super.get(key);
+  override async put(key: string, item: JsonValue): Promise<void> {
+    values.set(key, item);
+    await super.put(key, item);
   }
 }

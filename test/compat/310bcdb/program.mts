@@ -22,6 +22,10 @@ await using optional = revision > 0 ? await client.lease(1_000) : undefined;
 await using chained = await Promise.resolve(client).then((store) => store.lock('f'));
 const both = await Promise.all([client.lock('g'), client.lease(1_000)]);
 for (await using each of both) void each.signal;
+export const locker: { lock(name: string): Promise<AsyncDisposable> } = client;
+export const bound: (ttlMs: number) => Promise<AsyncDisposable> = client.lease.bind(client);
+export let assigned: FairLock | undefined;
+await using inContext = (assigned = await client.lock('h'));
 
 export let author: Author | undefined;
 for await (const change of client.keys.watch('a')) author = change.author;

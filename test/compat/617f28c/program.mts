@@ -31,3 +31,5 @@ export const mock: Pick<MetadataClient, 'transact' | 'lock' | 'getChanges' | 'wa
 };
 export const mockKeys: Pick<KeyValueClient, 'get'> = { get: async <T,>(key: string) => JSON.parse(key) as T };
 export const untypedMock: Pick<KeyValueClient, 'get'> = { get: async (key) => JSON.parse(key) };
+declare function memoize<Args extends unknown[], Result>(call: (...args: Args) => Result): (...args: Args) => Result;
+export const cached = memoize(keys.get)<number>('port');
