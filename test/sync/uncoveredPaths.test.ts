@@ -177,6 +177,11 @@ describe('a path that rules from the store uncover', () => {
         await a.write('token', 'may get the inode of main.c');
         await move('keys/plan', 'plan');
         await sync();
+        await a.write('keys/guide', 'another file of the same name');
+        await rm(join(a.path, 'docs/guide'));
+        kept?.changedHere('docs/guide');
+        await sync();
+        expect(store.read('docs/guide')).to.equal(null);
         expect(['main.c', 'keys/plan', 'plan'].map((name) => store.read(name))).to.deep.equal([
           null,
           null,

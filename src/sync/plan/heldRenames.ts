@@ -31,8 +31,8 @@ export function findDeleted({ scan, map }: Sides, base: ReadonlyMap<string, Base
  * send only one half of a rename, and so remove the file from all other folders.
  *
  * A held file is the successor of a deleted file if it has the same inode. An editor may replace both the inode and the
- * content, so a held file that has changed since the deleted file did also counts if the two share their content, the
- * last part of their names, or an uncovered folder.
+ * content, so a held file that has changed since the deleted file did also counts if the two share their content or
+ * an uncovered folder.
  *
  * @returns the new name by the old name
  */
@@ -47,7 +47,6 @@ export async function findHeldRenames(
   if (deleted.length === 0) return renames;
   const listTraits = (name: string, content: string): string[] => [
     ...(content === '' ? [] : [`content ${content}`]),
-    `name ${name.slice(name.lastIndexOf('/') + 1)}`,
     `folder ${uncovered.find(name) ?? name}`,
   ];
   const blockSizes = new Map(deleted.map(([, { stamp, blockSize }]) => [stamp?.size, blockSize]));
