@@ -18,7 +18,7 @@ log = logging.getLogger("surfstore")
 def warn(message: str) -> None:
     """Attributes the warning to the line of the program that has called the package."""
     frame, level = inspect.currentframe(), 1
-    while frame is not None and frame.f_globals.get("__package__") == __package__:
+    while frame is not None and frame.f_globals.get("__package__") in (__package__, "json"):
         frame, level = frame.f_back, level + 1
     warnings.warn(message, stacklevel=level)
 

@@ -189,6 +189,9 @@ class Source:
         stream, start = self._stream, self._start
         if start is None or (self._use.length > 0 and _streams.position_of(stream) == start):
             return False
+        # A wrapper that passes on only some of these methods has a state of its own, which seek would miss.
+        if len({hasattr(type(stream), name) for name in ("read", "seek", "tell")}) > 1:
+            return False
         with ignoring(Exception):
             stream.seek(start)
             if _streams.is_compressed(stream):

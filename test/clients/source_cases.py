@@ -1,5 +1,6 @@
 """After files.write, the file equals the source, or the call has failed and the old version stays."""
 
+import codecs
 import contextlib
 import gc
 import gzip
@@ -160,6 +161,25 @@ def test_a_source_is_stored_from_its_middle():
         if can_seek:
             outage(source)
         stores(source, LARGE[len(head) :])
+
+
+def test_a_wrapper_with_a_position_of_its_own_is_not_rewound():
+    class Limited:
+        file, left = io.BytesIO(LARGE), 1000
+
+        def read(self, size):
+            data = self.file.read(min(size, self.left))
+            self.left -= len(data)
+            return data
+
+        def __getattr__(self, name):
+            return getattr(self.file, name)
+
+    decoded = codecs.getreader("utf-8")(io.BytesIO(b"line\n" * 1000))
+    decoded.readline()
+    for source in (Limited(), decoded):
+        conflict(source)
+        fails(ValueError, source)
 
 
 def test_a_file_that_cannot_return_to_its_start_is_refused():
