@@ -104,6 +104,21 @@ describe('a command that is printed as advice', function () {
     expect(await server.values('app/l/a', 'app/l/b')).to.deep.equal(['good', 'later']);
   });
 
+  it('covers all lines of a revert in the log', async () => {
+    await set('old', 'app/r/b');
+    await server.output(
+      "surfstore kv set app/r/a new --note 'revert to 1'; surfstore kv delete app/r/b --note 'revert to 1'",
+    );
+    const log = await server.output('surfstore kv log app/r/ --prefix');
+    await server.output(adviceAfter('to undo only', log));
+    expect(await server.values('app/r/a', 'app/r/b')).to.deep.equal([undefined, 'old']);
+  });
+
+  it('leaves an argument alone that looks like a command', async () => {
+    const { stderr } = await server.run("surfstore sync 'no/my surfstore status notes'");
+    expect(stderr).to.include('no/my surfstore status notes');
+  });
+
   it('restores an expiring key, and no other', async () => {
     const to = await set('good', 'app/e/a', 'app/e/b');
     await server.write({ key: 'app/e/a', value: 'bad', ttl_ms: 3_600_000 });

@@ -206,10 +206,12 @@ describe('the client of connect(), with a limited token', function () {
   });
 
   describe('the command line', () => {
-    it('suggests kv set, cat and put only on a terminal', async () => {
+    it('suggests kv set always, but cat and put only on a terminal', async () => {
       const script = (name: string) =>
         `surfstore kv put ${name} x; surfstore update ${name} 1 h; surfstore get ${name}`;
-      await server.output(script('app/quiet'));
+      const { status, stderr } = await server.run(script('app/quiet'));
+      expect(status).to.equal(0);
+      expect(stderr).to.match(/^.*use kv set\n$/);
       const { stdout } = await runScript(script('app/told'), { cwd: server.folder, env: server.env }, true);
       expect(stdout).to.match(/use kv set[^]*use put[^]*use cat/);
     });

@@ -160,7 +160,11 @@ function remove(config: string, id: number, flags: ChangeFlags): Promise<void> {
     if (silent.length > 0) warn(`the blocks of ${serverNames(silent)} were not checked: no answer`);
     if (fetching.length + silent.length === 0) await reportMissingBlocks(config, view);
     // A run that is repeated in order to wait longer finds no member, and must end with the same advice.
-    print(withCluster(member === undefined ? VERIFY_ADVICE : afterRemoval(id)));
+    print(
+      withCluster(
+        member === undefined ? `If server ${id} was a member, discard ${VERIFY_ADVICE}` : afterRemoval(id),
+      ),
+    );
     if (fetching.length > 0)
       throw new CommandError(
         `blocks are still being copied to ${serverNames(fetching)}: run this command again to wait longer`,
@@ -170,7 +174,7 @@ function remove(config: string, id: number, flags: ChangeFlags): Promise<void> {
 
 /** The removal has only counted the remaining copies of blocks, and has not read them. */
 const VERIFY_ADVICE =
-  'Discard its data directory only after this command has passed: surfstore blocks verify --repair';
+  'its data directory only after this command has passed: surfstore blocks verify --repair';
 
 function afterRemoval(id: number): string {
   return [
@@ -178,7 +182,7 @@ function afterRemoval(id: number): string {
     `1. Stop server ${id}, but keep its data directory, which may hold the only intact copy of a block.`,
     '2. Update the cluster files: surfstore member list --file prints the new one.',
     '3. With --tokens or --tls, its machine still holds the peer token and the key: replace both, or erase the machine after step 4.',
-    `4. ${VERIFY_ADVICE}`,
+    `4. Discard ${VERIFY_ADVICE}`,
   ].join('\n');
 }
 

@@ -40,7 +40,12 @@ export function clusterAccess(config = given?.config ?? 'CLUSTER'): ClusterAcces
 
 /** The message, with the cluster in each command that it recommends. */
 export function withCluster(text: string): string {
-  return given === undefined || !text.includes('surfstore ') ? text : completeCommands(text, clusterAccess());
+  if (given === undefined || !text.includes('surfstore ')) return text;
+  // A message may repeat an argument that looks like a command.
+  const argument = process.argv.find((word) => word.includes('surfstore ') && text.includes(word));
+  return argument === undefined
+    ? completeCommands(text, clusterAccess())
+    : text.split(argument).map(withCluster).join(argument);
 }
 
 /** Without its flags, a durable cluster would start empty, and a secured one open. */

@@ -2,7 +2,13 @@
 import type { Burst, Moment, NameSpace } from '../../client/index.js';
 import { BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { type Line, linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
-import { type AuthorFilter, filterText, isFiltering } from '../../protocol/authors.js';
+import {
+  type AuthorFilter,
+  filterText,
+  isFiltering,
+  matcherOf,
+  REVERT_NOTE,
+} from '../../protocol/authors.js';
 import { print, printJsonLines, terminalText, warn } from '../shared/command.js';
 import { localTime } from '../shared/moment.js';
 import { tableWithAuthors } from './authorFlags.js';
@@ -79,9 +85,13 @@ function printReverts(lines: readonly Line[], revert: RevertArguments): void {
     const who = filterText(author);
     if (offered.has(who) || offered.size === AUTHORS_MAX) continue;
     offered.add(who);
-    const deletesNewer = line.parts.some(({ kind }) => kind === 'created');
-    const command = revertLine({ ...revert, ...author, deletesNewer, to: line.before });
-    print(terminalText(`to undo only the changes of ${who} after revision ${line.before}: ${command}`));
+    // The writes of one revert may take several lines.
+    const isRevert = line.note?.startsWith(REVERT_NOTE) === true;
+    const run = isRevert ? lines.filter(matcherOf(author)) : [line];
+    const to = Math.min(...run.map(({ before }) => before));
+    const deletesNewer = run.some(({ parts }) => parts.some(({ kind }) => kind === 'created'));
+    const command = revertLine({ ...revert, ...author, deletesNewer, to });
+    print(terminalText(`to undo only the changes of ${who} after revision ${to}: ${command}`));
   }
   const whose = isFiltering(revert) ? "this author's" : "everybody's";
   print(`to undo a line and ${whose} later changes, but keep new names: ${revertLine(revert)}`);

@@ -119,7 +119,7 @@ export async function* readContent(
     if (block !== undefined && keyOf(block) === hash) return block;
     throw new ContentError(
       `block ${hash} of ${JSON.stringify(name)} is ${block === undefined ? 'missing' : 'corrupt'}, so the ` +
-        'output is incomplete: run blocks verify, or store the file again',
+        'output is incomplete: run surfstore blocks verify, or store the file again',
     );
   };
   for (let at = 0; at < content.length; at += BLOCKS_AT_ONCE)
