@@ -384,8 +384,12 @@ class Sync {
       ...this.rules.heldBack(scan, map),
       ...scan.doubts.filter(({ isOnlyCase }) => !isOnlyCase),
     ];
-    const held = [...heldBack.pathsIn(scan, map), ...unsent.map(({ name }) => name)];
+    const invalid = [...scan.files.keys()].filter(
+      (name) => !base.has(name) && problemOfName(name, this.options.profile) !== undefined,
+    );
+    const held = [...heldBack.pathsIn(scan, map), ...invalid, ...unsent.map(({ name }) => name)];
     const heldRenames = await findHeldRenames(files, { scan, map }, state, held);
+    state.setHeader({ heldRenames: heldRenames.size === 0 ? undefined : [...heldRenames] });
     this.kept?.noteHeld(held, heldRenames);
     this.lastView = { scan, map, heldBack, heldRenames };
     if (scan.occupied.size > 0) this.options.onSkippedFolders?.(scan.occupied);

@@ -171,6 +171,16 @@ describe('a path that rules from the store uncover', () => {
         expect(store.read('keys/plan')).to.equal(null);
       });
 
+      for (const name of ['keys/program', 'back\\slash'])
+        it(`remembers the rename to ${name} when the file is replaced later`, async () => {
+          await move('main.c', name);
+          await sync();
+          await a.write('saved', 'a better program');
+          await move('saved', name);
+          await sync();
+          expect(store.read('main.c')).to.equal('main');
+        });
+
       it('does not hold back other deletions and renames', async () => {
         await rm(join(a.path, 'main.c'));
         kept?.changedHere('main.c');

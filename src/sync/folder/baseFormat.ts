@@ -47,6 +47,8 @@ export interface Header {
   readonly origin?: Origin | undefined;
   /** Subfolders that are mount points. */
   readonly mounts?: readonly string[] | undefined;
+  /** The renames that the last sync has held back. */
+  readonly heldRenames?: readonly (readonly [oldName: string, newName: string])[] | undefined;
   /** The cluster's id and its tombstone purge counter when the base was last compared with the store. */
   readonly forgotten?: { readonly names: number; readonly cluster: string } | undefined;
 }

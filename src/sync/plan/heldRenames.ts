@@ -32,14 +32,14 @@ export function findDeleted({ scan, map }: Sides, base: ReadonlyMap<string, Base
  *
  * A held file is the successor of a deleted file if it has the same inode. An editor may replace both the inode and the
  * content, so a held file that has changed since the deleted file did also counts if the two share their content or
- * an uncovered folder.
+ * an uncovered folder. A successor that an earlier sync has found remains one for as long as it is held back.
  *
  * @returns the new name by the old name
  */
 export async function findHeldRenames(
   files: FileSystem,
   sides: Sides,
-  { base, uncovered }: SyncState,
+  { base, uncovered, header }: SyncState,
   heldPaths: readonly string[],
 ): Promise<Map<string, string>> {
   const renames = new Map<string, string>();
@@ -50,9 +50,12 @@ export async function findHeldRenames(
     `folder ${uncovered.find(name) ?? name}`,
   ];
   const blockSizes = new Map(deleted.map(([, { stamp, blockSize }]) => [stamp?.size, blockSize]));
+  const earlier = new Map(header.heldRenames);
+  const byName = new Map<string | undefined, HeldFile>();
   const byInode = new Map<string, HeldFile>();
   const newestByTrait = new Map<string, HeldFile>();
   for await (const file of walk(files, heldPaths)) {
+    byName.set(file.name, file);
     byInode.set(file.inode, file);
     // Without a stamp, the size of a deleted file is unknown.
     const blockSize = blockSizes.get(file.size) ?? blockSizes.get(undefined);
@@ -71,7 +74,8 @@ export async function findHeldRenames(
         : listTraits(name, content?.join() ?? '')
             .map((trait) => newestByTrait.get(trait))
             .find((file) => file !== undefined && file.changedMs > changedMs);
-    if (successor !== undefined) renames.set(name, successor.name);
+    const newName = (byName.get(earlier.get(name)) ?? successor)?.name;
+    if (newName !== undefined) renames.set(name, newName);
   }
   return renames;
 }

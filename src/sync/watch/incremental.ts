@@ -131,7 +131,9 @@ export class IncrementalState {
         options.isIgnored(name) || baseline.closed.some((folder) => name.startsWith(`${folder}/`)),
     });
     const view = { scan, map, scope, heldBack };
-    this.holdsUploads ||= scan.doubts.some(({ isOnlyCase }) => !isOnlyCase);
+    this.holdsUploads ||=
+      scan.doubts.some(({ isOnlyCase }) => !isOnlyCase) ||
+      [...scan.files.keys()].some((name) => problemOfName(name, options.profile) !== undefined);
     if (
       scan.temporaries.length > 0 ||
       scan.held.length > 0 ||
