@@ -1,11 +1,13 @@
 // Clusters that share a prefix of an object store collect each other's blocks, so each leaves a mark for the others.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MARKS_FOLDER, sharedPrefixWarning } from '../../protocol/blockCollection.js';
+import { messageOf } from '../../util/errors.js';
 import { type S3Location, S3Objects } from './s3Objects.js';
 
 /** How soon a server notices that its cluster has got an id. */
 const POLL_MS = 1_000;
 const RENEWAL_MS = 10 * 60_000;
+const RETRY_MS = 60_000;
 /** A cluster that is stopped overnight still needs its blocks. */
 const RECENT_MS = 24 * 60 * 60_000;
 /** A silent object store must not delay a health check for longer. */
@@ -19,6 +21,7 @@ export class PrefixMarks {
   private readonly timer: NodeJS.Timeout;
   private running: Promise<void> | undefined;
   private dueAtMs = 0;
+  private quietUntilMs = 0;
 
   /** @param ownId undefined until it is known, and empty for a cluster in memory, which only reads the marks */
   constructor(
@@ -32,26 +35,41 @@ export class PrefixMarks {
     }, POLL_MS).unref();
   }
 
-  /** Renews the own mark, and reads the others. Never rejects: the check of the block store reports a failing store. */
+  /** Renews the own mark, and reads the others. Never rejects. */
   async check(): Promise<readonly string[]> {
     const id = this.ownId();
     if (id === undefined) return this.others;
     this.running ??= this.exchange(id)
-      .catch(() => undefined)
+      .catch((error: unknown) => this.noteFailure(error))
       .finally(() => (this.running = undefined));
     await Promise.race([this.running, sleep(WAIT_MS, undefined, { ref: false })]);
     return this.others;
   }
 
   close(): void {
+    this.quietUntilMs = Infinity;
     clearInterval(this.timer);
     this.objects.close();
+  }
+
+  private noteFailure(error: unknown): void {
+    const nowMs = performance.now();
+    this.dueAtMs = nowMs + RETRY_MS;
+    if (nowMs < this.quietUntilMs) return;
+    this.quietUntilMs = nowMs + RECENT_MS;
+    this.log.warn(
+      { reason: messageOf(error) },
+      `another cluster with the same prefix may go unnoticed: check that this server may write and list ${MARKS_FOLDER} in the object store`,
+    );
   }
 
   private async exchange(id: string): Promise<void> {
     this.dueAtMs = performance.now() + RENEWAL_MS;
     // A full bucket refuses the mark, and that is when an operator collects garbage.
-    if (id !== '') await this.objects.put(MARKS_FOLDER + id, new Uint8Array()).catch(() => undefined);
+    if (id !== '')
+      await this.objects
+        .put(MARKS_FOLDER + id, new Uint8Array())
+        .catch((error: unknown) => this.noteFailure(error));
     const others: string[] = [];
     for await (const { name, writtenAt } of this.objects.list(MARKS_FOLDER)) {
       const other = name.slice(MARKS_FOLDER.length);
