@@ -98,6 +98,17 @@ export class AttributeRevert {
     });
   }
 
+  /** After the first write: whether the file would be readable, because its permissions or a folder's were not stored. */
+  wouldExpose(name: string): boolean {
+    for (let path = name; path !== '/'; path = `${directoryOf(path)}/`) {
+      const directory = directoryOf(path);
+      if (!this.report.hasFailed(attributesEntryOf(directory))) continue;
+      const edit = this.edits.get(directory)?.find((each) => each.path === path);
+      if (edit !== undefined && this.earlyEdit(edit).length > 0) return true;
+    }
+    return false;
+  }
+
   private earlyEdit({ path, from, to: { mode } }: Edit): Edit[] {
     const isLive = liveRecord(this.comparison.present.records.get(path)) !== undefined;
     const returns = path.endsWith('/') ? from.mode === undefined : this.files.steps.has(path) && !isLive;

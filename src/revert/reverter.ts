@@ -215,7 +215,13 @@ export class Reverter {
       attributes.reportEdits();
     } else {
       await attributes.write('before');
-      await new StepWriter(store, comparison, report).write(steps, plan.texts);
+      const safe = new Set(steps);
+      for (const [name, step] of of === 'files' ? plan.steps : []) {
+        if (step.delete === true || !attributes.wouldExpose(name)) continue;
+        report.fail(name, 'it is private, and its permissions could not be stored');
+        safe.delete(step);
+      }
+      await new StepWriter(store, comparison, report).write([...safe], plan.texts);
       await attributes.write('after');
     }
     for (const [name, other] of obstacles)

@@ -211,8 +211,38 @@ describe('the monitoring of a cluster', function () {
       s3.now = () => Date.now() - 25 * 3_600_000;
       await warns(second, 'blocks gc --dry-run');
       expect(await warns(first, 'blocks gc --dry-run')).to.equal(false);
+      s3.isFull = true;
+      await warns(first, 'blocks gc --dry-run');
+      await until(
+        'the refused mark is logged',
+        () => first.stderr.includes('may go unnoticed'),
+        LONG_TIMEOUT_MS,
+      );
     } finally {
       await s3.close();
     }
+  });
+});
+
+describe('a revert on a full block store', function () {
+  this.timeout(180_000);
+  afterEach(stopEverything);
+
+  it('does not bring back a private file without its permissions', async () => {
+    const cluster = await Cluster.start(1, {
+      durable: true,
+      flags: ['--block-store-bytes-max', '2000'],
+      startMs: LONG_TIMEOUT_MS,
+    });
+    const options = { cwd: temporaryFolder(), env: { SURFSTORE_CLUSTER: cluster.configFile } };
+    await runScript(
+      'umask 022; for f in a b secret; do echo $f >$f; done; chmod 600 secret; surfstore sync . --tree; rm secret; surfstore sync . --tree',
+      options,
+    );
+    for (let bytes = 1_024; bytes >= 1; bytes /= 2)
+      await cluster.call(0, 'putblock', [Buffer.alloc(bytes)]).catch(() => undefined);
+    const { status, stderr } = await runScript('surfstore undelete secret', options);
+    expect(stderr).to.include('its permissions could not be stored');
+    expect([status, await cluster.version(0, 'secret')]).to.deep.equal([1, 2]);
   });
 });
