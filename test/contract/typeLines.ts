@@ -123,7 +123,7 @@ export class TypeLines {
   private nameOf(type: ts.Type): string | undefined {
     const [result] = type.aliasSymbol?.name === 'Mockable' ? (type.aliasTypeArguments ?? []) : [];
     if (result !== undefined) return this.nameOf(result);
-    if (!isReference(type) || type.target.typeParameters?.[0]?.symbol?.name !== 'Extra')
+    if (!isReference(type) || type.target.typeParameters?.[0]?.getSymbol()?.name !== 'Extra')
       return this.names.get(type);
     const [extra] = this.checker.getTypeArguments(type);
     const added = extra?.aliasSymbol?.name;

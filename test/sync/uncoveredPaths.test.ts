@@ -145,7 +145,7 @@ describe('a path that rules from the store uncover', () => {
         ['main.c', 'token'],
         ['main.c', 'typo'],
         ['docs', 'keys/manual', '/guide'],
-      ])
+      ] as const)
         it(`holds back both halves of the rename of ${from} to ${to}, and then sends both`, async () => {
           const text = store.read(from + below);
           const modes = () => ['docs/', ''].map((folder) => store.read(`${folder}.surfattributes`));
