@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { chmod, mkdir, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ignoreRules } from '../../src/sync/folder/ignoreRules.js';
 import { IncrementalState } from '../../src/sync/watch/incremental.js';
 import type { SyncOptions } from '../../src/sync/syncOptions.js';
@@ -32,7 +33,8 @@ describe('a path that rules from the store uncover', () => {
     };
     for (const options of [changes, {}]) {
       notes = [];
-      await a.sync({ profile: 'tree', emit, ...(await ignoreRules(a.path)), ...options }, kept);
+      // Renames are recognized by stamps, for which the real client waits until the file system's clock has ticked.
+      await a.sync({ profile: 'tree', emit, sleep, ...(await ignoreRules(a.path)), ...options }, kept);
     }
     return notes;
   }
