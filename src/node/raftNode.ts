@@ -200,7 +200,8 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return this.publishRefusal('write', () => {
       this.requireOpen();
       const replay = this.isLeader ? this.replay : undefined;
-      replay?.requireRoom(command, this.options.raft.uncommittedBytesMax);
+      const { id, uncommittedBytesMax } = this.options.raft;
+      if (replay?.hasRoomFor(command, uncommittedBytesMax) === false) throw notTaken('overloaded', id, null);
       const reservedBytes = replay === undefined ? this.reserve(command) : 0;
       const call = this.pending.openWrite(replyAfter, reservedBytes, isUrgent(command));
       (replay ?? this.proposals).add({ request: call.request, command, replyAfter });

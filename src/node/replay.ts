@@ -1,5 +1,4 @@
 import type { Proposal } from '../raft/output.js';
-import { ServiceError } from '../protocol/errors.js';
 
 /**
  * The replay of the stored log after a process has started. The log is applied page by page, so for a while the state
@@ -38,10 +37,9 @@ export class Replay {
     this.waiting = undefined;
   }
 
-  /** @throws ServiceError `overloaded` if the proposals that are held back would exceed `charsMax` */
-  requireRoom(command: string, charsMax: number): void {
-    if (this.proposalChars > 0 && this.proposalChars + command.length > charsMax)
-      throw new ServiceError('overloaded', 'too much of the log is uncommitted; try again later');
+  /** Whether the proposals that are held back stay within `charsMax`. The first one always fits. */
+  hasRoomFor(command: string, charsMax: number): boolean {
+    return this.proposalChars === 0 || this.proposalChars + command.length <= charsMax;
   }
 
   add(proposal: Proposal): void {

@@ -390,7 +390,7 @@ class Sync {
     const held = [...heldBack.pathsIn(scan, map), ...invalid, ...unsent.map(({ name }) => name)];
     const heldRenames = await findHeldRenames(files, { scan, map }, state, held);
     state.setHeader({ heldRenames: heldRenames.size === 0 ? undefined : [...heldRenames] });
-    this.kept?.noteHeld(held, heldRenames);
+    this.kept?.noteHeld(held);
     this.lastView = { scan, map, heldBack, heldRenames };
     if (scan.occupied.size > 0) this.options.onSkippedFolders?.(scan.occupied);
     return this.lastView;

@@ -58,8 +58,6 @@ export class IncrementalState {
   deletions = { all: 0, inStore: 0 };
   /** Whether some upload is held back. Only a full round can then tell a deletion from a rename to that path. */
   private holdsUploads = false;
-  /** The old names of such renames. Every round examines them again, because the new name may have gone. */
-  private heldNames: readonly string[] = [];
   /** Undefined if anything may have changed. */
   private changes: Set<string> | undefined;
   private baseline: Baseline | undefined;
@@ -82,7 +80,9 @@ export class IncrementalState {
     if ((await store.clusterId(false)) !== state.header.cluster) throw new NeedsFullRound();
     const map = await store.readMap();
     if (!(await state.isCurrent()) || this.changes === undefined) throw new NeedsFullRound();
-    const scope = new Scope([...this.changes, ...this.remote.changes, ...this.heldNames]);
+    // Every round examines a held rename again, because its new name may have gone.
+    const heldNames = (state.header.heldRenames ?? []).map(([oldName]) => oldName);
+    const scope = new Scope([...this.changes, ...this.remote.changes, ...heldNames]);
     this.changes.clear();
     this.remote.changes.clear();
     const isUnsettled = (path: string): boolean =>
@@ -104,9 +104,8 @@ export class IncrementalState {
   }
 
   /** Call with what a scan of the whole folder has held back. */
-  noteHeld(uploads: readonly string[], renames: ReadonlyMap<string, string>): void {
+  noteHeld(uploads: readonly string[]): void {
     this.holdsUploads = uploads.length > 0;
-    this.heldNames = [...renames.keys()];
   }
 
   /** Folder and store within the scope. @param whole the map, just read @throws NeedsFullRound */
