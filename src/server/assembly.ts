@@ -46,6 +46,7 @@ import type { ServerSetup } from './setup.js';
 import type { Storage } from '../node/storage.js';
 import { PrefixMarks } from './blocks/prefixMarks.js';
 import { blockLocationOf } from '../config/bucketLocation.js';
+import { createBudgets } from '../wire/http/budgets.js';
 
 /** Everything that a server serves on its port: files, keys, blocks, web pages and the peer methods. */
 export interface AssembledApis {
@@ -98,13 +99,14 @@ export async function assembleApis(
     log.error({ err: error, method }, 'internal error'),
   );
   const evicted = evictionReport(setup, metrics);
+  const budgets = createBudgets();
   const etcd = options.etcd
     ? new (await import('./api/etcd/etcdServer.js')).EtcdServer(
         replica,
         services,
         events,
         access,
-        bodyBytesMax,
+        { bodyBytesMax, budgets },
         { denials: new DenialLog(log), hint: etcdHint(log), evicted },
       )
     : undefined;
@@ -120,6 +122,7 @@ export async function assembleApis(
       isAlwaysAdmitted: (headers) => headers[PEER_HEADER] !== undefined,
       tooMuchUnreadFault: xmlrpc.tooMuchUnreadFault,
     },
+    budgets,
     pages: probePages(
       status,
       xmlrpc.methods.map(({ name }) => name),

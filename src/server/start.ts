@@ -78,7 +78,15 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     stateBytesMax: stored.diskLimit?.stateBytesMax,
     memory: stored.memory.sample,
   }));
-  const stopChecks = startPeriodicChecks(setup, stored, replica, served.log, peers, listener);
+  const stopChecks = startPeriodicChecks(
+    setup,
+    stored,
+    replica,
+    served.log,
+    peers,
+    listener,
+    served.apis.budgets,
+  );
   const stopUpkeep = startLeaderTasks(replica, served.log.proposeOwn);
   const stopFollowingTls = followTlsFiles(setup);
   const stop = async (): Promise<void> => {

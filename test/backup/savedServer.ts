@@ -24,6 +24,7 @@ import { HistoryService } from '../../src/server/service/historyService.js';
 import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { freePorts } from '../../lab/cluster/ports.js';
+import { createBudgets } from '../../src/wire/http/budgets.js';
 
 const cleanups: (() => unknown)[] = [];
 
@@ -73,7 +74,7 @@ export class SavedServer {
       new BackupHttp(new BackupService(replica, log, { program: '0.1.0', bucket: false })),
       new BlocksHttp(new BlockService(replica, new ClusterBlocks(0, own, peers), own), replica.node.cutLinks),
     ];
-    const front = new HttpListener({ xmlrpc: { dispatch: () => true }, routes });
+    const front = new HttpListener({ budgets: createBudgets(), xmlrpc: { dispatch: () => true }, routes });
     await front.listen('127.0.0.1', port, '127.0.0.1');
     cleanups.push(() => front.close());
     server.state.apply({ term: 1, index: 1, kind: 'noop', command: '' });

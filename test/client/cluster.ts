@@ -13,6 +13,7 @@ import { ServiceError, type ErrorKind } from '../../src/protocol/errors.js';
 import type { RequestId } from '../../src/protocol/command.js';
 import { handleXmlRpc, type ParsedValue, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, listen } from '../support/xmlrpcServer.js';
+import { createBudgets } from '../../src/wire/http/budgets.js';
 
 /** A server's answer to one call: a value, a fault of the table (with the id of the leader that it names), any other
  * error to be thrown, a page with an HTTP status, nothing at all for ever, or the end of the connection.
@@ -79,7 +80,7 @@ export class ScriptedCluster {
     const replies = isList(script) ? [...script] : [script];
     const next = (): Reply => (replies.length > 1 ? replies.shift() : replies[0]) ?? 'silence';
     const server = createHttpServer((request, response) => {
-      handleXmlRpc(new HttpCall(request, response, noCallEvents), {
+      handleXmlRpc(new HttpCall(request, response, noCallEvents, createBudgets()), {
         dispatch: (name, params) => {
           if (name === 'surfstore.openSession') {
             this.openedAt.push(id);

@@ -12,6 +12,7 @@ import { addressOf } from '../../src/wire/net/connections.js';
 import { FAULT_CODES, handleXmlRpc, XmlRpcFault, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, listen, until } from '../support/xmlrpcServer.js';
 import { clientErrorOf } from './cluster.js';
+import { createBudgets } from '../../src/wire/http/budgets.js';
 
 const STALE = new XmlRpcFault(28, `notChanged: ${changeRefusals.staleConfiguration}`);
 
@@ -50,7 +51,7 @@ class Stub implements ServerInfo {
         const listed = members.map((member) => ({ id: member.id, address: addressOf(member) }));
         response.end(JSON.stringify({ id, self: addressOf(stub), cluster, uptime: 1, members: listed }));
       } else
-        handleXmlRpc(new HttpCall(request, response, noCallEvents), {
+        handleXmlRpc(new HttpCall(request, response, noCallEvents, createBudgets()), {
           dispatch: (name, params) => stub.answer(name.replace('surfstore.', ''), params),
         });
     });

@@ -2,6 +2,7 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import { FastPath, type FastPathOptions } from '../../src/wire/http/fastPath.js';
 import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
 import { handleXmlRpc, type Dispatch, type XmlRpcServerOptions } from '../../src/wire/xmlrpc/index.js';
+import { createBudgets } from '../../src/wire/http/budgets.js';
 
 /** An XML-RPC server on a free loopback port, and everything a test wants to know about it. */
 export interface TestServer {
@@ -18,6 +19,7 @@ const open = new Map<Server, Socket[]>();
 export async function startServer(
   dispatch: Dispatch,
   options: Omit<XmlRpcServerOptions, 'dispatch'> = {},
+  budgets = createBudgets(),
 ): Promise<TestServer> {
   const internalErrors: unknown[] = [];
   const events = {
@@ -25,7 +27,7 @@ export async function startServer(
     internalError: (_call: unknown, error: unknown) => void internalErrors.push(error),
   };
   const { server } = fastServer((request, reply) => {
-    handleXmlRpc(new HttpCall(request, reply, events), { ...options, dispatch });
+    handleXmlRpc(new HttpCall(request, reply, events, budgets), { ...options, dispatch });
   });
   const port = await listen(server);
   return { port, internalErrors, close: () => closeServer(server) };

@@ -18,6 +18,7 @@ import {
 import { closeServers, listen } from '../support/xmlrpcServer.js';
 import { MemoryFileSystem } from '../../lab/sim/sync/memoryFileSystem.js';
 import { Service } from '../server/api/service.js';
+import { createBudgets } from '../../src/wire/http/budgets.js';
 
 /** A server of the course: one file map, its blocks, and none of the calls that only ours have. */
 class CourseServer {
@@ -78,7 +79,7 @@ describe('a store of our servers', () => {
       return service.surface.dispatch(name, params, call);
     };
     const server = createServer((request, response) => {
-      handleXmlRpc(new HttpCall(request, response, noCallEvents), { dispatch });
+      handleXmlRpc(new HttpCall(request, response, noCallEvents, createBudgets()), { dispatch });
     });
     const store = new ClusterStore(optionsFor(await listen(server)));
     try {
@@ -123,7 +124,7 @@ describe('a store whose map is too large for the client', () => {
         response.writeHead(200, { 'Content-Length': 300 * 1024 * 1024 }).write(' ');
         return new Promise<never>(() => undefined);
       };
-      handleXmlRpc(new HttpCall(request, response, noCallEvents), { dispatch });
+      handleXmlRpc(new HttpCall(request, response, noCallEvents, createBudgets()), { dispatch });
     });
     const store = new ClusterStore(optionsFor(await listen(server)));
     const error = await store.readMap().catch((thrown: unknown) => thrown);
@@ -146,7 +147,7 @@ describe('a store of our servers whose map is too large for the client', () => {
         return new Promise<never>(() => undefined);
       };
       if (request.url === '/feed') response.writeHead(status).end(text);
-      else handleXmlRpc(new HttpCall(request, response, noCallEvents), { dispatch });
+      else handleXmlRpc(new HttpCall(request, response, noCallEvents, createBudgets()), { dispatch });
     });
     const store = new ClusterStore(optionsFor(await listen(server)));
     return store
@@ -185,7 +186,10 @@ describe('a store of servers of the course', () => {
       if (request.headers['content-type'] === 'application/json') {
         response.writeHead(statusOfJson, { 'Content-Type': 'text/xml' });
         response.end('<?xml version="1.0"?><methodResponse><fault/></methodResponse>');
-      } else handleXmlRpc(new HttpCall(request, response, noCallEvents), { dispatch: course.dispatch });
+      } else
+        handleXmlRpc(new HttpCall(request, response, noCallEvents, createBudgets()), {
+          dispatch: course.dispatch,
+        });
     });
     return new ClusterStore(optionsFor(await listen(server)));
   }

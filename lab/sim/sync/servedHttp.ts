@@ -3,6 +3,7 @@ import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
 import type { Route } from '../../../src/server/api/apis.js';
 import { noCallEvents, HttpCall } from '../../../src/wire/http/httpCall.js';
 import type { ServerReply, ServerRequest } from '../../../src/wire/http/message.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 /** A request over HTTP, without the connection. */
 export interface SimRequest {
@@ -35,7 +36,7 @@ export function serveHttp(
   };
   const promise = new Promise<SimAnswer>((resolve) => {
     const reply = new CollectedReply(resolve);
-    const call = new HttpCall(request, reply, noCallEvents);
+    const call = new HttpCall(request, reply, noCallEvents, createBudgets());
     const route = routes.find((each) => each.matches(call.path));
     if (route === undefined) call.text(404, 'there is no such page');
     else route.handle(call, UNRESTRICTED);

@@ -1,15 +1,16 @@
 import type { Principal } from '../../config/tokensFile.js';
 import type { GrpcServer } from '../../wire/grpc/server.js';
-import type { ByteBudget } from '../../wire/http/limits.js';
 import type { CallEvents, ClientCall, HttpCall } from '../../wire/http/httpCall.js';
 import type { XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
 import type { Access, Needs } from './access.js';
 import type { Recipient } from '../peers/recipient.js';
+import type { Budgets } from '../../wire/http/budgets.js';
 
 /** Everything that one port serves. */
 export interface Apis {
   /** POSTs to `/RPC2` and `/`. */
   readonly xmlrpc: XmlRpcServerOptions;
+  readonly budgets: Budgets;
   /** The pages that GET and HEAD of their paths return. */
   readonly pages?: Pages;
   /** The other HTTP APIs. The first route that matches a path gets all its requests, whatever the method. */
@@ -75,8 +76,6 @@ export interface EtcdApi {
 export interface LineApi {
   /** A longer line, its line feed not counted, gets a fail reply, and its connection is ended. */
   readonly lineBytesMax: number;
-  /** The budget for lines that are incomplete or waiting. @default the process-wide one */
-  readonly receiving?: ByteBudget;
   /**
    * Answers one message. Messages on one connection are handled sequentially.
    * @param line the text before the line feed (or carriage return and line feed); not blank, but possibly not JSON

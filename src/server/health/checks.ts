@@ -8,6 +8,7 @@ import type { StateAndStorage } from '../replica/storedState.js';
 import { CHECK_MS, HealthLog } from './healthLog.js';
 import { startMemoryChecks } from './memoryChecks.js';
 import { comparePeerDisks } from './peerDisks.js';
+import type { Budgets } from '../../wire/http/budgets.js';
 
 /**
  * Starts the periodic checks, which measure memory and disk space, compare them with the peers', compact the history if
@@ -20,6 +21,7 @@ export function startPeriodicChecks(
   { proposeOwn }: Pick<ReplicatedLog, 'proposeOwn'>,
   peers: PeerNetwork,
   listener: ConstructorParameters<typeof HealthLog>[0]['listener'],
+  budgets: Budgets,
 ): () => void {
   const { electionMaxMs } = options;
   if (disk !== undefined)
@@ -41,7 +43,7 @@ export function startPeriodicChecks(
     memory,
   });
   memory.compact = historyCompactor(state, proposeOwn, log, 'memory is short');
-  const stopMemoryChecks = startMemoryChecks(memory, node, status.members);
+  const stopMemoryChecks = startMemoryChecks(memory, node, status.members, budgets);
   const timer = setInterval(() => {
     void disk?.measure();
     if (diskLimit !== undefined)

@@ -1,6 +1,5 @@
 import { votersOf } from '../../raft/membership/configuration.js';
-import { openReplies, receivingBytes } from '../../wire/http/limits.js';
-import { requestMemory } from '../../wire/http/requestMemory.js';
+import type { Budgets } from '../../wire/http/budgets.js';
 import type { Members } from '../peers/members.js';
 import { observeCollections } from '../../process/heap.js';
 import type { MemoryLimit } from '../replica/memoryLimit.js';
@@ -12,12 +11,13 @@ export function startMemoryChecks(
   memory: MemoryLimit,
   node: Replica['node'],
   members: Pick<Members, 'configuration'>,
+  { receiving, requests, replies }: Budgets,
 ): () => void {
   // The account is read for every batch of entries, which is too often to build the status of the node.
   let logBytes = 0;
-  memory.account.bufferBytes = () => logBytes + receivingBytes.bytes + openReplies.bytes;
+  memory.account.bufferBytes = () => logBytes + receiving.bytes + replies.bytes;
   // Requests that are still arriving are not on the heap.
-  requestMemory.roomBytes = () => memory.computeRoom(receivingBytes.bytes);
+  requests.roomBytes = () => memory.computeRoom(receiving.bytes);
   memory.node = node;
   memory.isVoter = (server) => votersOf(members.configuration).includes(server);
   const check = (isCollected: boolean): void => {
@@ -35,7 +35,6 @@ export function startMemoryChecks(
   });
   return () => {
     clearInterval(timer);
-    requestMemory.roomBytes = () => Infinity;
     stopObserving();
   };
 }

@@ -22,7 +22,7 @@ export class GrpcPort {
     tls?: TlsOffer,
   ) {
     const others = { accept: (socket: Socket) => this.refuse(socket) };
-    this.protocolSwitch = new ProtocolSwitch(undefined, timeouts, others, limit, undefined, undefined, apis);
+    this.protocolSwitch = new ProtocolSwitch(undefined, timeouts, others, limit, apis);
     const offer = tls && {
       ...tls,
       options: () => ({ ...tls.options?.(), ALPNProtocols: ['h2', 'http/1.1'] }),

@@ -2,10 +2,11 @@ import { isUtf8 } from 'node:buffer';
 import type { Socket } from 'node:net';
 import { ClientCall, noCallEvents, writeInSlices, type CallEvents } from '../../wire/http/httpCall.js';
 import { heapTooSmall } from '../../wire/http/requestMemory.js';
-import { openReplies, receivingBytes, type Share } from '../../wire/http/limits.js';
+import type { Share } from '../../wire/http/limits.js';
 import { tooMuchUnread } from '../../wire/http/message.js';
 import { sliceQueue } from '../../util/slices/sliceQueue.js';
 import type { LineApi } from '../api/apis.js';
+import type { Budgets } from '../../wire/http/budgets.js';
 
 /** The timeouts of a JSON lines connection, in milliseconds. */
 export interface LineTimeouts {
@@ -54,10 +55,11 @@ export class LineConnection {
     private readonly socket: Socket,
     private readonly surface: LineApi,
     private readonly timeouts: LineTimeouts,
+    private readonly budgets: Budgets,
     private readonly events: CallEvents = noCallEvents,
   ) {
     this.lines = new LineBuffer(surface.lineBytesMax);
-    this.share = (surface.receiving ?? receivingBytes).open(() => this.refuseRest('overloaded', NO_ROOM));
+    this.share = budgets.receiving.open(() => this.refuseRest('overloaded', NO_ROOM));
     socket.setTimeout(timeouts.lineIdleMs);
     socket.on('data', (chunk: Buffer) => this.take(chunk));
     socket.once('end', () => this.takeLast());
@@ -174,7 +176,7 @@ export class LineConnection {
   /** Writes a long reply in slices, or `overloaded` if the reply budget is exhausted. Resolves like {@link drain}. */
   private async writeLong(pieces: readonly Uint8Array[]): Promise<void> {
     const { socket } = this;
-    const release = openReplies.open(pieces);
+    const release = this.budgets.replies.open(pieces);
     if (release === null) {
       socket.write(Buffer.concat([failReply(`overloaded: ${tooMuchUnread}`, 'overloaded', 'notDone'), LF]));
       return;
@@ -203,7 +205,7 @@ export class LineConnection {
   }
 
   private async answer(text: string): Promise<readonly Uint8Array[]> {
-    const call = new ClientCall(this.socket, this.events);
+    const call = new ClientCall(this.socket, this.events, this.budgets);
     try {
       if (!call.admit(text, 'json'))
         return [failReply(`overloaded: ${heapTooSmall}`, 'overloaded', 'notDone')];

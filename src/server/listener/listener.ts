@@ -102,9 +102,8 @@ export class HttpListener {
       times,
       this.fastPath,
       this.connections,
-      apis.events,
-      access,
       apis,
+      access,
     );
     this.tlsSwitch =
       tls && new TlsSwitch(tls, times, this.protocolSwitch, this.connections, apis.onEtcdClient);
@@ -195,10 +194,10 @@ export class HttpListener {
 
   private readonly route = (request: ServerRequest, response: ServerReply): void => {
     request.url = withoutAuthority(request.url ?? '/');
-    const { routes, pages, membersIndex, events = noCallEvents } = this.apis;
+    const { routes, pages, membersIndex, budgets, events = noCallEvents } = this.apis;
     if (membersIndex !== undefined && request.headers[this.peerHeader] === undefined)
       addMembersHeader(response, membersIndex);
-    const call = new HttpCall(request, response, events);
+    const call = new HttpCall(request, response, events, budgets);
     const { path } = call;
     const isXmlRpc = path === '/RPC2' || (path === '/' && !call.isRead);
     const isAdmitted = this.connections.admitsRequest(request);

@@ -1,6 +1,5 @@
 import type { Socket } from 'node:net';
 import { ignore } from '../../wire/net/connections.js';
-import type { CallEvents } from '../../wire/http/httpCall.js';
 import type { FastPath } from '../../wire/http/fastPath.js';
 import type { RequestTimeouts } from '../../wire/http/unusualRequest.js';
 import type { Access } from '../api/access.js';
@@ -33,9 +32,8 @@ export class ProtocolSwitch {
     private readonly timeouts: SwitchTimeouts,
     private readonly fastPath: Pick<FastPath, 'accept'>,
     private readonly limit: ConnectionLimit,
-    private readonly events?: CallEvents,
+    private readonly apis: Pick<Apis, 'budgets' | 'events' | 'etcd' | 'onEtcdClient'>,
     private readonly access?: Access,
-    private readonly http2: Pick<Apis, 'etcd' | 'onEtcdClient'> = {},
   ) {
     access?.onChange(() => this.lineConnections.forEach((connection) => this.checkLines(connection)));
   }
@@ -57,7 +55,7 @@ export class ProtocolSwitch {
     const onData = (chunk: Buffer): void => {
       held = held.length === 0 ? chunk : Buffer.concat([held, chunk]);
       if (mayBeHttp2(held)) {
-        const { etcd, onEtcdClient } = this.http2;
+        const { etcd, onEtcdClient } = this.apis;
         const isCertain = held.length >= HTTP2.length;
         if (isCertain) onEtcdClient?.();
         if (etcd !== undefined) {
@@ -105,7 +103,13 @@ export class ProtocolSwitch {
       socket.end(`${JSON.stringify({ code: 'fail', payload: { message: TOO_MANY_CONNECTIONS } })}\n`);
       return;
     }
-    const connection = new LineConnection(socket, surface, this.timeouts, this.events);
+    const connection = new LineConnection(
+      socket,
+      surface,
+      this.timeouts,
+      this.apis.budgets,
+      this.apis.events,
+    );
     this.lineConnections.add(connection);
     this.lineSockets.add(socket);
     socket.once('close', () => {

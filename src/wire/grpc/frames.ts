@@ -1,4 +1,4 @@
-import { receivingBytes, type Share } from '../http/limits.js';
+import type { ByteBudget, Share } from '../http/limits.js';
 import { GRPC, GrpcError } from './status.js';
 
 /** Each message follows a compression flag and its length in four bytes. */
@@ -24,7 +24,10 @@ export class FrameReader {
   private share: Share | undefined;
 
   /** @param owner is told when a limit on buffered requests is exceeded; the bytes are lost then */
-  constructor(private readonly owner: { overflowed(): void }) {}
+  constructor(
+    private readonly owner: { overflowed(): void },
+    private readonly receiving: ByteBudget,
+  ) {}
 
   get length(): number {
     return this.to - this.from;
@@ -64,7 +67,7 @@ export class FrameReader {
     if (this.length === 0) return;
     // A chunk would keep the whole read buffer of its connection in memory.
     if (this.isBorrowed) this.reallocate(this.length);
-    this.share ??= receivingBytes.open(() => this.overflow());
+    this.share ??= this.receiving.open(() => this.overflow());
     if (this.length > backlogBytesMax) this.overflow();
     else this.share.hold(this.buffer.length);
   }

@@ -8,6 +8,7 @@ import type { Http2Stream, StreamListener } from '../http2/stream.js';
 import type { Exchange, ExchangeListener } from './exchange.js';
 import { FrameReader } from './frames.js';
 import { GRPC, GrpcError } from './status.js';
+import type { ByteBudget } from '../http/limits.js';
 
 /** The concurrent calls of all connections. Beyond it, calls without credentials end, and then the busiest connection. */
 const STREAMS_MAX = 20_000;
@@ -35,6 +36,7 @@ export interface Eviction {
 /** What the exchanges of a server share. */
 interface Calls {
   readonly serve: Serve;
+  readonly receiving: ByteBudget;
   open: number;
 }
 
@@ -54,8 +56,9 @@ export class GrpcServer {
   constructor(
     serve: Serve,
     private readonly onEvicted: (eviction: Eviction) => void,
+    receiving: ByteBudget,
   ) {
-    this.calls = { serve, open: 0 };
+    this.calls = { serve, receiving, open: 0 };
   }
 
   /** False once {@link close} has taken effect on every connection. */
@@ -145,7 +148,7 @@ export class GrpcServer {
 class GrpcExchange implements Exchange, StreamListener {
   readonly arrivedAtMs = performance.now();
   private listener: ExchangeListener | undefined;
-  private readonly frames = new FrameReader(this);
+  private readonly frames: FrameReader;
   private state: 'new' | 'started' | 'responding' | 'ended' = 'new';
   private hasOverflowed = false;
   private isCounted = true;
@@ -157,6 +160,7 @@ class GrpcExchange implements Exchange, StreamListener {
     private readonly calls: Calls,
     private readonly anonymous: Set<GrpcExchange>,
   ) {
+    this.frames = new FrameReader(this, calls.receiving);
     calls.open += 1;
   }
 

@@ -1,7 +1,7 @@
 import { constants, crc32, deflateRaw } from 'node:zlib';
-import { inflater, type Inflated } from './inflate.js';
-import type { ByteBudget } from './limits.js';
+import type { Inflated } from './inflate.js';
 import type { ServerReply, ServerRequest } from './message.js';
+import type { Budgets } from './budgets.js';
 
 /** The approximate memory overhead of one piece of a body. */
 const PIECE_BYTES = 128;
@@ -72,14 +72,14 @@ export function readRequestBody(
   request: ServerRequest,
   reply: ServerReply,
   bytesMax: number,
-  budget: ByteBudget,
+  { receiving, inflater }: Budgets,
   done: (body: Inflated | 'no room') => void,
 ): void {
   if (request.wholeBody !== undefined) {
     readBody(request, bytesMax, done);
     return;
   }
-  const share = budget.open(() => {
+  const share = receiving.open(() => {
     stop();
     done('no room');
   });

@@ -2,13 +2,7 @@ import { STATUS_CODES, type OutgoingHttpHeaders } from 'node:http';
 import { ignore } from '../net/connections.js';
 import { sliceQueue } from '../../util/slices/sliceQueue.js';
 import { bytesOf, codingOf, readRequestBody, gzipped } from './body.js';
-import {
-  type AnswerMemory,
-  UnfinishedReply,
-  openReplies,
-  receivingBytes,
-  type ByteBudget,
-} from './limits.js';
+import { type AnswerMemory, UnfinishedReply } from './limits.js';
 import {
   lengthMissing,
   NO_EMBEDDING,
@@ -21,8 +15,9 @@ import {
   type ServerRequest,
 } from './message.js';
 import { failedPrecondition } from './preconditions.js';
-import { heapTooSmall, requestMemory, type RequestFormat } from './requestMemory.js';
+import { heapTooSmall, type RequestFormat } from './requestMemory.js';
 import type { Socket } from 'node:net';
+import type { Budgets } from './budgets.js';
 
 /** The client's side of a call, as services see it. */
 export interface Caller {
@@ -81,6 +76,7 @@ export class ClientCall implements Caller {
   constructor(
     readonly connection: Socket,
     private readonly events: CallEvents,
+    readonly budgets: Budgets,
   ) {
     if (connection.destroyed) this.state = 'hung up';
     this.openCalls = openCallsOf(connection);
@@ -107,7 +103,7 @@ export class ClientCall implements Caller {
 
   /** Reserves the heap that this request needs until the call is over. Returns false if there is no room. */
   admit(request: Buffer | string, format: RequestFormat): boolean {
-    const release = (this.releaseRequest = requestMemory.reserve(request, format));
+    const release = (this.releaseRequest = this.budgets.requests.reserve(request, format));
     if (this.state !== 'waiting') release?.();
     return release !== null;
   }
@@ -190,8 +186,6 @@ type Piece = string | Uint8Array;
 /** The limits of a body. */
 interface BodyLimits {
   readonly bytesMax: number;
-  /** The budget for bodies that are still arriving. @default the process-wide one */
-  readonly receiving?: ByteBudget | undefined;
   /** How the body is decoded. If this is given, the body is refused while the heap has no room for the result. */
   readonly format?: RequestFormat | undefined;
 }
@@ -209,8 +203,9 @@ export class HttpCall extends ClientCall {
     readonly request: ServerRequest,
     readonly reply: ServerReply,
     events: CallEvents,
+    budgets: Budgets,
   ) {
-    super(request.socket, events);
+    super(request.socket, events, budgets);
     const { method, url = '/' } = request;
     const queryAt = url.indexOf('?');
     this.path = queryAt === -1 ? url : url.slice(0, queryAt);
@@ -225,7 +220,7 @@ export class HttpCall extends ClientCall {
     // Memory that is reserved after the reply has closed would never be released.
     if (this.isGone || this.reply.headersSent) return undefined;
     if (this.reserved === undefined) {
-      const reserved = (this.reserved = new UnfinishedReply());
+      const reserved = (this.reserved = new UnfinishedReply(this.budgets.replies));
       this.reply.once('close', () => reserved.release());
     }
     return this.reserved;
@@ -240,10 +235,7 @@ export class HttpCall extends ClientCall {
    * Reads the body and passes it to `done`. A body that is too large, of unknown length or in an unknown content coding
    * is refused here. Nothing is called if the client disconnects first.
    */
-  readBody(
-    { bytesMax, receiving, format }: BodyLimits,
-    done: (body: Buffer | 'not inflatable') => void,
-  ): void {
+  readBody({ bytesMax, format }: BodyLimits, done: (body: Buffer | 'not inflatable') => void): void {
     const { method, headers } = this.request;
     const length = headers['content-length'];
     if (length === undefined && method === 'POST' && headers['transfer-encoding'] === undefined)
@@ -251,7 +243,7 @@ export class HttpCall extends ClientCall {
     else if (codingOf(this.request) === undefined) this.refuse(unknownCoding(headers['content-encoding']));
     else if (Number(length ?? 0) > bytesMax) this.refuse(tooLarge(bytesMax));
     else
-      readRequestBody(this.request, this.reply, bytesMax, receiving ?? receivingBytes, (body) => {
+      readRequestBody(this.request, this.reply, bytesMax, this.budgets, (body) => {
         if (body === 'too large') this.refuse(tooLarge(bytesMax));
         else if (body === 'no room') this.refuse(noRoom);
         else if (typeof body === 'string' || format === undefined || this.admit(body, format)) done(body);
@@ -323,7 +315,7 @@ export class HttpCall extends ClientCall {
     // The reply has already closed, so its pieces would never be released.
     if (this.isGone) return true;
     if (status < 300 && this.answersPrecondition(headers)) return true;
-    const release = openReplies.open(
+    const release = this.budgets.replies.open(
       pieces.map((piece) => (typeof piece === 'string' ? { length: Buffer.byteLength(piece) } : piece)),
     );
     if (release === null) return false;

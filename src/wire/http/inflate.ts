@@ -69,9 +69,6 @@ export class Inflater {
   }
 }
 
-/** The process-wide inflater. */
-export const inflater = new Inflater();
-
 function inflateNow(body: Buffer, maxOutputLength: number): Inflated {
   try {
     return unzipSync(body, { maxOutputLength });

@@ -1,6 +1,3 @@
-/** The process-wide limit on the bytes of incomplete requests. */
-const RECEIVING_BYTES_MAX = 256 * 1024 * 1024;
-
 /** One holder's part of a budget. */
 export interface Share {
   /** Sets the number of bytes held. May synchronously evict other holders, or this one. */
@@ -50,9 +47,6 @@ export class ByteBudget {
     }
   }
 }
-
-/** The process-wide budget for bodies and lines that clients have begun to send. */
-export const receivingBytes = new ByteBudget(RECEIVING_BYTES_MAX);
 
 /** The limit on the total size of the replies that clients have not read yet. */
 export const OPEN_BYTES_MAX = 256 * 1024 * 1024;
@@ -164,9 +158,6 @@ export class OpenReplies {
   }
 }
 
-/** The process-wide limit. */
-export const openReplies = new OpenReplies();
-
 /** The memory of one call's answer. It is released when the client has read the answer, or is gone. */
 export interface AnswerMemory {
   /** If memory is short, releases all that the call holds, and returns false. May throw if the client is gone. */
@@ -181,7 +172,7 @@ export class UnfinishedReply implements AnswerMemory {
   private held = 0;
   private stopWaiting: (() => void) | undefined;
 
-  constructor(private readonly replies = openReplies) {}
+  constructor(private readonly replies: OpenReplies) {}
 
   get bytes(): number {
     return this.held;

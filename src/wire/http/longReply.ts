@@ -41,7 +41,7 @@ export function replyInSlices(
     // Many replies are one short piece.
     if (made.length === 1 && piece.length <= UNCOUNTED_BYTES) return true;
     if ((prepaid -= piece.length) >= 0) return true;
-    held ??= new UnfinishedReply();
+    held ??= new UnfinishedReply(call.budgets.replies);
     return held.add(piece);
   };
   const giveUp = (): false => {

@@ -43,9 +43,6 @@ export class RequestMemory {
   }
 }
 
-/** The process-wide limit. */
-export const requestMemory = new RequestMemory();
-
 function releaseNothing(): void {
   // Nothing was reserved.
 }

@@ -1,6 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { inSlices } from '../../util/slices/inSlices.js';
-import type { ByteBudget } from '../http/limits.js';
 import { replyInSlices } from '../http/longReply.js';
 import type { ClientCall, HttpCall } from '../http/httpCall.js';
 import { tooMuchUnread } from '../http/message.js';
@@ -15,7 +14,7 @@ const NOT_INFLATABLE = 'the body is not compressed as its Content-Encoding says'
 const CONTENT_TYPE = 'text/xml; charset=utf-8';
 
 /** The context of a call, for dispatch functions. */
-export type CallContext = Pick<ClientCall, 'onHangUp' | 'begin'> & {
+export type CallContext = Pick<ClientCall, 'onHangUp' | 'begin' | 'budgets'> & {
   /** The connection of the call, which may carry other calls, too. */
   readonly connection: Connection;
 };
@@ -42,8 +41,6 @@ export interface XmlRpcServerOptions {
   readonly bodyBytesMax?: (headers: IncomingHttpHeaders) => number;
   /** Whether a request with these headers is served even if the heap is short of room. */
   readonly isAlwaysAdmitted?: (headers: IncomingHttpHeaders) => boolean;
-  /** The budget for bodies that are still arriving. @default the process-wide one */
-  readonly receiving?: ByteBudget;
   /** Limits for reading calls. @default CALL_LIMITS */
   readonly limits?: Partial<ParserLimits>;
   /**
@@ -66,8 +63,7 @@ export function handleXmlRpc(call: HttpCall, options: XmlRpcServerOptions): void
   }
   const bytesMax = options.bodyBytesMax?.(call.request.headers) ?? BODY_BYTES_MAX;
   const format = options.isAlwaysAdmitted?.(call.request.headers) === true ? undefined : 'json';
-  const limits = { bytesMax, receiving: options.receiving, format } as const;
-  call.readBody(limits, (body) => {
+  call.readBody({ bytesMax, format }, (body) => {
     if (body === 'not inflatable') replyFault(call, FAULT_CODES.NOT_WELL_FORMED, NOT_INFLATABLE);
     else read(call, body, options);
   });

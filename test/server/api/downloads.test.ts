@@ -6,8 +6,11 @@ import type { BlockService } from '../../../src/server/service/blockService.js';
 import { ContentService } from '../../../src/server/service/contentService.js';
 import type { RecordService } from '../../../src/server/service/recordService.js';
 import type { Services } from '../../../src/server/service/services.js';
-import { OPEN_BYTES_MAX, openReplies } from '../../../src/wire/http/limits.js';
+import { OPEN_BYTES_MAX } from '../../../src/wire/http/limits.js';
 import { closeListeners, listen, listenerOf } from '../listener/listeners.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
+
+const budgets = createBudgets();
 
 describe('downloads and the limit on unread replies', function () {
   this.timeout(30_000);
@@ -26,12 +29,12 @@ describe('downloads and the limit on unread replies', function () {
       names: 'bmp',
     });
     const routes = [new ContentHttp({ records: revisions, contents } as Services, 0)];
-    return `http://127.0.0.1:${await listen(listenerOf({ routes }))}`;
+    return `http://127.0.0.1:${await listen(listenerOf({ budgets, routes }))}`;
   }
 
   async function disconnect(responses: readonly Response[]): Promise<void> {
     for (const { body } of responses) await body?.cancel();
-    await until(() => openReplies.bytes === 0);
+    await until(() => budgets.replies.bytes === 0);
   }
 
   afterEach(closeListeners);
@@ -52,8 +55,8 @@ describe('downloads and the limit on unread replies', function () {
 
   it('hold a single large block after a small first block', async () => {
     const response = await fetch(`${await serve([small, ...Array<Buffer>(16).fill(large)])}/files/a`);
-    await until(() => openReplies.bytes > small.length);
-    expect(openReplies.bytes).to.equal(large.length);
+    await until(() => budgets.replies.bytes > small.length);
+    expect(budgets.replies.bytes).to.equal(large.length);
     await disconnect([response]);
   });
 
@@ -61,6 +64,6 @@ describe('downloads and the limit on unread replies', function () {
     const content = [1, 2, 2_000_000, 3, 600_000, 4].map((bytes, at) => Buffer.alloc(bytes, at));
     const response = await fetch(`${await serve(content)}/files/a`);
     expect(keyOf(Buffer.from(await response.arrayBuffer()))).to.equal(keyOf(Buffer.concat(content)));
-    expect(openReplies.bytes).to.equal(0);
+    expect(budgets.replies.bytes).to.equal(0);
   });
 });

@@ -11,6 +11,7 @@ import type { CommandResult } from '../../../src/protocol/command.js';
 import { Members } from '../../../src/server/peers/members.js';
 import { Proposals } from '../../../src/server/service/proposals.js';
 import { Service, servers } from './service.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 const noCalls: LeaderCalls<CommandResult> = {
   propose: () => {
@@ -47,7 +48,7 @@ class Messages {
   async send(message: unknown): Promise<unknown> {
     const line = typeof message === 'string' ? message : JSON.stringify(message);
     const internalError = (_call: unknown, error: unknown): void => void this.errors.push(error);
-    const call = new ClientCall(new Socket(), { ...noCallEvents, internalError });
+    const call = new ClientCall(new Socket(), { ...noCallEvents, internalError }, createBudgets());
     return JSON.parse(Buffer.concat(await this.messages.answer(line, call)).toString());
   }
 

@@ -3,7 +3,7 @@ import { closeServers, startServer } from '../../support/xmlrpcServer.js';
 import { errorTable } from '../../../src/protocol/errors.js';
 import { FaultTranslator, method } from '../../../src/server/api/xmlrpc/method.js';
 import { XmlRpcApi } from '../../../src/server/api/xmlrpc/xmlrpcApi.js';
-import { OPEN_BYTES_MAX, openReplies } from '../../../src/wire/http/limits.js';
+import { OPEN_BYTES_MAX } from '../../../src/wire/http/limits.js';
 import {
   parseMethodResponse,
   serializeMethodResponse,
@@ -174,19 +174,19 @@ describe('api: system.multicall', () => {
     const block = Buffer.alloc(5_000_000);
     const waiting: number[] = [];
     const large = method('surfstore.large', 'read', [], 'base64', 'Five megabytes.', () => {
-      waiting.push(openReplies.bytes);
+      waiting.push(nobody.budgets.replies.bytes);
       return Buffer.from(block);
     });
     const surface = new XmlRpcApi([large], new FaultTranslator({ addressOf: () => undefined }));
     const others = OPEN_BYTES_MAX - 6_000_000;
-    const close = openReplies.open([Buffer.allocUnsafe(others)]);
+    const close = nobody.budgets.replies.open([Buffer.allocUnsafe(others)]);
     try {
       const calls = Array<ParsedValue>(2).fill(callOf('large'));
       const [first, second] = read(await surface.call('system.multicall', [calls], nobody));
       expect(first).to.deep.equal([block]);
       expect(second).to.include({ code: 6 });
       expect(waiting).to.deep.equal([others, others + block.length]);
-      expect(openReplies.bytes).to.equal(others);
+      expect(nobody.budgets.replies.bytes).to.equal(others);
     } finally {
       close?.();
     }
@@ -194,12 +194,12 @@ describe('api: system.multicall', () => {
 
   it('does not say that nothing was done if it has written, and its reply does not fit into memory', async () => {
     const { dispatch, tooMuchUnreadFault } = service.surface;
-    const { port } = await startServer(dispatch, { tooMuchUnreadFault });
+    const { port } = await startServer(dispatch, { tooMuchUnreadFault }, nobody.budgets);
     const client = new XmlRpcClient({ host: '127.0.0.1', port, keepAlive: false });
     const reads = Array<ParsedValue>(500).fill(callOf('getfileinfomap'));
     const faultOf = (calls: ParsedValue[]): Promise<unknown> =>
       client.call('system.multicall', [calls as XmlRpcValue]).catch((fault: unknown) => fault);
-    const close = openReplies.open([{ length: OPEN_BYTES_MAX }]);
+    const close = nobody.budgets.replies.open([{ length: OPEN_BYTES_MAX }]);
     try {
       expect(await faultOf(reads)).to.include({ faultCode: errorTable.overloaded.code });
       expect(await faultOf([callOf('updatefile', 'a', 1, ['h']), ...reads])).to.include({

@@ -2,10 +2,9 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { hashListFromXml } from '../../../src/server/api/xmlrpc/fileXml.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
-import { openReplies } from '../../../src/wire/http/limits.js';
 import { serializeValue, type ParsedValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { enableRevisions } from '../stateMachine/revisedStates.js';
-import { parsedValues, Service } from './service.js';
+import { parsedValues, Service, nobody } from './service.js';
 
 /** Plain objects as structs, at any depth. */
 function toXml(value: unknown): ParsedValue {
@@ -72,10 +71,10 @@ describe('api: records, changes and transactions', () => {
         toXml({ steps: [{ key: 'k', value: `"${character.repeat(16 * 1024)}"` }] }),
       );
       const calls = Array<unknown>(1_000).fill({ methodName: 'getrecords', params: [{ keys: ['k'] }] });
-      const heldBytes = openReplies.bytes;
+      const heldBytes = nobody.budgets.replies.bytes;
       const results = await service.call('system.multicall', toXml(calls));
       expect(Buffer.byteLength(serializeValue(results)) / 2 ** 20).to.be.within(16, 17);
-      expect(openReplies.bytes).to.be.at.most(heldBytes);
+      expect(nobody.budgets.replies.bytes).to.be.at.most(heldBytes);
     });
 
   it('sends a key that XML cannot carry as base64, and accepts it so', async () => {

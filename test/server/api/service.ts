@@ -42,6 +42,7 @@ import {
 } from '../../../src/wire/xmlrpc/index.js';
 import { ManualTicker } from '../../support/manualParts.js';
 import { xmlText } from '../../support/xmlrpcArbitraries.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 export const servers: readonly LeaderAddress[] = [
   { id: 0, host: 'localhost', port: 9000 },
@@ -274,6 +275,7 @@ export class Service {
 export const nobody: CallContext = {
   onHangUp: () => undefined,
   begin: () => undefined,
+  budgets: createBudgets(),
   connection: { once: () => undefined },
 };
 

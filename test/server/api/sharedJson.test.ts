@@ -3,9 +3,12 @@ import { SharedJson } from '../../../src/server/api/http/sharedJson.js';
 import { bytesOf } from '../../../src/wire/http/body.js';
 import { KeyValue } from '../../../src/server/stateMachine/keyValue.js';
 import type { JsonValue } from '../../../src/protocol/command.js';
+import { OpenReplies } from '../../../src/wire/http/limits.js';
+
+const replies = new OpenReplies();
 
 async function textOf(shared: SharedJson, value: JsonValue): Promise<string> {
-  return Buffer.concat((await shared.of(value)).json.map(bytesOf)).toString();
+  return Buffer.concat((await shared.of(value, replies)).json.map(bytesOf)).toString();
 }
 
 const words = (count: number, word = 'item'): string[] =>
@@ -33,7 +36,7 @@ describe('api: the JSON of values', () => {
     for (const [value, isListOfStrings] of values) {
       const json = JSON.stringify(value);
       expect(await textOf(shared, value)).to.equal(json);
-      expect((await shared.of(value)).isListOfStrings, json.slice(0, 40)).to.equal(isListOfStrings);
+      expect((await shared.of(value, replies)).isListOfStrings, json.slice(0, 40)).to.equal(isListOfStrings);
     }
   });
 
@@ -41,13 +44,15 @@ describe('api: the JSON of values', () => {
     const shared = new SharedJson();
     const one = words(50_000);
     const other = words(50_000, 'other');
-    const readers = await Promise.all([one, other, one, other, one].map(async (value) => shared.of(value)));
+    const readers = await Promise.all(
+      [one, other, one, other, one].map(async (value) => shared.of(value, replies)),
+    );
     expect(readers[2]?.json).to.equal(readers[0]?.json);
     expect(readers[4]?.json).to.equal(readers[0]?.json);
     expect(readers[3]?.json).to.equal(readers[1]?.json);
     expect(readers[1]?.json).not.to.equal(readers[0]?.json);
-    const again = await shared.of(other);
-    expect((await shared.of(other)).json).to.equal(again.json);
+    const again = await shared.of(other, replies);
+    expect((await shared.of(other, replies)).json).to.equal(again.json);
   });
 
   it('leaves the event loop to others while many long values are read at once', async () => {
@@ -59,7 +64,7 @@ describe('api: the JSON of values', () => {
       turning = setImmediate(count);
     };
     let turning = setImmediate(count);
-    await Promise.all(values.map(async (value) => shared.of(value)));
+    await Promise.all(values.map(async (value) => shared.of(value, replies)));
     clearImmediate(turning);
     expect(turns).to.be.greaterThan(5);
   });

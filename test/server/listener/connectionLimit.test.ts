@@ -7,6 +7,7 @@ import type { Route } from '../../../src/server/api/apis.js';
 import { XmlRpcClient, type XmlRpcFault } from '../../../src/wire/xmlrpc/index.js';
 import { exchangeRaw, until, type RawConnection } from '../../support/xmlrpcServer.js';
 import { closeListeners, freePort, linesOf, rawTo } from './listeners.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 const PEER_HEADER = 'surfstore-peer';
 
@@ -47,7 +48,12 @@ describe('the limit of connections', () => {
       return new Promise(() => undefined);
     };
     front = new HttpListener(
-      { xmlrpc: { dispatch }, routes: [everyPath], lines: linesOf(() => Promise.resolve('{}')) },
+      {
+        budgets: createBudgets(),
+        xmlrpc: { dispatch },
+        routes: [everyPath],
+        lines: linesOf(() => Promise.resolve('{}')),
+      },
       {},
       { clientsMax: 2, sparesMax: SPARES, peerHeader: PEER_HEADER },
     );

@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { noCallEvents, type Caller } from '../../../src/wire/http/httpCall.js';
 import type { LineApi } from '../../../src/server/api/apis.js';
-import { ByteBudget, OPEN_BYTES_MAX, openReplies } from '../../../src/wire/http/limits.js';
+import { ByteBudget, OPEN_BYTES_MAX } from '../../../src/wire/http/limits.js';
 import { until } from '../../support/xmlrpcServer.js';
 import {
   closeListeners,
@@ -17,6 +17,7 @@ import {
   socketTo,
   writeByBytes,
 } from './listeners.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 const echo = (line: string): Promise<string> => Promise.resolve(`answer to ${line}`);
 
@@ -45,10 +46,15 @@ class Desk {
   }
 }
 
-async function portOf(surface: LineApi, timeouts = {}, errors: unknown[] = []): Promise<number> {
+async function portOf(
+  surface: LineApi,
+  timeouts = {},
+  errors: unknown[] = [],
+  budgets = createBudgets(),
+): Promise<number> {
   const internalError = (_call: unknown, error: unknown): void => void errors.push(error);
   const events = { ...noCallEvents, internalError };
-  return listen(listenerOf({ lines: surface, events }, timeouts), 'localhost', '127.0.0.1');
+  return listen(listenerOf({ lines: surface, events, budgets }, timeouts), 'localhost', '127.0.0.1');
 }
 
 describe('api: a connection of JSON lines', () => {
@@ -376,13 +382,14 @@ describe('api: a connection of JSON lines', () => {
         lineBytesMax: 1_000,
         answer: (line) => Promise.resolve([line === '{1}' ? long : Buffer.from(long)]),
       };
-      const port = await portOf(surface);
+      const budgets = createBudgets();
+      const port = await portOf(surface, {}, [], budgets);
       const others = OPEN_BYTES_MAX - 15_000_000;
-      const close = openReplies.open([Buffer.allocUnsafe(others)]);
+      const close = budgets.replies.open([Buffer.allocUnsafe(others)]);
       try {
         const sharing = Array.from({ length: 5 }, () => socketTo(port));
         for (const socket of sharing) socket.pause().write('{1}\n');
-        await until(() => openReplies.bytes > others + long.length);
+        await until(() => budgets.replies.bytes > others + long.length);
         const late = rawTo(port, '{2}\n');
         const refusal = failure(
           'overloaded: the server holds too many replies that their clients have not read yet; try again later',
@@ -390,10 +397,10 @@ describe('api: a connection of JSON lines', () => {
         );
         await until(() => late.received() === refusal);
         for (const socket of sharing) socket.destroy();
-        await until(() => openReplies.bytes === others);
+        await until(() => budgets.replies.bytes === others);
         late.socket.write('{2}\n');
         await until(() => late.received().length === refusal.length + long.length + 1);
-        await until(() => openReplies.bytes === others);
+        await until(() => budgets.replies.bytes === others);
       } finally {
         close?.();
       }
@@ -427,7 +434,12 @@ describe('api: a connection of JSON lines', () => {
 
     it('connections together hold no more unfinished lines than there is room for', async () => {
       const receiving = new ByteBudget(1_000_000);
-      const port = await portOf(linesOf(echo, { lineBytesMax: 1_000_000, receiving }));
+      const port = await portOf(
+        linesOf(echo, { lineBytesMax: 1_000_000 }),
+        {},
+        [],
+        createBudgets({ receiving }),
+      );
       const clients = Array.from({ length: 12 }, () => rawTo(port, `{"${'x'.repeat(200_000)}`));
       const refused = (): number =>
         clients.filter(({ received }) => received().includes('overloaded')).length;
@@ -448,7 +460,12 @@ describe('api: a connection of JSON lines', () => {
     it('a message that waits keeps its answer when there is no room for those behind it', async () => {
       const desk = new Desk();
       const receiving = new ByteBudget(600_000);
-      const port = await portOf({ ...desk.surface, lineBytesMax: 1_000_000, receiving });
+      const port = await portOf(
+        { ...desk.surface, lineBytesMax: 1_000_000 },
+        {},
+        [],
+        createBudgets({ receiving }),
+      );
       const first = rawTo(port, '{1}\n');
       await desk.next('{1}');
       first.socket.write('{2}\n'.repeat(50_000));

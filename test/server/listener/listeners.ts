@@ -5,13 +5,17 @@ import type { LineApi, Apis } from '../../../src/server/api/apis.js';
 import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch.js';
 import { freePorts } from '../../../lab/cluster/ports.js';
 import { connectRaw, type RawConnection } from '../../support/xmlrpcServer.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 const listeners: HttpListener[] = [];
 const sockets: Socket[] = [];
 
 /** A listener that {@link closeListeners} closes. */
 export function listenerOf(apis: Partial<Apis> = {}, timeouts?: Partial<SwitchTimeouts>): HttpListener {
-  const listener = new HttpListener({ xmlrpc: { dispatch: () => true }, ...apis }, timeouts);
+  const listener = new HttpListener(
+    { budgets: createBudgets(), xmlrpc: { dispatch: () => true }, ...apis },
+    timeouts,
+  );
   listeners.push(listener);
   return listener;
 }

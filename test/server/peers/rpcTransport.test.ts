@@ -18,6 +18,7 @@ import {
 import { closePeerClients, peerAt } from '../../support/peerClients.js';
 import { closeServers, listen, startServer, until } from '../../support/xmlrpcServer.js';
 import { requests } from './requests.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 const back = { from: 1, to: 0, term: 3 };
 const responses: Readonly<Record<RequestMessage['type'], ResponseMessage>> = {
@@ -145,6 +146,7 @@ describe('the transport over XML-RPC', () => {
       receive: ({ type }, reply) => process.nextTick(reply, responses[type]),
     };
     const front = new HttpListener({
+      budgets: createBudgets(),
       xmlrpc: { dispatch: (_name, [text]) => answerPeer(node, text as string) },
     });
     closers.push(() => front.close());
@@ -169,7 +171,9 @@ describe('the transport over XML-RPC', () => {
     const remotePorts = new Set<number | undefined>();
     const server = createHttpServer((request, response) => {
       remotePorts.add(request.socket.remotePort);
-      handleXmlRpc(new HttpCall(request, response, noCallEvents), { dispatch: () => answer });
+      handleXmlRpc(new HttpCall(request, response, noCallEvents, createBudgets()), {
+        dispatch: () => answer,
+      });
     });
     const transport = transportTo(await listen(server));
     for (let count = 0; count < 10; count += 1) {
@@ -308,7 +312,7 @@ describe('the transport over XML-RPC', () => {
           calls += 1;
           if (calls <= breaks) incoming.socket.resetAndDestroy();
           else
-            handleXmlRpc(new HttpCall(incoming, response, noCallEvents), {
+            handleXmlRpc(new HttpCall(incoming, response, noCallEvents, createBudgets()), {
               dispatch: () => JSON.stringify(responses[type]),
             });
         });

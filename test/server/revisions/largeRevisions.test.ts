@@ -16,6 +16,7 @@ import { OpenReplies, UnfinishedReply } from '../../../src/wire/http/limits.js';
 import { counted } from '../../support/slices.js';
 import { stateWithHistory } from '../stateMachine/revisedStates.js';
 import { apply, put } from '../stateMachine/serviceStates.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 const MIB = 2 ** 20;
 const ALL = { key: 'k', end: 'l' };
@@ -189,7 +190,7 @@ describe('the building of an answer', () => {
   };
   for (const [title, end] of Object.entries(endings))
     it(`stops when ${title}`, async () => {
-      const call = new ClientCall(new Socket(), noCallEvents);
+      const call = new ClientCall(new Socket(), noCallEvents, createBudgets());
       let slices = 0;
       const answer = buildAnswer(call, function* () {
         while (++slices < 10) {

@@ -1,15 +1,17 @@
 import { expect } from 'chai';
 import { FrameReader } from '../../../src/wire/grpc/frames.js';
-import { receivingBytes } from '../../../src/wire/http/limits.js';
 import { framed } from '../../support/rawGrpc.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
+
+const { receiving } = createBudgets();
 
 describe('the reader of gRPC frames', () => {
   it('returns the same messages however the bytes are split, and then holds no memory', () => {
     const messages = ['first', '', 'a longer third message', 'x'].map((text) => Buffer.from(text));
     const bytes = Buffer.concat(messages.map(framed));
-    const before = receivingBytes.bytes;
+    const before = receiving.bytes;
     for (let size = 1; size <= bytes.length; size += 1) {
-      const reader = new FrameReader({ overflowed: () => expect.fail() });
+      const reader = new FrameReader({ overflowed: () => expect.fail() }, receiving);
       const read: Buffer[] = [];
       for (let at = 0; at < bytes.length; at += size) {
         reader.add(bytes.subarray(at, at + size));
@@ -17,13 +19,13 @@ describe('the reader of gRPC frames', () => {
         reader.retain();
       }
       expect(read).to.deep.equal(messages);
-      expect(receivingBytes.bytes).to.equal(before);
+      expect(receiving.bytes).to.equal(before);
     }
   });
 
   it('drops a backlog of more than 8 MiB', () => {
     let overflows = 0;
-    const reader = new FrameReader({ overflowed: () => void (overflows += 1) });
+    const reader = new FrameReader({ overflowed: () => void (overflows += 1) }, receiving);
     for (let count = 0; count < 9; count += 1) {
       reader.add(Buffer.alloc(2 ** 20));
       reader.retain();

@@ -1,6 +1,7 @@
 import { Socket } from 'node:net';
 import { expect } from 'chai';
 import { ClientCall, type CallEvents } from '../../../src/wire/http/httpCall.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 describe('http: a call of a client', () => {
   let told: string[] = [];
@@ -19,7 +20,7 @@ describe('http: a call of a client', () => {
 
   it('starts once and ends once, whatever is said after its answer', () => {
     const socket = new Socket();
-    const call = new ClientCall(socket, events);
+    const call = new ClientCall(socket, events, createBudgets());
     call.begin('xmlrpc', 'ping');
     call.answered('ok');
     call.answered('again');
@@ -30,7 +31,7 @@ describe('http: a call of a client', () => {
 
   it('is abandoned when its client goes away first: then no answer counts', () => {
     const socket = new Socket();
-    const call = new ClientCall(socket, events);
+    const call = new ClientCall(socket, events, createBudgets());
     call.begin('keys', 'GET');
     call.onHangUp(() => told.push('heard'));
     hangUp(socket);
@@ -41,8 +42,8 @@ describe('http: a call of a client', () => {
 
   it('has no events before it has begun', () => {
     const socket = new Socket();
-    new ClientCall(socket, events).answered('413');
-    const other = new ClientCall(socket, events);
+    new ClientCall(socket, events, createBudgets()).answered('413');
+    const other = new ClientCall(socket, events, createBudgets());
     hangUp(socket);
     expect(told).to.deep.equal([]);
     other.begin('keys', 'GET');
@@ -51,7 +52,7 @@ describe('http: a call of a client', () => {
 
   it('calls every listener although one of them throws, and reports that', () => {
     const socket = new Socket();
-    const call = new ClientCall(socket, events);
+    const call = new ClientCall(socket, events, createBudgets());
     call.onHangUp(() => {
       throw new Error('bad');
     });
@@ -62,7 +63,8 @@ describe('http: a call of a client', () => {
 
   it('of many on one connection hears of its end by one listener', () => {
     const socket = new Socket();
-    for (let count = 0; count < 50; count += 1) new ClientCall(socket, events).begin('lines', 'get');
+    for (let count = 0; count < 50; count += 1)
+      new ClientCall(socket, events, createBudgets()).begin('lines', 'get');
     expect(socket.listenerCount('close')).to.equal(1);
     hangUp(socket);
     expect(told.filter((event) => event === 'abandoned').length).to.equal(50);

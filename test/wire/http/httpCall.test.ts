@@ -4,9 +4,9 @@ import { gunzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import type { Route } from '../../../src/server/api/apis.js';
 import type { HttpCall } from '../../../src/wire/http/httpCall.js';
-import { openReplies } from '../../../src/wire/http/limits.js';
 import { until } from '../../support/xmlrpcServer.js';
 import { closeListeners, listenerOf, listen, rawTo } from '../../server/listener/listeners.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 /** Long, and hard to compress into nothing. */
 const pieces = Array.from({ length: 40 }, (_, piece) =>
@@ -42,11 +42,13 @@ async function get(
   return { coding: response.headers['content-encoding'], body: Buffer.concat(chunks) };
 }
 
+const budgets = createBudgets();
+
 describe('http: a reply in pieces that many share', () => {
   let port: number;
   afterEach(closeListeners);
   beforeEach(async () => {
-    port = await listen(listenerOf({ routes }));
+    port = await listen(listenerOf({ budgets, routes }));
   });
 
   it('is the same to all, and compressed for those that ask', async () => {
@@ -64,24 +66,24 @@ describe('http: a reply in pieces that many share', () => {
   it('is held while its clients read, and let go of when they have, or have gone', async () => {
     const slow = Array.from({ length: 4 }, () => rawTo(port, 'GET /large HTTP/1.1\r\nHost: a\r\n\r\n'));
     for (const { socket } of slow) socket.pause();
-    await until(() => openReplies.bytes > 0);
+    await until(() => budgets.replies.bytes > 0);
     await get(port, {});
-    expect(openReplies.bytes).to.equal(20_000);
+    expect(budgets.replies.bytes).to.equal(20_000);
     for (const { socket } of slow.slice(2)) socket.resume();
     for (const { socket } of slow.slice(0, 2)) socket.destroy();
-    await until(() => openReplies.bytes === 0);
+    await until(() => budgets.replies.bytes === 0);
   });
 
   it('holds nothing for a client that has gone before it is made', async () => {
     let late: HttpCall | undefined;
     const port = await listen(
-      listenerOf({ routes: [{ needs: {}, matches: () => true, handle: (call) => (late = call) }] }),
+      listenerOf({ budgets, routes: [{ needs: {}, matches: () => true, handle: (call) => (late = call) }] }),
     );
     const client = rawTo(port, 'GET /pieces HTTP/1.1\r\nHost: a\r\n\r\n');
     await until(() => late !== undefined);
     client.socket.destroy();
     await until(() => late?.isGone === true);
     expect(late?.sendPieces(200, 'text/plain', large)).to.equal(true);
-    expect(openReplies.bytes).to.equal(0);
+    expect(budgets.replies.bytes).to.equal(0);
   });
 });

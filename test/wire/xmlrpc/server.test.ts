@@ -21,6 +21,7 @@ import {
   startServer,
   until,
 } from '../../support/xmlrpcServer.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 const echo: Dispatch = (methodName, params) => [methodName, ...(params as XmlRpcValue[])];
 
@@ -105,9 +106,12 @@ describe('XML-RPC server', () => {
         throw new Error('broken');
       };
       const server = createServer((request, response) => {
-        handleXmlRpc(new HttpCall(request, response, { ...noCallEvents, internalError: fail }), {
-          dispatch: fail,
-        });
+        handleXmlRpc(
+          new HttpCall(request, response, { ...noCallEvents, internalError: fail }, createBudgets()),
+          {
+            dispatch: fail,
+          },
+        );
       });
       expect((await faultOf(await listen(server), serializeMethodCall('m', []))).code).to.equal(-32603);
     });

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { expect } from 'chai';
-import { OPEN_BYTES_MAX, openReplies } from '../../../src/wire/http/limits.js';
+import { OPEN_BYTES_MAX } from '../../../src/wire/http/limits.js';
 import {
   parseMethodResponse,
   PrebuiltXml,
@@ -18,6 +18,7 @@ import {
   startServer,
   until,
 } from '../../support/xmlrpcServer.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 const call = post(serializeMethodCall('surfstore.getfileinfomap', []));
 const closingCall = post(serializeMethodCall('surfstore.getfileinfomap', []), ['Connection: close']);
@@ -124,18 +125,18 @@ describe('XML-RPC server: large answers', () => {
         yield Buffer.alloc(100_000, 'x');
       }
     };
-    const { port } = await startServer(() => new PrebuiltXml(pieces), {
-      tooMuchUnreadFault: () => new XmlRpcFault(17, 'no room'),
-    });
-    const close = openReplies.open([Buffer.allocUnsafe(OPEN_BYTES_MAX - 1_000_000)]);
+    const budgets = createBudgets();
+    const tooMuchUnreadFault = () => new XmlRpcFault(17, 'no room');
+    const { port } = await startServer(() => new PrebuiltXml(pieces), { tooMuchUnreadFault }, budgets);
+    const close = budgets.replies.open([Buffer.allocUnsafe(OPEN_BYTES_MAX - 1_000_000)]);
     try {
       expect((await exchangeRaw(port, closingCall)).text).to.include('<int>17</int>');
       expect(made).to.equal(11);
-      expect(openReplies.bytes).to.equal(OPEN_BYTES_MAX - 1_000_000);
+      expect(budgets.replies.bytes).to.equal(OPEN_BYTES_MAX - 1_000_000);
     } finally {
       close?.();
     }
     expect((await exchangeRaw(port, closingCall)).text.length).to.be.greaterThan(4_000_000);
-    await until(() => openReplies.bytes === 0);
+    await until(() => budgets.replies.bytes === 0);
   });
 });

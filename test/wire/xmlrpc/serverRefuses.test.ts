@@ -11,6 +11,7 @@ import {
   startServer,
   until,
 } from '../../support/xmlrpcServer.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
 
 const limit = 10_000;
 const close = ['Connection: close'];
@@ -117,7 +118,7 @@ describe('XML-RPC server: what it refuses and survives', () => {
 
     it('with 503 the unfinished bodies that took the longest, when all together are too large', async () => {
       const receiving = new ByteBudget(1_000_000);
-      const { port } = await startServer(() => true, { receiving });
+      const { port } = await startServer(() => true, {}, createBudgets({ receiving }));
       const head = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 8000000\r\n\r\n';
       const slow = Array.from({ length: 12 }, () => connectRaw(port, head + 'a'.repeat(200_000)));
       const refused = (): number => slow.filter(({ received }) => received() !== '').length;
@@ -136,7 +137,7 @@ describe('XML-RPC server: what it refuses and survives', () => {
 
     it('with 503 bodies in many small pieces for what the pieces take, not for their bytes alone', async () => {
       const receiving = new ByteBudget(50_000);
-      const { port } = await startServer(() => true, { receiving });
+      const { port } = await startServer(() => true, {}, createBudgets({ receiving }));
       const head = 'POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n';
       const clients = [1, 2].map(() => connectRaw(port, head + '1\r\na\r\n'.repeat(300)));
       await until(() => clients.some(({ received }) => received().startsWith('HTTP/1.1 503 ')));

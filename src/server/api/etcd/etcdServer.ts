@@ -25,6 +25,8 @@ import { signatureOf } from './transport/schema.js';
 import { StreamCall } from './transport/streamCall.js';
 import { UnaryCall } from './transport/unaryCall.js';
 import { unimplemented } from './unimplemented.js';
+import type { Budgets } from '../../../wire/http/budgets.js';
+import { addEtcdBudgets } from './transport/etcdBudgets.js';
 
 /** As in etcd, this is above the limit on requests, which has an error of its own. */
 const MESSAGE_BYTES_MAX = 2 * 1024 * 1024;
@@ -65,17 +67,29 @@ export class EtcdServer implements EtcdApi {
     services: Services,
     events: CallEvents,
     private readonly access: Access | undefined,
-    bodyBytesMax: number,
+    limits: { readonly bodyBytesMax: number; readonly budgets: Budgets },
     private readonly reports: EtcdReports,
   ) {
-    this.grpc = new GrpcServer((path, exchange) => this.serveGrpc(path, exchange), reports.evicted);
+    const budgets = addEtcdBudgets(limits.budgets);
+    this.grpc = new GrpcServer(
+      (path, exchange) => this.serveGrpc(path, exchange),
+      reports.evicted,
+      budgets.receiving,
+    );
     this.parts = etcdParts(replica, services);
     this.pages = new EtcdPages(replica.status, services.cluster);
     services.watches.start();
     for (const method of etcdMethods(this.parts, access)) {
       const messageBytesMax =
-        method.needs === 'open' ? OPEN_MESSAGE_BYTES_MAX : Math.min(MESSAGE_BYTES_MAX, bodyBytesMax);
-      const shared = { ...signatureOf(method.name), method, messageBytesMax, events, calls: this.calls };
+        method.needs === 'open' ? OPEN_MESSAGE_BYTES_MAX : Math.min(MESSAGE_BYTES_MAX, limits.bodyBytesMax);
+      const shared = {
+        ...signatureOf(method.name),
+        method,
+        messageBytesMax,
+        events,
+        budgets,
+        calls: this.calls,
+      };
       this.ofGrpc.set(shared.grpcPath, { ...shared, surface: 'etcd', encode: encodeFrame });
       const encode = 'run' in method ? encodeJson : encodeJsonResult;
       for (const path of method.paths)

@@ -136,7 +136,8 @@ export class ContentHttp implements Route {
 
   private async sendValue(call: HttpCall, { value, encoding, revision }: KeyRecord): Promise<void> {
     const headers = headersOf(revision);
-    if (typeof value !== 'string') sendJsonPieces(call, 200, (await this.shared.of(value)).json, headers);
+    if (typeof value !== 'string')
+      sendJsonPieces(call, 200, (await this.shared.of(value, call.budgets.replies)).json, headers);
     else if (
       !call.sendPieces(
         200,
@@ -183,7 +184,7 @@ export class ContentHttp implements Route {
         await sendStream(
           call,
           own,
-          method === 'HEAD' ? [] : contents.read(record, new UnfinishedReply(), context),
+          method === 'HEAD' ? [] : contents.read(record, new UnfinishedReply(call.budgets.replies), context),
         );
     }
   }

@@ -108,7 +108,7 @@ export class KeyValueHttp implements Route {
     else {
       const revision = this.records.revisionOfKey(key, context);
       const headers = revision === undefined ? undefined : entityTag(revision);
-      const rendered = this.shared.of(value);
+      const rendered = this.shared.of(value, call.budgets.replies);
       const { json, isListOfStrings } = rendered instanceof Promise ? await rendered : rendered;
       if (isListOfStrings) sendJsonPieces(call, 200, [...json, '\n'], headers);
       else

@@ -1,4 +1,4 @@
-import { UnfinishedReply } from '../../../wire/http/limits.js';
+import { type OpenReplies, UnfinishedReply } from '../../../wire/http/limits.js';
 import { tooMuchUnread } from '../../../wire/http/message.js';
 import { sliceQueue } from '../../../util/slices/sliceQueue.js';
 import { isShort } from '../../../util/slices/values.js';
@@ -22,22 +22,22 @@ export class SharedJson {
   private last: { readonly value: JsonValue; readonly rendered: RenderedValue } | undefined;
 
   /** Returns synchronously for a short value. Rejects with `overloaded` at the limit on unread replies. */
-  of(value: JsonValue): RenderedValue | Promise<RenderedValue> {
+  of(value: JsonValue, replies: OpenReplies): RenderedValue | Promise<RenderedValue> {
     if (isShort(value)) return { json: [JSON.stringify(value)], isListOfStrings: isListOfStrings(value) };
     if (this.last?.value === value) return this.last.rendered;
     const known = this.inFlight.get(value);
     if (known !== undefined) return known;
-    const rendered = this.render(value);
+    const rendered = this.render(value, replies);
     const forget = (): boolean => this.inFlight.delete(value);
     this.inFlight.set(value, rendered);
     rendered.then(forget, forget);
     return rendered;
   }
 
-  private render(value: JsonValue): Promise<RenderedValue> {
+  private render(value: JsonValue, replies: OpenReplies): Promise<RenderedValue> {
     const pieces = jsonPieces(value);
     const json: Buffer[] = [];
-    const held = new UnfinishedReply();
+    const held = new UnfinishedReply(replies);
     return new Promise((resolve, reject) => {
       sliceQueue.begin(() => {
         const piece = pieces.next();

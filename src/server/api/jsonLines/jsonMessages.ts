@@ -129,7 +129,7 @@ export class JsonMessages implements Route {
     try {
       return [
         head,
-        ...(await this.shared.of(value)).json,
+        ...(await this.shared.of(value, call.budgets.replies)).json,
         encoding === undefined ? '}}' : `,"encoding":"${encoding}"}}`,
       ];
     } catch (error) {

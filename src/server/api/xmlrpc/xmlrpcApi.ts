@@ -236,7 +236,7 @@ async function multicall(
 ): Promise<XmlRpcValue> {
   checkCount(calls);
   const results: XmlRpcValue[] = [];
-  const reply = new MulticallReply();
+  const reply = new MulticallReply(new UnfinishedReply(context.budgets.replies));
   // A call that is cancelled never settles.
   context.onHangUp(() => reply.close());
   for (const item of calls) {
@@ -261,9 +261,10 @@ async function multicall(
 
 /** Counts the results of a multicall by their encoded size, also towards the limit that all replies share. */
 class MulticallReply {
-  private held: UnfinishedReply | undefined = new UnfinishedReply();
   private bytes = 0;
   private isRefused = false;
+
+  constructor(private held: UnfinishedReply | undefined) {}
 
   /** @throws ServiceError if no further call may be made */
   requireRoom(): void {

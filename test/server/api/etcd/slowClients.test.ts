@@ -15,6 +15,8 @@ import { encodeFields } from '../../../../src/wire/http2/hpack.js';
 import { ignore } from '../../../../src/wire/net/connections.js';
 import { frameOf } from '../../../support/rawGrpc.js';
 import { closeListeners, closeOf, listen, listenerOf, socketTo } from '../../listener/listeners.js';
+import { createBudgets } from '../../../../src/wire/http/budgets.js';
+import { addEtcdBudgets } from '../../../../src/server/api/etcd/transport/etcdBudgets.js';
 
 const VALUE = Buffer.alloc(1_500_000);
 
@@ -26,6 +28,7 @@ describe('a slow client of gRPC', () => {
     encode: encodeFrame,
     messageBytesMax: 1024,
     events: noCallEvents,
+    budgets: addEtcdBudgets(createBudgets()),
     calls: new SlotMap<EtcdCall>(),
   };
   let grpc: GrpcServer;
@@ -35,6 +38,7 @@ describe('a slow client of gRPC', () => {
     grpc = new GrpcServer(
       (_path, exchange) => new UnaryCall(endpoint, exchange, UNRESTRICTED, false),
       ignore,
+      endpoint.budgets.receiving,
     );
     peer = new RawPeer();
   });

@@ -9,6 +9,7 @@ import { until } from '../../../../lab/cluster/waiting.js';
 import { exchangeRaw, type RawConnection } from '../../../support/xmlrpcServer.js';
 import { closeListeners, listen, rawTo } from '../listeners.js';
 import { ALL_TOKENS, basic, bearer, GuardedServer, requestText, tokenOf } from './guardedServer.js';
+import { createBudgets } from '../../../../src/wire/http/budgets.js';
 
 const PATIENCE_MS = 60_000;
 const PUT = '{"type": "put", "payload": {"key": "k", "value": "v"}}\n';
@@ -196,7 +197,12 @@ describe('authorization', () => {
 
   async function statusOf(clientsMax: number, line: string, headers: readonly string[]): Promise<number> {
     front = new HttpListener(
-      { xmlrpc: { dispatch: () => true }, routes: [route], access: new Access(tokens, () => undefined) },
+      {
+        budgets: createBudgets(),
+        xmlrpc: { dispatch: () => true },
+        routes: [route],
+        access: new Access(tokens, () => undefined),
+      },
       {},
       { clientsMax, sparesMax: 10, peerHeader: PEER_HEADER },
     );

@@ -26,6 +26,7 @@ import { XmlRpcClient, XmlRpcFault, type XmlRpcServerOptions } from '../../../..
 import { until } from '../../../../lab/cluster/waiting.js';
 import { closeListeners, closeOf, linesOf, listen, socketTo } from '../listeners.js';
 import { DAY_MS, errorOf, removeFolders, TestFolder } from './folders.js';
+import { createBudgets } from '../../../../src/wire/http/budgets.js';
 
 const closing: { close(): unknown }[] = [];
 const warnings: string[] = [];
@@ -53,6 +54,7 @@ async function serve(
   dispatch: XmlRpcServerOptions['dispatch'] = (_method, [first = true]) => first as string,
 ): Promise<number> {
   const surfaces = {
+    budgets: createBudgets(),
     xmlrpc: { dispatch },
     routes: [mirror],
     lines: linesOf((line) => Promise.resolve(line)),

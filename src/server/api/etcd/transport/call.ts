@@ -6,15 +6,14 @@ import { deadlineOf, type Exchange, type ExchangeListener } from '../../../../wi
 import { BACKLOG_BYTES_MAX, PREFIX_BYTES } from '../../../../wire/grpc/frames.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
 import type { CallEvents, Caller } from '../../../../wire/http/httpCall.js';
-import { OpenReplies } from '../../../../wire/http/limits.js';
 import { UNCOUNTED_BYTES } from '../../../../wire/http/longReply.js';
-import { requestMemory } from '../../../../wire/http/requestMemory.js';
 import { noteIn } from '../../notes.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import type { EtcdContext, EtcdMethod } from '../method.js';
 import { decodeRequest } from './binaryMessages.js';
 import type { Encode } from './pieces.js';
 import type { Signature } from './schema.js';
+import type { EtcdBudgets } from './etcdBudgets.js';
 
 /** A method as one transport serves it. */
 export interface Endpoint extends Signature {
@@ -24,6 +23,7 @@ export interface Endpoint extends Signature {
   readonly encode: Encode;
   readonly messageBytesMax: number;
   readonly events: CallEvents;
+  readonly budgets: EtcdBudgets;
   /** The calls of all endpoints whose exchanges are not closed yet. */
   readonly calls: SlotMap<EtcdCall>;
 }
@@ -34,8 +34,6 @@ const TIMEOUT_MS = 7_000;
 const TIMER_SLACK_MS = 2;
 /** A call that has its result is aborted if its connection makes no progress for this long. */
 const UNREAD_MS = 60_000;
-/** A decoded request keeps all its bytes in memory, and one connection can have thousands of waiting calls. */
-const largeRequests = new OpenReplies(128 * 1024 * 1024);
 const OUTCOMES = new Map(Object.entries(GRPC).map(([name, code]) => [code, name]));
 
 /** What unary calls and streams have in common. A call is also the context and the caller that its method gets. */
@@ -118,7 +116,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
     const bytes = this.exchange.read(this.endpoint.messageBytesMax);
     if (bytes !== undefined && bytes.length > UNCOUNTED_BYTES) {
       this.releaseRequest?.();
-      this.releaseRequest = reserveFor(bytes);
+      this.releaseRequest = reserveFor(bytes, this.endpoint.budgets);
       if (this.releaseRequest === null) throw etcdError('tooManyRequests');
     }
     if (bytes === undefined) return undefined;
@@ -156,11 +154,8 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   }
 }
 
-function reserveFor(request: Buffer): (() => void) | null {
-  const releases = [
-    largeRequests.open([{ length: request.length }]),
-    requestMemory.reserve(request, 'value'),
-  ];
+function reserveFor(request: Buffer, { largeRequests, requests }: EtcdBudgets): (() => void) | null {
+  const releases = [largeRequests.open([{ length: request.length }]), requests.reserve(request, 'value')];
   const release = (): void => releases.forEach((releaseOne) => releaseOne?.());
   if (!releases.includes(null)) return release;
   release();

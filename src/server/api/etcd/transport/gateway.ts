@@ -6,7 +6,7 @@ import type { Exchange, ExchangeListener } from '../../../../wire/grpc/exchange.
 import { messageTooLarge } from '../../../../wire/grpc/frames.js';
 import { GRPC, type GrpcError } from '../../../../wire/grpc/status.js';
 import type { HttpCall } from '../../../../wire/http/httpCall.js';
-import { receivingBytes } from '../../../../wire/http/limits.js';
+import type { Share } from '../../../../wire/http/limits.js';
 import { requestsIn } from './jsonRequests.js';
 
 const JSON_TYPE = 'application/json';
@@ -32,7 +32,7 @@ export class GatewayExchange implements Exchange {
   readonly arrivedAtMs = performance.now();
   isComplete = false;
   private requests: Iterator<Buffer, undefined> | undefined;
-  private readonly share = receivingBytes.open(() => this.abort());
+  private readonly share: Share;
   private hasHead = false;
 
   constructor(
@@ -41,6 +41,7 @@ export class GatewayExchange implements Exchange {
   ) {
     const { headers } = call.request;
     this.connection = call.connection;
+    this.share = call.budgets.receiving.open(() => this.abort());
     this.metadata = {
       authorization: headers.authorization,
       token: headers['grpc-metadata-token'],

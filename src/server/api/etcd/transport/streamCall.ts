@@ -1,6 +1,5 @@
 import { ServiceError } from '../../../../protocol/errors.js';
 import type { GrpcError } from '../../../../wire/grpc/status.js';
-import { OpenReplies } from '../../../../wire/http/limits.js';
 import { sliceQueue } from '../../../../util/slices/sliceQueue.js';
 import type { EtcdContext, Inlet, Outlet } from '../method.js';
 import { pushAll } from '../../../../util/arrays.js';
@@ -10,18 +9,8 @@ import { longEventsOf, type PieceStream } from './pieces.js';
 /** After this many requests of one stream, other work gets a turn. */
 const REQUESTS_PER_SLICE = 32;
 
-/** Streams have a limit of their own, so that stalled watchers cannot take the memory that reads need. */
-const unread = new OpenReplies(128 * 1024 * 1024);
-/** From this many unread bytes on, events wait in the history, and the streams that have stalled are aborted. */
-const CROWDED_BYTES = 96 * 1024 * 1024;
+/** While the streams are crowded, a stream that has read nothing for this long is aborted. */
 const STALLED_MS = 2_000;
-/** The same for the batches that unfinished long responses list, each of which takes some bytes of memory. */
-const CROWDED_BATCHES = 1_000_000;
-let listedBatches = 0;
-/** The last periodic check that found the streams crowded. It aborts all that have stalled, not just the first. */
-let crowdedAtMs: number | undefined;
-/** The streams that count towards the limit, beginning with the stream that has read nothing for the longest time. */
-const behind = new Map<StreamCall, { readonly sinceMs: number }>();
 
 /** A response that is encoded only as fast as the client reads it. */
 interface LongResponse {
@@ -29,12 +18,9 @@ interface LongResponse {
   readonly batches: number;
 }
 
-function isCrowded(): boolean {
-  return unread.bytes >= CROWDED_BYTES || listedBatches >= CROWDED_BATCHES;
-}
-
 /** A call with any number of responses. Its caller hangs up however it ends. */
 export class StreamCall extends EtcdCall implements Outlet {
+  private readonly budget = this.endpoint.budgets.streams;
   private inlet: Inlet | undefined;
   private input: 'ready' | 'busy' | 'ended' = 'ready';
   private requests = 0;
@@ -51,8 +37,8 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   get isFull(): boolean {
     if (this.isBusy) return true;
-    if (isCrowded()) this.needsRoom = true;
-    return isCrowded();
+    if (this.budget.isCrowded) this.needsRoom = true;
+    return this.budget.isCrowded;
   }
 
   /** @returns false if the method has refused the call */
@@ -90,8 +76,14 @@ export class StreamCall extends EtcdCall implements Outlet {
     this.end(status);
   }
 
+  abort(): void {
+    this.discard();
+    this.exchange.abort();
+  }
+
   drained(): void {
     this.unreadSince = undefined;
+    const { behind } = this.budget;
     if (behind.delete(this)) behind.set(this, { sinceMs: performance.now() });
     sliceQueue.add(() => {
       this.isBlocked = false;
@@ -103,10 +95,11 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   override checkTime(now: number): void {
     super.checkTime(now);
-    if (isCrowded()) crowdedAtMs = now;
+    if (this.budget.isCrowded) this.budget.crowdedAtMs = now;
+    const { crowdedAtMs, behind } = this.budget;
     if (crowdedAtMs === now && this.isBlocked && now - (behind.get(this)?.sinceMs ?? now) > STALLED_MS)
       this.abort();
-    else if (this.needsRoom && unread.bytes < CROWDED_BYTES) {
+    else if (this.needsRoom && this.budget.hasRoomForBytes) {
       this.needsRoom = false;
       this.resume();
     }
@@ -141,7 +134,7 @@ export class StreamCall extends EtcdCall implements Outlet {
     const encoding = this.endpoint.encode(this.endpoint.response, response);
     const batches = longEventsOf(response)?.batches.length;
     if (batches !== undefined && !Array.isArray(encoding)) {
-      listedBatches += batches;
+      this.budget.listedBatches += batches;
       this.unsent.push({ pieces: encoding, batches });
       this.write();
       return;
@@ -155,6 +148,7 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   /** At the limit on unread bytes, the slowest streams are aborted. Their clients reconnect and resume. */
   private count(pieces: readonly Buffer[]): (() => void) | undefined {
+    const { behind, unread } = this.budget;
     if (!behind.has(this)) behind.set(this, { sinceMs: performance.now() });
     for (const slowest of behind.keys()) {
       const release = unread.open(pieces, behind.size === 1 ? unread.bytes : 0);
@@ -180,7 +174,7 @@ export class StreamCall extends EtcdCall implements Outlet {
   /** Sends the next piece of a long response. Returns whether another piece can follow now. */
   private encodeSome({ pieces, batches }: LongResponse): boolean {
     if (this.isFinished) return false;
-    if (unread.bytes >= CROWDED_BYTES) {
+    if (!this.budget.hasRoomForBytes) {
       this.needsRoom = true;
       return false;
     }
@@ -188,7 +182,7 @@ export class StreamCall extends EtcdCall implements Outlet {
       const { done, value: piece } = pieces.next();
       if (done === true) {
         this.unsent.shift();
-        listedBatches -= batches;
+        this.budget.listedBatches -= batches;
       } else if (piece !== undefined && !this.exchange.write(piece)) {
         this.isBlocked = true;
         this.releasePiece = this.count([piece]);
@@ -224,19 +218,15 @@ export class StreamCall extends EtcdCall implements Outlet {
     if (!this.isFull) this.guarded(() => this.inlet?.drained?.());
   }
 
-  private abort(): void {
-    this.discard();
-    this.exchange.abort();
-  }
-
   private discard(): void {
     this.isFinished = true;
-    for (const each of this.unsent.splice(0)) if (!Buffer.isBuffer(each)) listedBatches -= each.batches;
+    for (const each of this.unsent.splice(0))
+      if (!Buffer.isBuffer(each)) this.budget.listedBatches -= each.batches;
     this.release();
   }
 
   private release(): void {
-    behind.delete(this);
+    this.budget.behind.delete(this);
     this.releasePiece?.();
     for (const release of this.releases) release();
     this.releases = [];

@@ -62,12 +62,12 @@ export class UnaryCall extends EtcdCall implements AnswerMemory {
 
   reserve(bytes: number): boolean {
     this.requireClient();
-    return (this.held ??= new UnfinishedReply()).reserve(bytes);
+    return (this.held ??= new UnfinishedReply(this.endpoint.budgets.replies)).reserve(bytes);
   }
 
   async waitFor(bytes: number): Promise<boolean> {
     this.requireClient();
-    return (this.held ??= new UnfinishedReply()).waitFor(bytes);
+    return (this.held ??= new UnfinishedReply(this.endpoint.budgets.replies)).waitFor(bytes);
   }
 
   /** Stops the work on a response that nobody waits for. */
