@@ -123,5 +123,6 @@ export async function* readContent(
     );
   };
   for (let at = 0; at < content.length; at += BLOCKS_AT_ONCE)
-    yield* await Promise.all(content.slice(at, at + BLOCKS_AT_ONCE).map(fetch));
+    // With `yield*` on an array, Node.js 24 replaces an error that is thrown into this generator by a TypeError.
+    for (const block of await Promise.all(content.slice(at, at + BLOCKS_AT_ONCE).map(fetch))) yield block;
 }
