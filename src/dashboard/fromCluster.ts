@@ -16,7 +16,8 @@ import type { Start, StartServer } from '../protocol/pageLinks.js';
  *
  * Returns undefined when no server has answered.
  */
-export function startFrom({ atMs, servers }: ClusterLogs): Start | undefined {
+export function startFrom({ atMs, servers: answers }: ClusterLogs): Start | undefined {
+  const servers = withLeadersVotes(answers);
   const told = servers.flatMap(({ log }) => log ?? []);
   const reference = referenceOf(told);
   if (reference === undefined) return undefined;
@@ -63,6 +64,25 @@ export function startFrom({ atMs, servers }: ClusterLogs): Start | undefined {
       };
     }),
   };
+}
+
+/**
+ * The newest leader has had the votes of a majority. If the answers show fewer, the others were asked before they voted,
+ * and could otherwise elect a second leader of that term.
+ */
+function withLeadersVotes(servers: ClusterLogs['servers']): ClusterLogs['servers'] {
+  const leaders = servers.flatMap(({ log }) => (log?.role === 'leader' ? log : []));
+  const [leader] = leaders.sort((a, b) => b.term - a.term);
+  if (leader === undefined) return servers;
+  const { id, term } = leader;
+  const voted = servers.filter(
+    ({ log }) => log === null || log.term > term || (log.term === term && log.votedFor === id),
+  );
+  if (voted.length >= majorityOf(servers.length)) return servers;
+  return servers.map(({ log, ...server }) => ({
+    ...server,
+    log: log !== null && log.term < term ? { ...log, role: 'follower', term, votedFor: id } : log,
+  }));
 }
 
 /**

@@ -245,7 +245,19 @@ describe('a running cluster that is imported into the Raft page', () => {
           expect(here.world.violation).to.equal(undefined);
         },
       ),
-      { numRuns: Number(process.env['HISTORY_RUNS'] ?? 60) },
+      {
+        numRuns: Number(process.env['HISTORY_RUNS'] ?? 60),
+        // Only server 0 is asked again, and has won the next election by then.
+        examples: [
+          [
+            { seed: 943112686, servers: 5, mode: 'shipped' },
+            [{ at: 573, kind: 'crash', one: 4, other: 0, message: 1 }],
+            [509, 0, 526, 527, 527],
+            1,
+            [{ at: 0, kind: 'crash', one: 0, other: 0, message: 1 }],
+          ],
+        ],
+      },
     );
   });
 });
