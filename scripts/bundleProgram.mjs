@@ -19,6 +19,21 @@ if (folder === undefined || more.length > 0) {
   process.exit(2);
 }
 
+/** Loading string-width compiles Unicode tables, which takes a third of a command's start. Only tables need it. */
+const lazyStringWidth = {
+  name: 'lazy string-width',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^string-width$/, namespace: 'file' }, ({ path, importer }) =>
+      importer.startsWith(resolve(folder)) ? { path, namespace: 'lazy' } : undefined,
+    );
+    onLoad({ filter: /./, namespace: 'lazy' }, () => ({
+      contents:
+        "let loaded; export default (...args) => (loaded ??= require('string-width').default)(...args);",
+      resolveDir: import.meta.dirname,
+    }));
+  },
+};
+
 const program = resolve(folder, 'src', 'cli', 'program.js');
 const bundle = program.replace(/\.js$/, '.bundle.js');
 const { outputFiles } = await build({
@@ -27,6 +42,7 @@ const { outputFiles } = await build({
   bundle: true,
   // Only `surfstore certs` needs it, and every server would read it at its start.
   external: ['@peculiar/x509'],
+  plugins: [lazyStringWidth],
   platform: 'node',
   target: 'node20',
   format: 'cjs',
