@@ -19,6 +19,8 @@ export interface RunOptions {
   readonly jobs: number;
   /** Whether a suite must pass on the unmutated sources, which is checked at its first kill. */
   readonly checksOriginal: boolean;
+  /** The parts of the tree that are copied for the suites. @default all that any suite needs */
+  readonly paths?: readonly string[];
   /** Called with each result as it comes. */
   readonly onResult?: (result: Result) => void;
 }
@@ -31,7 +33,7 @@ export interface RunOptions {
  */
 export async function runMutations(options: RunOptions): Promise<Result[]> {
   const { mutations, suites, onResult } = options;
-  const original = Workspace.ofTree();
+  const original = Workspace.ofTree(options.paths);
   try {
     const unchecked = new Set(options.checksOriginal ? suites : []);
     const results = new Array<Result>(mutations.length);

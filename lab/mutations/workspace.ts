@@ -15,17 +15,20 @@ const needed = [
 export class Workspace {
   private readonly removeAtExit = (): void => rmSync(this.directory, { recursive: true, force: true });
 
-  private constructor(readonly directory: string) {
+  private constructor(
+    readonly directory: string,
+    private readonly paths: readonly string[],
+  ) {
     process.once('exit', this.removeAtExit);
   }
 
   /** Of the working tree as it is now. */
-  static ofTree(): Workspace {
-    return Workspace.copyOf(root);
+  static ofTree(paths: readonly string[] = needed): Workspace {
+    return Workspace.copyOf(root, paths);
   }
 
   copy(): Workspace {
-    return Workspace.copyOf(this.directory);
+    return Workspace.copyOf(this.directory, this.paths);
   }
 
   /**
@@ -56,11 +59,11 @@ export class Workspace {
     this.removeAtExit();
   }
 
-  private static copyOf(origin: string): Workspace {
+  private static copyOf(origin: string, paths: readonly string[]): Workspace {
     const directory = realpathSync(mkdtempSync(join(tmpdir(), 'surfstore-mutation-')));
-    for (const name of needed) cpSync(join(origin, name), join(directory, name), { recursive: true });
+    for (const name of paths) cpSync(join(origin, name), join(directory, name), { recursive: true });
     symlinkSync(realpathSync(join(root, 'node_modules')), join(directory, 'node_modules'));
-    return new Workspace(directory);
+    return new Workspace(directory, paths);
   }
 }
 

@@ -128,13 +128,6 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
       'this.mayBeDone ? undefined : redirection(',
       'this.ended ? undefined : redirection(',
     ],
-    ho18: [
-      'new connections are held for as long as others follow',
-      ours,
-      'src/server/listener/connectionBatch.ts',
-      'this.clock.now() - this.heldSince >= HOLD_MS_MAX',
-      'this.clock.now() - this.heldSince < -HOLD_MS_MAX',
-    ],
   };
 
 /** Bugs in leadership transfer and graceful shutdown. */

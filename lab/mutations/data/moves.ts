@@ -1,26 +1,10 @@
 import { mutation, type Mutation } from '../mutation.js';
 
-const moves = 'src/config/moves.ts';
 const clusterCheck = 'src/raft/membership/clusterCheck.ts';
 const membership = 'src/raft/membership/membership.ts';
 
 /** Servers that move to other addresses, and `--join`. */
 export const moveMutations: readonly Mutation[] = [
-  mutation('mv01', 'a list of another length is accepted', moves, 'before.length !== after.length || ', ''),
-  mutation(
-    'mv02',
-    'a majority of new addresses is accepted',
-    moves,
-    '2 * fresh.length < after.length',
-    'fresh.length < after.length',
-  ),
-  mutation(
-    'mv03',
-    'exchanged lines pass for a move',
-    moves,
-    ' || fresh.some((address) => placeOf(address) >= 0)',
-    '',
-  ),
   mutation(
     'mv04',
     'the list after a move is not stored',
@@ -59,24 +43,10 @@ export const moveMutations: readonly Mutation[] = [
     '',
   ),
   mutation(
-    'mv12',
-    'a client calls any address that a server names',
-    'src/client/cluster/serverList.ts',
-    ' || !isMove(this.servers.map(addressOf), theirs.map(addressOf))',
-    '',
-  ),
-  mutation(
     'mv13',
     'messages wait for peer resolution during a move',
     'src/server/peers/peerResolver.ts',
     'isNew && !this.isKnownById(sender)',
     'isNew',
-  ),
-  mutation(
-    'mv14',
-    'the wait for a majority delays the next search for blocks fifty times over',
-    'src/server/blocks/backfill.ts',
-    'const begunAt = performance.now();',
-    'const begunAt = performance.now();\n    await this.parts.catchUp?.(false);',
   ),
 ];

@@ -99,18 +99,6 @@ export const replies: readonly Mutation[] = [
     ],
   },
   {
-    id: 's07',
-    title: 'any version above the stored one is accepted',
-    source: rules,
-    edits: [
-      {
-        file: 'src/server/stateMachine/fileMetadata.ts',
-        find: "if (version !== this.versionOf(name) + 1) return 'refused';",
-        replace: "if (version < this.versionOf(name) + 1) return 'refused';",
-      },
-    ],
-  },
-  {
     id: 's08',
     title: 'a step-down calls the waiting writes superseded, as though they were surely not done',
     source: ours,

@@ -1,9 +1,7 @@
-import type { Mutation } from '../mutation.js';
+import { type Mutation, mutation } from '../mutation.js';
 
 const sessions = 'src/server/stateMachine/sessions.ts';
 const recentlyUsed = 'src/server/stateMachine/sessions.ts';
-const keyValue = 'src/server/stateMachine/keyValue.ts';
-const keyRecords = 'src/server/stateMachine/keyRecords.ts';
 const state = 'src/server/stateMachine/serviceState.ts';
 const commands = 'src/protocol/command.ts';
 const router = 'src/node/leaderRouter.ts';
@@ -13,7 +11,7 @@ const node = 'src/node/raftNode.ts';
 const retries = 'ra#145, curvine#676';
 const ours = 'ours';
 
-/** Retries that take effect once, keys, and calls on any server. */
+/** Retries that take effect once, and calls on any server. */
 export const sessionMutations: readonly Mutation[] = [
   {
     id: 't40b',
@@ -242,49 +240,6 @@ export const sessionMutations: readonly Mutation[] = [
     ],
   },
   {
-    id: 's108',
-    title: 'a list that was read grows with later appends',
-    source: ours,
-    edits: [
-      {
-        file: 'src/server/stateMachine/storedValue.ts',
-        find: '!isCurrent) return list.items.slice(0, list.length);',
-        replace: '!isCurrent) return list.items;',
-      },
-    ],
-  },
-  {
-    id: 's109',
-    title: 'a snapshot has only the beginning of a long list',
-    source: ours,
-    edits: [{ file: keyRecords, find: '} while (from < length);', replace: '} while (from < 0);' }],
-  },
-  {
-    id: 's110',
-    title: 'keys that are written while a snapshot is read show in it',
-    source: ours,
-    edits: [
-      {
-        file: keyValue,
-        find: 'recordsFrom(this.keys.freeze(), recordsOfKey)',
-        replace:
-          'recordsFrom(Object.assign(this.keys.entries(), { release: () => undefined }), recordsOfKey)',
-      },
-    ],
-  },
-  {
-    id: 's111',
-    title: 'items that are appended while a snapshot is read show in it',
-    source: ours,
-    edits: [
-      {
-        file: keyRecords,
-        find: 'const to = endOfPart(items, from, length);',
-        replace: 'const to = endOfPart(items, from, items.length);',
-      },
-    ],
-  },
-  {
     id: 's112',
     title: 'a server remembers one session less than it may',
     source: ours,
@@ -293,30 +248,6 @@ export const sessionMutations: readonly Mutation[] = [
         file: recentlyUsed,
         find: 'if (this.entries.size > this.max) this.forget',
         replace: 'if (this.entries.size >= this.max) this.forget',
-      },
-    ],
-  },
-  {
-    id: 's113',
-    title: 'an append to what is no list replaces it',
-    source: ours,
-    edits: [
-      {
-        file: keyValue,
-        find: "if (!('list' in stored)) return 'notAList';",
-        replace: "if (!('list' in stored)) return this.put({ key, value: items });",
-      },
-    ],
-  },
-  {
-    id: 's114',
-    title: 'lists grow without a limit',
-    source: ours,
-    edits: [
-      {
-        file: keyValue,
-        find: "    if (stored.list.chars + charsOf(items) > LIST_CHARS_MAX) return 'tooLarge';\n",
-        replace: '',
       },
     ],
   },
@@ -604,4 +535,11 @@ export const sessionMutations: readonly Mutation[] = [
       },
     ],
   },
+  mutation(
+    'rv2',
+    'a retry of a transaction gets a new revision',
+    sessions,
+    'isRetry ? known.result : run()',
+    "isRetry && !known.result.startsWith('applied:') ? known.result : run()",
+  ),
 ];

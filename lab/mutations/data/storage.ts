@@ -1,4 +1,4 @@
-import type { Mutation } from '../mutation.js';
+import { type Mutation, mutation } from '../mutation.js';
 
 const ours = 'our own';
 const storage = 'src/server/storage/writeAheadLog.ts';
@@ -349,4 +349,18 @@ export const storageMutations: readonly Mutation[] = [
       },
     ],
   },
+  mutation(
+    'lv11',
+    'a directory holds the raise of the level, and has the old format',
+    storage,
+    'if (level > 0) await',
+    'if (level > 1) await',
+  ),
+  mutation(
+    'lv12',
+    'a snapshot of level 1 leaves the old format',
+    storage,
+    'await this.makeFitFor(this.levelIn(first));',
+    '',
+  ),
 ];

@@ -61,6 +61,7 @@ describe('the mutation runner', function () {
   const options = (...suites: Suite[]): RunOptions => ({
     mutations: [mutation('Math.floor')],
     suites,
+    paths: [file],
     jobs: 1,
     checksOriginal: false,
   });
