@@ -39,7 +39,7 @@ const checks = {
   installed: { needs: ['etcd-client'], run: checkInstalled },
   cancellations: { needs: ['golang-go', 'golang-etcd-server-dev'], run: checkCancellations },
   monkey: { needs: ['golang-go', 'golang-etcd-server-dev'], run: checkMonkey },
-  speed: { needs: ['etcd-server', 'golang-go', 'golang-etcd-server-dev'], run: checkSpeed },
+  speed: { needs: ['etcd-client', 'etcd-server', 'golang-go', 'golang-etcd-server-dev'], run: checkSpeed },
 } satisfies Record<string, { needs: readonly Package[]; run: (options: Options) => Promise<void> }>;
 
 type Name = keyof typeof checks;

@@ -4,6 +4,7 @@ import { median } from '../bench/results.js';
 import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { Program } from '../cluster/program.js';
 import { buildGo } from './goPrograms.js';
+import { runCheckPerf } from './perf.js';
 
 type Figures = Readonly<Record<'perSecond' | 'p50Ms' | 'p99Ms', number>>;
 type Pair = readonly [ours: Figures, etcd: Figures];
@@ -41,6 +42,11 @@ export async function checkSpeed({ seconds = 2 }: { readonly seconds?: number })
       `| ${[operation, clients, ...rates, ...cells(pairs, 'p50Ms', 1), ...cells(pairs, 'p99Ms', 1)].join(' | ')} |`,
     );
   }
+  const leaders = { ours: ours.port(await ours.leader()), etcd: (await etcd.roles()).leader.port };
+  for (const [name, port] of Object.entries(leaders))
+    console.log(
+      `check perf, ${name}: ${await runCheckPerf(['etcdctl', '--endpoints', `127.0.0.1:${port}`])}`,
+    );
 }
 
 function cells(pairs: readonly Pair[], figure: keyof Figures, digits: number): string[] {
