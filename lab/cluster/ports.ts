@@ -7,30 +7,35 @@ import { createServer, type AddressInfo, type Server } from 'node:net';
 const FIRST = 12_000;
 const END = 32_000;
 
-/** Each worker of a parallel run has its own range, so that two workers never choose the same port. */
-const RANGE = 5_000;
-const WORKERS_MAX = (END - FIRST) / RANGE;
-const worker = process.env['MOCHA_WORKER_ID'];
-const first = worker === undefined ? FIRST : FIRST + RANGE * (Number(worker) % WORKERS_MAX);
-const end = worker === undefined ? END : first + RANGE;
-
-const given = new Set<number>();
+/** A process claims a range by listening on its first port, so tests and checks that run at once never share a port. */
+const RANGE = 50;
+const claimed: number[] = [];
 
 /**
  * Free ports for tests. The product's `freePorts` is not enough for a test run, which starts many clusters in parallel
- * processes and restarts servers on their ports. This function returns each port only once, keeps to the range of its
- * mocha worker, and also checks the IPv6 loopback address.
+ * processes and restarts servers on their ports. This function returns each port only once, keeps to the ranges of this
+ * process, and also checks the IPv6 loopback address.
  */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {
-    const port = randomInt(first, end);
-    if (!given.has(port) && (await isFree(port))) {
-      given.add(port);
-      ports.push(port);
-    }
+    const port = claimed.shift();
+    if (port === undefined) await claimRange();
+    else if (await isFree(port)) ports.push(port);
   }
   return ports;
+}
+
+async function claimRange(): Promise<void> {
+  const ranges = (END - FIRST) / RANGE;
+  const start = randomInt(ranges);
+  for (let tried = 0; tried < ranges; tried += 1) {
+    const first = FIRST + RANGE * ((start + tried) % ranges);
+    if ((await occupyPort(first).catch(() => undefined)) === undefined) continue;
+    for (let port = first + 1; port < first + RANGE; port += 1) claimed.push(port);
+    return;
+  }
+  throw new Error(`no range of ports between ${FIRST} and ${END} is free`);
 }
 
 async function isFree(port: number): Promise<boolean> {

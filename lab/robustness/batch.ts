@@ -19,13 +19,10 @@ export async function runBatch(runs: IterableIterator<readonly string[]>, jobs: 
       // Each run removes its own servers and mounts.
       for (const program of running) program.signal('SIGTERM');
     });
-  const work = async (job: number): Promise<void> => {
+  const work = async (): Promise<void> => {
     for (const args of runs) {
       const startedAt = performance.now();
-      // The variable gives each job its own range of ports.
-      const program = new Program(['bash', 'scripts/check.sh', ...args], {
-        env: { MOCHA_WORKER_ID: String(job) },
-      });
+      const program = new Program(['bash', 'scripts/check.sh', ...args]);
       running.add(program);
       const status = await program.closed;
       running.delete(program);
@@ -39,7 +36,7 @@ export async function runBatch(runs: IterableIterator<readonly string[]>, jobs: 
       console.log(`${result} in ${seconds} s: ${commandOf(args)}\n${output?.replace(/^/gm, '    ') ?? ''}`);
     }
   };
-  await Promise.all(Array.from({ length: jobs }, (_none, job) => work(job)));
+  await Promise.all(Array.from({ length: jobs }, work));
   console.log(
     `${failures.join('')}runs that passed: ${counts.passed}, failed: ${counts.FAILED}, were skipped: ${counts.skipped}`,
   );

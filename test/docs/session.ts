@@ -1,8 +1,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { randomInt } from 'node:crypto';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { occupyPort } from '../../lab/cluster/ports.js';
+import { freePorts } from '../../lab/cluster/ports.js';
 import { Program, type ExitStatus } from '../../lab/cluster/program.js';
 import { within } from '../../lab/cluster/waiting.js';
 import { root, type Block } from './markdown.js';
@@ -294,11 +293,7 @@ function pattern(expected: string): RegExp {
 /** The first of as many free ports in a row as there are servers. */
 async function portsInARow(): Promise<number> {
   for (;;) {
-    const first = randomInt(12_000, 32_000 - SERVERS);
-    const taken = await Promise.allSettled(
-      Array.from({ length: SERVERS }, (_, id) => occupyPort(first + id)),
-    );
-    for (const port of taken) if (port.status === 'fulfilled') port.value.close();
-    if (taken.every(({ status }) => status === 'fulfilled')) return first;
+    const [first = 0, ...others] = await freePorts(SERVERS);
+    if (others.every((port, at) => port === first + at + 1)) return first;
   }
 }
