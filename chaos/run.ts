@@ -14,7 +14,7 @@ import { RevisionWork } from './clients/revisionWork.js';
 import { ClusterError, type Cluster } from './cluster/cluster.js';
 import { FaultControl } from './faults/faultControl.js';
 import { countIdle, finalKeyReads, finalRead, finalReplicas } from './finalState.js';
-import { measureAllowance, StallWatch } from './grade/machine.js';
+import { measureAllowance, StallWatch } from './machine.js';
 import type { Note } from './notes.js';
 import { Progress } from './progress.js';
 import type { ApplicationRecord, RunMs, RunRecord, ServerId } from '../lab/kit/runRecord.js';

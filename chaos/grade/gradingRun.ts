@@ -1,6 +1,6 @@
 import type { RunRecord } from '../../lab/kit/runRecord.js';
 import type { Assertion, Consistency } from './assertions/assertion.js';
-import { StallWatch } from './machine.js';
+import { StallWatch } from '../machine.js';
 import type { Rubric } from './rubric.js';
 import { NOT_ASKED, Scorecard, type AssertionResult } from './scorecard.js';
 import type { IdleLimits } from './steps/idle.js';

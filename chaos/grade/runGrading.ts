@@ -2,7 +2,7 @@ import { seconds } from '../format.js';
 import type { RunRecord } from '../../lab/kit/runRecord.js';
 import type { AssignmentName } from './assertions/assertion.js';
 import { GradingRun, type GradingListener, type GradingOptions, type SteeringOutcome } from './gradingRun.js';
-import { measureAllowance } from './machine.js';
+import { measureAllowance } from '../machine.js';
 import { keysSuite } from './suites/keys.js';
 import { messagesSuite } from './suites/messages.js';
 import { surfstoreSuite } from './suites/surfstore.js';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { processorShare } from '../machine.js';
+import { processorShare } from '../../machine.js';
 import type { ProcessorTime } from '../subject/subjectProcess.js';
 import type { RpcHarness } from './rpcHarness.js';
 import type { StepResults } from './step.js';

@@ -3,7 +3,7 @@ import { assignments } from '../../../chaos/grade/assertions/assignments.js';
 import { chooseBest } from '../../../chaos/grade/gradeOne.js';
 import type { GradingOutcome } from '../../../chaos/grade/runGrading.js';
 import { GradingRun, type GradingOptions } from '../../../chaos/grade/gradingRun.js';
-import { StallWatch } from '../../../chaos/grade/machine.js';
+import { StallWatch } from '../../../chaos/machine.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { defaultRubric } from '../../../chaos/grade/rubric.js';
 import { Scorecard, type Finding, type Proof } from '../../../chaos/grade/scorecard.js';

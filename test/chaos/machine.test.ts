@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { allowanceOf, measureAllowance } from '../../../chaos/grade/machine.js';
+import { allowanceOf, measureAllowance } from '../../chaos/machine.js';
 
 const quiet = { processorMs: 110, contention: 1.02, lateness: 1.15 };
 
