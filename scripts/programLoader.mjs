@@ -28,7 +28,7 @@ const script = new Script(readFileSync(filename, 'latin1'), {
 const module = { exports: {} };
 script.runInThisContext()(createRequire(import.meta.url), module, import.meta.url);
 
-export const { runProgram } = module.exports;
+export const { runProgram, runCommand, embedServer } = module.exports;
 
 /** All that V8 has compiled of the program so far, for the build to keep. */
 export const compiledCode = () => script.createCachedData();

@@ -11,9 +11,10 @@ import {
   type ParsedValue,
   type XmlRpcValue,
 } from '../../src/wire/xmlrpc/index.js';
-import { killPrograms, surfstore, type BuildOptions, type ExitStatus, type Program } from './program.js';
+import { killPrograms, surfstore, type BuildOptions, type ExitStatus, Program } from './program.js';
 import { freePorts } from './ports.js';
 import { until, within } from './waiting.js';
+import { InProcessServer } from './inProcess.js';
 
 /** The contract's limit: a leader is elected this long after a majority is up. */
 export const ELECTION_MS = 5_000;
@@ -49,6 +50,8 @@ export interface ClusterOptions extends BuildOptions {
   readonly up?: readonly number[];
   /** Whether each server keeps its state in a directory of its own; they are removed after the tests. @default false */
   readonly durable?: boolean;
+  /** Whether the servers run inside this process, which takes far less CPU time. @default false */
+  readonly inProcess?: boolean;
   /** Variables that every server finds in its environment. */
   readonly env?: Readonly<Record<string, string>>;
   /** How long a server may take to become ready. @default 15000 */
@@ -61,15 +64,17 @@ export interface ClusterOptions extends BuildOptions {
 
 export type { PeerRoute };
 
-/** Servers of one cluster file, as real processes on free ports. */
-export class Cluster extends LocalCluster<Program> {
+/** Servers of one cluster file, on free ports. */
+export class Cluster extends LocalCluster<Program | InProcessServer> {
   readonly configFile: string;
-  /** Every process that was started, those that have ended included. */
-  readonly programs: Program[] = [];
   /** The program of the servers that are started from now on; undefined: this tree's. */
   main: string | undefined;
+  /** Whether the servers that are started from now on run inside this process. */
+  inProcess: boolean;
   /** The token and the path of `ca.crt` that {@link connect} uses. */
   credentials: { readonly token: string; readonly ca: string } | undefined;
+  /** Every server that was started, those that have ended included. */
+  private readonly all: (Program | InProcessServer)[] = [];
 
   protected constructor(
     ports: readonly number[],
@@ -81,6 +86,7 @@ export class Cluster extends LocalCluster<Program> {
     super(ports, { host: 'localhost', folder: temporaryFolder(), dataRoot, route });
     this.configFile = this.writeConfig();
     this.main = options.main;
+    this.inProcess = options.inProcess === true;
   }
 
   /** A cluster with no server started yet. */
@@ -108,6 +114,11 @@ export class Cluster extends LocalCluster<Program> {
   ): Promise<{ cluster: Cluster; leader: number }> {
     const cluster = await Cluster.start(size, options);
     return { cluster, leader: await cluster.leader() };
+  }
+
+  /** Every process that was started, those that have ended included. */
+  get programs(): Program[] {
+    return this.all.filter((server) => server instanceof Program);
   }
 
   /** `host:port` of every server. */
@@ -138,31 +149,32 @@ export class Cluster extends LocalCluster<Program> {
     return this.running.filter((other) => other !== id);
   }
 
-  async startServer(id: number, flags = this.flags): Promise<Program> {
-    const program = this.launch(id, flags);
-    await program.firstLine(this.options.startMs);
-    return program;
+  async startServer(id: number, flags = this.flags): Promise<void> {
+    if (this.inProcess && (this.main ?? this.options.env ?? this.options.nodeFlags) !== undefined)
+      throw new Error('main, env and nodeFlags need real processes: remove inProcess');
+    if (this.inProcess) await this.add(id, new InProcessServer(this.argsOf(id, flags).slice(1))).ready;
+    else await this.launch(id, flags).firstLine(this.options.startMs);
   }
 
   /**
-   * Starts a server that need not become ready.
+   * Starts the process of a server, which need not become ready.
    * @param env variables that only this process finds in its environment
    */
   launch(id: number, flags = this.flags, env: Readonly<Record<string, string>> = {}): Program {
+    const options = { ...this.options, main: this.main, env: { ...this.options.env, ...env } };
+    return this.add(id, surfstore(this.argsOf(id, flags), options));
+  }
+
+  private argsOf(id: number, flags: readonly string[]): string[] {
     const isRouted = this.layout.route !== undefined;
     const name = isRouted && this.options.isNamed !== false ? ['--cluster-name', 'routed'] : [];
-    const args = this.serverArgs(id, isRouted ? this.writeConfigOf(id) : this.configFile, [
-      ...flags,
-      ...name,
-    ]);
-    const program = surfstore(args, {
-      ...this.options,
-      main: this.main,
-      env: { ...this.options.env, ...env },
-    });
-    this.programs.push(program);
-    this.latest.set(id, program);
-    return program;
+    return this.serverArgs(id, isRouted ? this.writeConfigOf(id) : this.configFile, [...flags, ...name]);
+  }
+
+  private add<Server extends Program | InProcessServer>(id: number, server: Server): Server {
+    this.all.push(server);
+    this.latest.set(id, server);
+    return server;
   }
 
   /** Stops servers gracefully with SIGTERM, and returns their exit codes. */
@@ -191,8 +203,22 @@ export class Cluster extends LocalCluster<Program> {
     if (this.layout.route !== undefined) for (const id of this.ids) this.writeConfigOf(id);
   }
 
+  /** @throws Error if the server has no process of its own */
   process(id: number): Program {
-    return this.started(id);
+    const server = this.started(id);
+    if (server instanceof InProcessServer)
+      throw new Error(`server ${id} runs inside the test: remove inProcess`);
+    return server;
+  }
+
+  /** Only a real process shows what a kill leaves behind. */
+  override async kill(...ids: readonly number[]): Promise<void> {
+    await Promise.all(ids.map((id) => this.process(id).kill()));
+  }
+
+  /** For tests that need these servers to be down, no matter how they have ended. */
+  async takeDown(...ids: readonly number[]): Promise<void> {
+    await super.kill(...ids);
   }
 
   /** Calls a method of one server on a connection of its own. */
@@ -316,7 +342,7 @@ export class Cluster extends LocalCluster<Program> {
 
   /** The stderr of all servers together, including those that were replaced. */
   get stderr(): string {
-    return this.programs.map((program) => program.stderr).join('');
+    return this.all.map(({ stderr }) => stderr).join('');
   }
 }
 

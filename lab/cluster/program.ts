@@ -25,7 +25,10 @@ export interface BuildOptions {
   readonly nodeFlags?: readonly string[];
 }
 
-const running = new Set<Program>();
+type Killable = Pick<Program, 'kill'>;
+
+/** The programs and in-process servers that have not ended yet. */
+export const running = new Set<Killable>();
 let reaper: ChildProcess | undefined;
 
 /** A child process in its own process group, with its captured output. It does not outlive the test run. */
@@ -52,12 +55,8 @@ export class Program extends ProcessGroup {
     return !this.isRunning;
   }
 
-  /** The trimmed stdout, once the program has ended. @throws Error with the end of its output if it fails */
-  async output(): Promise<string> {
-    const status = await this.closed;
-    if (status === 0) return this.stdout.trim();
-    const output = `${this.stdout.slice(-2_000)}${this.stderr.slice(-2_000)}`;
-    throw new Error(`${basename(this.command[0] ?? '')} ended with ${status}: ${output}`);
+  output(): Promise<string> {
+    return successfulOutput(this);
   }
 
   /** The first line on stdout, once it is complete. */
@@ -81,6 +80,16 @@ export class Program extends ProcessGroup {
   }
 }
 
+/** The trimmed stdout, once the program has ended. @throws Error with the end of its output if it fails */
+export async function successfulOutput(
+  program: Pick<Program, 'command' | 'closed' | 'stdout' | 'stderr'>,
+): Promise<string> {
+  const status = await program.closed;
+  if (status === 0) return program.stdout.trim();
+  const output = `${program.stdout.slice(-2_000)}${program.stderr.slice(-2_000)}`;
+  throw new Error(`${basename(program.command[0] ?? '')} ended with ${status}: ${output}`);
+}
+
 /** A command of the product. */
 export function surfstore(
   args: readonly string[],
@@ -90,7 +99,7 @@ export function surfstore(
 }
 
 /** Kills every program that is still running, except those that are spared. */
-export async function killPrograms(spared: ReadonlySet<Program> = new Set()): Promise<void> {
+export async function killPrograms(spared: ReadonlySet<Killable> = new Set()): Promise<void> {
   await Promise.all([...running].filter((program) => !spared.has(program)).map((program) => program.kill()));
 }
 
@@ -99,13 +108,13 @@ export async function killPrograms(spared: ReadonlySet<Program> = new Set()): Pr
  * Servers that are no longer needed would together take up a core before the end of a long file.
  */
 export function endProgramsWithTheirTest(): void {
-  let earlier: ReadonlySet<Program> = new Set();
+  let earlier: ReadonlySet<Killable> = new Set();
   beforeEach(() => (earlier = new Set(running)));
   afterEach(() => killPrograms(earlier));
 }
 
 /** The environment without settings from the shell of the test run: only tests set these variables. */
-function cleanEnvironment(command: readonly string[]): NodeJS.ProcessEnv {
+export function cleanEnvironment(command: readonly string[]): NodeJS.ProcessEnv {
   const unwanted = [
     'NODE_OPTIONS',
     'NO_COLOR',

@@ -80,7 +80,8 @@ export async function runLanguages(
   await unrelated.certs();
   for (const flags of [[], ['--new-ca'], ['--renew']]) await secrets.certs(...flags);
   secrets.copyTo(0, [`peer ${newToken()}`, `write ${token}`]);
-  const server = await cluster.startServer(0, secrets.flagsOf(0));
+  await cluster.startServer(0, secrets.flagsOf(0));
+  const server = cluster.process(0);
   await until('the server leads', () => server.stderr.includes('this server leads'), LONG_TIMEOUT_MS);
   const cases = [
     { what: 'its token and authority', env: {}, expected: /^0 1\n$/ },

@@ -39,6 +39,9 @@ import { syncCommand } from './data/syncCommand.js';
 import { chaosCommand, gradeCommand, learnCommand, simCommand } from './run/toolCommands.js';
 import { transferCommand } from './operate/transferCommand.js';
 import { rememberCluster, startAdvice, withCluster } from './shared/advice.js';
+import { clustersRead } from './shared/clusterArgument.js';
+
+export { embedServer } from './run/serverCommand.js';
 
 export function createProgram(): Command {
   const program = new SurfStoreCommand('surfstore')
@@ -111,10 +114,15 @@ function report(error: unknown): number {
   return EXIT.failure;
 }
 
-/** Runs the command of this process's command line, and sets its exit code. */
 export async function runProgram(): Promise<void> {
-  redirectWarnings((message) => warn(`warning: ${message}`));
   watchOutput();
+  await runCommand();
+}
+
+/** Runs the command of this process's command line, and sets its exit code. Tests run many commands in one process. */
+export async function runCommand(): Promise<void> {
+  redirectWarnings((message) => warn(`warning: ${message}`));
+  clustersRead.clear();
   // An empty value counts as unset.
   if (process.env['SURFSTORE_LOG_LEVEL'] === '') delete process.env['SURFSTORE_LOG_LEVEL'];
   try {

@@ -13,8 +13,9 @@ import { withPriority } from './journal.js';
 export async function createLogger(
   { logLevel: level, logFormat }: Pick<ServerOptions, 'logLevel' | 'logFormat'>,
   server: NodeId,
+  sink = stderrSink(),
 ): Promise<Logger> {
-  const output = new LogOutput(stderrSink());
+  const output = new LogOutput(sink);
   const form = logFormat === 'pretty' ? await prettyFormatter() : (line: string) => line;
   const shown = isatty(2) ? (line: string) => terminalLines(form(line), true) : form;
   return pino(

@@ -1,9 +1,10 @@
 import { Command, CommanderError } from 'commander';
 import { expect } from 'chai';
-import { addServerFlags, serverOptionsFrom } from '../../src/cli/run/serverCommand.js';
+import { addServerFlags } from '../../src/cli/run/serverCommand.js';
 import { ConfigError } from '../../src/config/clusterFile.js';
 import { serverFlags } from '../../src/config/flags.js';
 import { defaultOptions, type ServerOptions } from '../../src/config/options.js';
+import { serverOptionsFrom } from '../../src/cli/run/serverLaunch.js';
 
 const variable = 'SURFSTORE_LOG_LEVEL';
 

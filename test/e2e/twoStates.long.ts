@@ -36,7 +36,8 @@ describe('durable servers whose heap cannot hold their state twice', function ()
   }
 
   async function restartFollower(): Promise<string> {
-    const program = await cluster.startServer(follower);
+    await cluster.startServer(follower);
+    const program = cluster.process(follower);
     const applied = await indexOf(leader, 'lastApplied');
     await until(
       'the follower catches up',

@@ -20,7 +20,7 @@ export interface ClusterLayout {
  * The ports, cluster files, data directories and processes of a cluster on this machine. The system tests, the
  * benchmarks, the chaos monkey and the grader each extend this class with their own start command.
  */
-export abstract class LocalCluster<Server extends ProcessGroup> {
+export abstract class LocalCluster<Server extends Pick<ProcessGroup, 'kill'>> {
   /** The latest process of each server. */
   protected readonly latest = new Map<number, Server>();
 

@@ -18,7 +18,7 @@ import { errorOf } from '../../util/errors.js';
 import { messageOf } from '../../util/errors.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import { CommandError, EXIT, type ExitCode, stopText } from '../shared/command.js';
-import { ALL_STOP_MESSAGE, READY_MESSAGE, addServerFlags, serverOptionsFrom } from './serverCommand.js';
+import { ALL_STOP_MESSAGE, READY_MESSAGE, addServerFlags } from './serverCommand.js';
 import {
   clusterTable,
   leaderOf,
@@ -26,6 +26,7 @@ import {
   waitForLeader,
   type ServerAnswer,
 } from '../operate/statusCommand.js';
+import { serverOptionsFrom } from './serverLaunch.js';
 
 const LEADER_MS = 15_000;
 /** The time in which all servers usually follow a new leader. */

@@ -1,33 +1,15 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { once } from 'node:events';
 import type { Logger } from 'pino';
-import { readClusterFile, serverOf } from '../../config/clusterFile.js';
 import { allFlags, spellingOf, type ServerFlag } from '../../config/flags.js';
-import {
-  type ServerOptions,
-  defaultOptions,
-  loweredOptions,
-  validateOptions,
-  withinBounds,
-} from '../../config/options.js';
-import { watchTlsFiles } from '../../config/tlsFiles.js';
-import { watchedTokens } from '../../config/tokensFile.js';
-import { blockedPortWarning } from '../../server/dashboard/blockedPorts.js';
-import { addressOf } from '../../wire/net/connections.js';
-import { programVersion } from '../../server/setup.js';
-import { startServer } from '../../server/start.js';
+import type { ServerOptions } from '../../config/options.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import { EXIT, stopText } from '../shared/command.js';
-import { NodeLog } from '../../server/health/nodeLog.js';
 import { printError } from '../../process/journal.js';
-import { createLogger } from '../../process/logger.js';
+import type { LogSink } from '../../process/logger.js';
 import { onStopSignal } from '../../process/signals.js';
 import { tuneV8 } from '../../process/v8.js';
-import { withCluster } from '../shared/advice.js';
-
-/** A start that takes longer than this is logged once. */
-const SLOW_START_MS = 1_000;
-const SLOW_START = 'still starting: reading the data directory';
+import { type LaunchedServer, launchServer } from './serverLaunch.js';
 
 /** Sent over the IPC channel to the parent process, if there is one, when the server is ready. */
 export const READY_MESSAGE = 'ready';
@@ -46,45 +28,22 @@ export function serverCommand(program: Command): void {
   );
 }
 
+/** Starts a server that shares its process, as in tests. @param args the arguments of `surfstore server` */
+export function embedServer(
+  [config = '', id = '', ...flags]: readonly string[],
+  sink: LogSink,
+): Promise<LaunchedServer> {
+  const parser = addServerFlags(new Command().exitOverride());
+  return launchServer(config, id, parser.parse(flags, { from: 'user' }).opts(), sink);
+}
+
 async function run(config: string, idText: string, flags: Partial<ServerOptions>): Promise<void> {
   tuneV8();
   treatOutputAs('optional');
-  const options = serverOptionsFrom(flags);
-  const cluster = readClusterFile(config);
-  const server = serverOf(cluster, idText);
-  const tls = options.tls === undefined ? undefined : watchTlsFiles(options.tls, server.host);
-  const tokens = options.tokens === undefined ? undefined : watchedTokens(options.tokens);
-  const complete = (text: unknown): unknown => (typeof text === 'string' ? withCluster(text) : text);
-  const logger = await createLogger(options, server.id);
-  const log = logger.child({}, { serializers: { msg: complete, reason: complete } });
-  for (const warning of cluster.warnings ?? []) log.warn(warning);
-  for (const name of loweredOptions)
-    if (flags[name] !== defaultOptions[name] && flags[name] !== undefined && flags[name] > options[name])
-      log.warn(
-        `${spellingOf(name)} is ${options[name]}, not ${flags[name]}: a higher value would be of no use`,
-      );
-  const listener = new NodeLog(log, options.tickMs);
-  listener.holdBack();
-  const failed = new Promise<Error>((resolve) => (listener.onFailed = resolve));
-  const slow = setTimeout(() => log.info(SLOW_START), SLOW_START_MS).unref();
-  const running = await startServer({
-    cluster,
-    clusterFile: config,
-    server,
-    options,
-    tls,
-    tokens,
-    log,
-    listener,
-  }).finally(() => clearTimeout(slow));
+  const { running, log, failed, announce } = await launchServer(config, idText, flags);
   const ended = untilStopped(failed, log);
   const allStop = watchForAllStop();
-  process.stdout.write(
-    `surfstore ${programVersion}: server ${server.id} of ${cluster.servers.length} is ready at ${addressOf(server)}\n`,
-  );
-  const portWarning = blockedPortWarning(server.port);
-  if (portWarning !== undefined) log.warn(portWarning);
-  listener.ready();
+  announce((line) => process.stdout.write(line));
   process.send?.(READY_MESSAGE);
   process.exitCode = await ended;
   await running.awaitTimestamps();
@@ -162,12 +121,6 @@ function optionOf(spelling: string, flag: ServerFlag): Option {
     case 'switch':
       return new Option(spelling, flag.text);
   }
-}
-
-/** @throws ConfigError naming the flag */
-export function serverOptionsFrom(flags: Partial<ServerOptions>): ServerOptions {
-  const given = Object.fromEntries(Object.entries(flags).filter(([, value]) => value !== undefined));
-  return withinBounds(validateOptions({ ...defaultOptions, ...given }));
 }
 
 function wholeNumber(text: string): number {

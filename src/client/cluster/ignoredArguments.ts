@@ -12,9 +12,10 @@ export function warnOnce(message: string): void {
   emit(message);
 }
 
-/** For the command line, which prints warnings in its own format. */
+/** For the command line, which prints warnings in its own format, once for each command. */
 export function redirectWarnings(print: (message: string) => void): void {
   emit = print;
+  warned.clear();
 }
 
 /** The members of `OperationOptions`. */

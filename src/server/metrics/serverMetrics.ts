@@ -18,6 +18,20 @@ import { type CheapCounter, CheapCounters, type Now, onceForEach } from './talli
 const TURN_MS_MAX = 1;
 const LAG_RESOLUTION_MS = 10;
 
+let processMetrics: Registry | undefined;
+
+/** The timers and observers of these metrics cannot be stopped, so the servers of a process share them. */
+function addProcessMetrics(registry: Registry): void {
+  if (processMetrics === undefined) {
+    processMetrics = new Registry();
+    collectDefaultMetrics({ register: processMetrics, eventLoopMonitoringPrecision: LAG_RESOLUTION_MS });
+  }
+  for (const { name } of processMetrics.getMetricsAsArray()) {
+    const metric = processMetrics.getSingleMetric(name);
+    if (metric !== undefined) registry.registerMetric(metric);
+  }
+}
+
 /** The Prometheus metrics of one server. Servers in the same process have separate registries. */
 export class ServerMetrics {
   readonly node: NodeMetrics;
@@ -32,7 +46,7 @@ export class ServerMetrics {
     this.node = new NodeMetrics(this.registry, now);
     this.calls = new CallMetrics(this.registry, now);
     this.blocks = new BlockMetrics(this.registry);
-    collectDefaultMetrics({ register: this.registry, eventLoopMonitoringPrecision: LAG_RESOLUTION_MS });
+    addProcessMetrics(this.registry);
   }
 
   get contentType(): string {
