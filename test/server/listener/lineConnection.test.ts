@@ -13,9 +13,9 @@ import {
   linesOf,
   listen,
   rawTo,
-  secondsOf,
   socketTo,
   writeByBytes,
+  closeWithin,
 } from './listeners.js';
 import { createBudgets } from '../../../src/wire/http/budgets.js';
 
@@ -502,7 +502,7 @@ describe('api: a connection of JSON lines', () => {
       const port = await listen(front);
       const clients = [rawTo(port, '{1}\n'), rawTo(port, '{1}\n{"half')];
       await until(() => clients.every((client) => client.received() !== ''));
-      expect(await secondsOf(front.close())).to.be.lessThan(0.5);
+      await closeWithin(front, 0);
       await Promise.all(clients.map(({ closed }) => closed));
     });
 
@@ -511,12 +511,12 @@ describe('api: a connection of JSON lines', () => {
       const front = listenerOf({ lines: desk.surface });
       const client = rawTo(await listen(front), '{1}\n');
       await desk.next('{1}');
-      const closing = secondsOf(front.close());
+      const closing = closeWithin(front, 0);
       client.socket.write('{2}\n');
       desk.reply('the last words');
       await client.closed;
       expect(client.received()).to.equal('the last words\n');
-      expect(await closing).to.be.lessThan(0.9);
+      await closing;
       expect(desk.asked).to.deep.equal(['{1}']);
     });
 
@@ -527,7 +527,7 @@ describe('api: a connection of JSON lines', () => {
       await desk.next('{1}');
       let hangUps = 0;
       desk.calls[0]?.onHangUp(() => (hangUps += 1));
-      expect(await secondsOf(front.close())).to.be.within(0.5, 1.9);
+      expect(await closeWithin(front, 1_000)).to.be.above(0.5);
       await client.closed;
       await until(() => hangUps === 1);
     });
@@ -543,7 +543,7 @@ describe('api: a connection of JSON lines', () => {
       socket.pause();
       socket.write('{1}\n');
       await until(() => answered === 1);
-      expect(await secondsOf(front.close())).to.be.lessThan(1.9);
+      await closeWithin(front, 1_000);
     });
   });
 });

@@ -9,7 +9,7 @@ import type { ServerReply } from '../../../src/wire/http/message.js';
 import type { Route } from '../../../src/server/api/apis.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { until } from '../../support/xmlrpcServer.js';
-import { closeListeners, freePort, listenerOf, listen, rawTo, secondsOf, socketTo } from './listeners.js';
+import { closeListeners, freePort, listenerOf, listen, rawTo, socketTo, closeWithin } from './listeners.js';
 
 const hasIPv6 = Object.values(networkInterfaces()).some((list) =>
   list?.some(({ address }) => address === '::1'),
@@ -268,7 +268,7 @@ describe('api: the HTTP listener', () => {
     it('at once when nobody is connected', async () => {
       const front = listenerOf();
       await listen(front);
-      expect(await secondsOf(front.close())).to.be.lessThan(0.5);
+      await closeWithin(front, 0);
     });
 
     it('a second time without an effect, and without ever having listened', async () => {
@@ -301,7 +301,7 @@ describe('api: the HTTP listener', () => {
       const agent = new Agent({ keepAlive: true });
       await Promise.all([ask(port, '/', { agent }), ask(port, '/', { agent })]);
       expect(Object.values(agent.freeSockets).flat()).to.have.length(2);
-      expect(await secondsOf(front.close())).to.be.lessThan(0.5);
+      await closeWithin(front, 0);
       agent.destroy();
     });
 
@@ -312,10 +312,10 @@ describe('api: the HTTP listener', () => {
       });
       const asked = ask(await listen(front), '/');
       await until(() => answer !== undefined);
-      const closing = secondsOf(front.close());
+      const closing = closeWithin(front, 1_000);
       answer?.('the last words');
       expect((await asked).text).to.contain('the last words');
-      expect(await closing).to.be.lessThan(1.9);
+      await closing;
     });
 
     it('within about a second although a call is never answered', async () => {
@@ -331,7 +331,7 @@ describe('api: the HTTP listener', () => {
       const port = await listen(front);
       const asked = ask(port, '/').catch((error: unknown) => error);
       await until(() => called);
-      expect(await secondsOf(front.close())).to.be.within(0.5, 1.9);
+      expect(await closeWithin(front, 1_000)).to.be.above(0.5);
       expect(await asked).to.be.instanceOf(Error);
     });
 
@@ -345,7 +345,7 @@ describe('api: the HTTP listener', () => {
       await once(stuck, 'connect');
       const cut = Promise.all([once(silent, 'close'), once(stuck, 'close')]);
       await ask(port, '/');
-      expect(await secondsOf(front.close())).to.be.lessThan(1.9);
+      await closeWithin(front, 1_000);
       await cut;
     });
   });

@@ -87,8 +87,14 @@ export async function closeListeners(): Promise<void> {
   await Promise.all(listeners.splice(0).map((listener) => listener.close()));
 }
 
-export async function secondsOf(action: Promise<unknown>): Promise<number> {
+/** Closes a listener, and never resolves if that needs a longer timer. Returns the seconds that it took. */
+export async function closeWithin(listener: HttpListener, timerMsMax: number): Promise<number> {
+  const { setTimeout } = globalThis;
+  const limited = (fire: () => void, ms: number) => setTimeout(() => ms <= timerMsMax && fire(), ms);
+  Object.assign(globalThis, { setTimeout: limited });
   const before = performance.now();
-  await action;
+  const closed = listener.close();
+  Object.assign(globalThis, { setTimeout });
+  await closed;
   return (performance.now() - before) / 1000;
 }

@@ -12,9 +12,9 @@ import {
   linesOf,
   listen,
   rawTo,
-  secondsOf,
   socketTo,
   writeByBytes,
+  closeWithin,
 } from './listeners.js';
 
 const lines = linesOf((line) => Promise.resolve(`line ${line}`), { lineBytesMax: 2_000 });
@@ -199,7 +199,7 @@ describe('api: one port for HTTP and for lines', () => {
       // Answered after those two were accepted.
       const client = rawTo(at, '{1}\n');
       await until(() => client.received() !== '');
-      expect(await secondsOf(front.close())).to.be.lessThan(0.5);
+      await closeWithin(front, 0);
       await Promise.all([silent.closed, white.closed]);
     });
   });
