@@ -1,22 +1,21 @@
 import { expect } from 'chai';
-import { randomInt } from 'node:crypto';
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FoldersRun } from '../../lab/system/folders/foldersRun.js';
 import { GuaranteeViolation, FolderView, Ledger } from '../../lab/system/folders/ledger.js';
 import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
+import { SEED } from '../support/seed.js';
 
-describe('two real folders', function () {
+describe(`two real folders (SURFSTORE_SEED=${SEED})`, function () {
   this.timeout(300_000);
 
   after(stopEverything);
   endProgramsWithTheirTest();
 
   it('lose nothing and become equal, whenever their clients are killed', async () => {
-    const seed = randomInt(2 ** 31);
     // `npm run sync-folders` runs for longer, also while servers are crashed.
-    const plan = { seed, rounds: 1, kills: 3, files: 12, fileBytes: 2_000, largeMib: 0, edits: 6 };
+    const plan = { seed: SEED, rounds: 1, kills: 3, files: 12, fileBytes: 2_000, largeMib: 0, edits: 6 };
     try {
       const run = await FoldersRun.start({
         ...plan,
@@ -32,7 +31,7 @@ describe('two real folders', function () {
         `      ${rounds} rounds, ${syncs} syncs, ${kills} kills, ${operations} operations, ${conflicts} conflicts`,
       );
     } catch (error) {
-      throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : String(error)}`, {
+      throw new Error(`seed ${SEED}: ${error instanceof Error ? error.message : String(error)}`, {
         cause: error,
       });
     }

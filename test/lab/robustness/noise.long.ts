@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { randomInt } from 'node:crypto';
 import { heavyKinds, lightKinds } from '../../../lab/robustness/faults/noiseKinds.js';
 import { runPlan } from '../../../lab/robustness/run.js';
 import { scenarios } from '../../../lab/robustness/scenarios.js';
+import { SEED } from '../../support/seed.js';
 
 /**
  * Where cores are scarce, a leader may be silent for lack of one. Evidence does not wait for the election timeout, so
@@ -12,12 +12,12 @@ const longTimeouts: readonly string[] = [
   ...['--election-min-ms', '1500', '--election-max-ms', '3000', '--rpc-timeout-ms', '1000'],
 ];
 
-describe('faults around a healthy leader: restarts, cuts, resets, closed connections, refusals', function () {
+describe(`faults around a healthy leader: restarts, cuts, resets, closed connections, refusals (SURFSTORE_SEED=${SEED})`, function () {
   this.timeout(90_000);
 
   it('leads to no election and loses no update', async () => {
     const lines: string[] = [];
-    const plan = { ...scenarios.noise.run, seconds: 0, flags: longTimeouts, seed: randomInt(2 ** 30) };
+    const plan = { ...scenarios.noise.run, seconds: 0, flags: longTimeouts, seed: SEED };
     await runPlan(plan, (line) => lines.push(line));
     const report = lines.join('\n');
     expect(report).to.include('new terms: 0');

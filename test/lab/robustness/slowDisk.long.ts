@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { randomInt } from 'node:crypto';
 import { Prng } from '../../../lab/kit/prng.js';
 import { Cluster, ELECTION_MS, stopEverything } from '../../../lab/cluster/cluster.js';
 import { slowSyncs, whyNoSlowSyncs } from '../../../lab/cluster/slowSyncs.js';
@@ -8,6 +7,7 @@ import { runPlan } from '../../../lab/robustness/run.js';
 import { scenarios } from '../../../lab/robustness/scenarios.js';
 import { endProgramsWithTheirTest } from '../../../lab/cluster/program.js';
 import { DurableLoad } from '../../support/durableLoad.js';
+import { SEED } from '../../support/seed.js';
 
 /** Longer than the shortest election timeout, and than a server waits for the answer of another. */
 const SYNC_MS = 700;
@@ -16,7 +16,7 @@ const SYNC_MS = 700;
 const STALL_EVERY = 200;
 const WRITES = 1_500;
 
-describe('servers with slow disk syncs', function () {
+describe(`servers with slow disk syncs (SURFSTORE_SEED=${SEED})`, function () {
   this.timeout(90_000);
 
   before(function () {
@@ -30,13 +30,12 @@ describe('servers with slow disk syncs', function () {
   endProgramsWithTheirTest();
 
   it('lose nothing, and are not silent for long, when quick disks stall now and then', async () => {
-    const seed = randomInt(2 ** 30);
     const cluster = await Cluster.start(3, { durable: true, env: slowSyncs(SYNC_MS, STALL_EVERY) });
-    const writes = await DurableLoad.start(cluster, new Prng(seed), { pauseMsMax: 2 });
+    const writes = await DurableLoad.start(cluster, new Prng(SEED), { pauseMsMax: 2 });
     await writes.progress(WRITES, 40_000);
     const gapMs = Math.round(writes.runner.takeLongest().gapMs);
     await writes.verify();
-    expect(gapMs, `longest time without a write, seed ${seed}`).to.be.below(ELECTION_MS);
+    expect(gapMs, `longest time without a write, seed ${SEED}`).to.be.below(ELECTION_MS);
     console.log(`      ${WRITES} writes, ${gapMs} ms without one at most`);
   });
 
@@ -46,16 +45,15 @@ describe('servers with slow disk syncs', function () {
   });
 
   it(`replace a leader within 5 s when each takes ${SYNC_MS} ms`, async () => {
-    const seed = randomInt(2 ** 30);
     const measurements = new Measurements();
     await runPlan(
-      { ...scenarios['slow-disk'].run, syncMs: SYNC_MS, rounds: 1, seed },
+      { ...scenarios['slow-disk'].run, syncMs: SYNC_MS, rounds: 1, seed: SEED },
       undefined,
       measurements,
     );
     const replaced = Object.values(measurements.series).map(({ times }) => times['replaced']?.maxMs);
     expect(replaced).to.have.length(2);
     // The new leader's vote is one of the slow syncs.
-    for (const ms of replaced) expect(ms, `seed ${seed}`).to.be.within(SYNC_MS, ELECTION_MS);
+    for (const ms of replaced) expect(ms, `seed ${SEED}`).to.be.within(SYNC_MS, ELECTION_MS);
   });
 });

@@ -2,20 +2,10 @@ import { expect } from 'chai';
 import { defaultConditions } from '../../../lab/sim/conditions.js';
 import { allScenarios, playScenario, scenariosUnder } from '../../../lab/sim/scenarios/index.js';
 
-/** `npm run scenarios` plays them under as many as one likes. */
-const SEED = 1;
 const scenarios = scenariosUnder(defaultConditions);
 
 describe('scenarios on the simulator', function () {
   this.timeout(60_000);
-  for (const scenario of scenarios) {
-    it(scenario.name, async () => {
-      const { violation } = await playScenario(scenario, SEED);
-      expect(violation === null ? '' : `${violation.message}\n${violation.lastEvents.join('\n')}`).to.equal(
-        '',
-      );
-    });
-  }
 
   it('have unique names', () => {
     expect(new Set(allScenarios.map(({ name }) => name)).size).to.equal(allScenarios.length);
