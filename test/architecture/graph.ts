@@ -16,16 +16,20 @@ export interface Module {
 
 /** @param file path from the root of the tree; imports are given as such paths, too */
 export function moduleOf(file: string, text: string): Module {
-  const source = ts.createSourceFile(file, text, ts.ScriptTarget.Latest, true);
+  const source = ts.createSourceFile(file, text, {
+    languageVersion: ts.ScriptTarget.Latest,
+    jsDocParsingMode: ts.JSDocParsingMode.ParseNone,
+  });
   const uses: Use[] = [];
   const found: string[] = [];
+  const hasInnerImports = /\bimport\s*\(/.test(text);
   const visit = (node: ts.Node): void => {
     const used = useIn(file, node);
     if (used !== undefined) uses.push(used);
-    ts.forEachChild(node, visit);
+    if (hasInnerImports) ts.forEachChild(node, visit);
   };
-  visit(source);
-  for (const statement of source.statements) found.push(...exportsOf(statement));
+  source.statements.forEach(visit);
+  for (const statement of source.statements) found.push(...exportsOf(statement, source));
   // An import names the compiled file, in which .ts and .tsx are alike.
   return { file: file.replace(/\.tsx$/, '.ts'), uses, exports: found };
 }
@@ -66,14 +70,14 @@ function namesOf(clause: ts.ImportClause | undefined): string[] {
   return bindings.elements.map((each) => (each.propertyName ?? each.name).text);
 }
 
-function exportsOf(statement: ts.Statement): string[] {
+function exportsOf(statement: ts.Statement, source: ts.SourceFile): string[] {
   if (ts.isExportDeclaration(statement)) return [];
   const isExported =
     ts.canHaveModifiers(statement) &&
     ts.getModifiers(statement)?.some(({ kind }) => kind === ts.SyntaxKind.ExportKeyword) === true;
   if (!isExported) return [];
   if (ts.isVariableStatement(statement))
-    return statement.declarationList.declarations.map(({ name }) => name.getText());
+    return statement.declarationList.declarations.map(({ name }) => name.getText(source));
   const isType = ts.isInterfaceDeclaration(statement) || ts.isTypeAliasDeclaration(statement);
   const isNamed = isType || ts.isFunctionDeclaration(statement) || ts.isClassDeclaration(statement);
   return isNamed && statement.name !== undefined ? [statement.name.text] : [];

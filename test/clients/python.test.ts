@@ -25,7 +25,7 @@ def failure(call, *args, **options):
     except Exception as error:
         return error
 `;
-  return new Program(['python3', '-u', '-c', prelude + script, ...args], {
+  return new Program(['python3', '-S', '-u', '-c', prelude + script, ...args], {
     env: { ...PYTHON_ENV, SURFSTORE_CLUSTER: cluster },
   });
 }
@@ -47,14 +47,21 @@ ${module}.test_${name}()`;
 describe('the Python client', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
 
+  describe('on a single server', () => {
+    let cluster: Cluster;
+    before(async () => (cluster = await Cluster.start(1, { inProcess: true })));
+    after(stopEverything);
+
+    addCases('source_cases', () => cluster.configFile);
+  });
+
   describe('on a cluster', () => {
     let cluster: Cluster;
     const run = (script: string): Promise<string> =>
       python(`client = surfstore.connect()\n${script}`, cluster.configFile).output();
-    before(async () => (cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS })));
+    before(async () => (cluster = await Cluster.start(3, { durable: true, inProcess: true })));
     after(stopEverything);
 
-    addCases('source_cases', () => cluster.configFile);
     addCases('cluster_cases', () => cluster.configFile);
 
     it('says why a lock and a watch wait if it expects TLS from a plain server', async () => {
@@ -168,6 +175,7 @@ with client.lock("paused", ttl=2) as lock:
     });
 
     it('goes on with the other servers after the only address that it was given has failed', async () => {
+      const cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS });
       const leader = await cluster.leader(LONG_TIMEOUT_MS);
       const program = python(
         `

@@ -412,7 +412,7 @@ describe('the clients in TypeScript and Python', function () {
     );
     cluster = await Cluster.start(3, {
       flags: ['--tokens', file, ...slowElections],
-      startMs: LONG_TIMEOUT_MS,
+      inProcess: true,
     });
     admin = cluster.connect(MetadataClient, { token: tokens.admin });
     await admin.keepHistory({ files_bytes: 2 ** 22, keys_bytes: 2 ** 22 });

@@ -38,18 +38,21 @@ for (const commit of releasesWithData())
     let cluster: Cluster;
 
     beforeEach(async () => {
-      cluster = await Cluster.prepare(3, flags, { durable: true });
+      cluster = await Cluster.prepare(3, flags, { durable: true, inProcess: true });
       unpackData(commit, join(cluster.dataDir(0), '..'));
     });
     afterEach(stopEverything);
 
     it('open with all that a client read, while one of them is missing and another one was left behind', async () => {
       const [missing = -1, whole = -1] = cluster.ids.filter((id) => id !== behind);
+      // These servers are killed afterwards.
+      cluster.inProcess = false;
       await cluster.restart(behind, whole);
       await hasAll(cluster, reading);
 
       // Once more, now all of them.
       await cluster.kill(behind, whole);
+      cluster.inProcess = true;
       await cluster.restart(behind, whole, missing);
       await hasAll(cluster, reading);
       await repliesAsBefore(cluster, reading);
@@ -102,6 +105,7 @@ describe('the data directories of 26f7e91, whose servers are killed while they b
         const environment = { NODE_OPTIONS: `--import=${endAtStep}`, END_AT_STEP: String(step) };
         expect(await cluster.launch(id, flags, environment).closed, `step ${step}`).to.equal('SIGKILL');
       }
+    cluster.inProcess = true;
     await cluster.restart(...cluster.ids);
     const reading = readingOf('26f7e91');
     await hasAll(cluster, reading);

@@ -8,18 +8,18 @@ import {
   stopEverything,
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
-import { surfstore } from '../../lab/cluster/program.js';
 import { expectAnswers, filesOn, readingOf, releasesWithData, unpackData } from './release.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 async function succeeds(...args: readonly string[]): Promise<string> {
-  const program = surfstore(args);
+  const program = callSurfstore(args);
   expect(await program.closed, program.stdout + program.stderr).to.equal(0);
   return program.stdout;
 }
 
 /** Starts one server on a restored backup. */
 async function restore(...source: readonly string[]): Promise<Cluster> {
-  const cluster = await Cluster.prepare(1, quickElections, { durable: true });
+  const cluster = await Cluster.prepare(1, quickElections, { durable: true, inProcess: true });
   // With a given revision, the restore does not depend on how this machine's clock compares to the backup's.
   const target = [cluster.configFile, '0', '--data-dir', cluster.dataDir(0), '--first-revision', '1000000'];
   await succeeds('backup', 'restore', ...source, ...target);

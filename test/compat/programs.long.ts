@@ -28,7 +28,7 @@ describe('programs of earlier releases with servers of this one', function () {
   let servers: { id: number; host: string; port: number }[];
 
   beforeEach(async () => {
-    ({ cluster } = await Cluster.startWithLeader(3, { flags }));
+    ({ cluster } = await Cluster.startWithLeader(3, { flags, inProcess: true }));
     servers = cluster.ports.map((port, id) => ({ id, host: '127.0.0.1', port }));
   });
   afterEach(stopEverything);

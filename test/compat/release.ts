@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { ParsedValue, XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import type { Cluster } from '../../lab/cluster/cluster.js';
+import { exchangeRaw, post as rawPost } from '../support/xmlrpcServer.js';
 
 /** Any value of JSON. */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json };
@@ -95,22 +96,19 @@ export function pack(commit: string, archive: Archive, root: string): void {
 
 /** Sends a message to a server, and returns its answer. */
 export async function ask(cluster: Cluster, id: number, message: SentMessage): Promise<Json> {
-  return (await (await send(cluster, id, '/messages', message)).json()) as Json;
+  return JSON.parse((await send(cluster, id, '/messages', message)).text) as Json;
 }
 
 /** Makes a call of the JSON API, and returns its answer. @throws Error if the call fails */
 export async function post(cluster: Cluster, id: number, path: string, members: Json): Promise<Json> {
   const response = await send(cluster, id, path, members);
-  if (!response.ok) throw new Error(`${path} ${JSON.stringify(members)}: ${await response.text()}`);
-  return (await response.json()) as Json;
+  if (response.status !== 200) throw new Error(`${path} ${JSON.stringify(members)}: ${response.text}`);
+  return JSON.parse(response.text) as Json;
 }
 
-function send(cluster: Cluster, id: number, path: string, body: unknown): Promise<Response> {
-  return fetch(`http://127.0.0.1:${cluster.port(id)}${path}`, {
-    method: 'POST',
-    headers: { 'Content-Type': 'application/json', Connection: 'close' },
-    body: JSON.stringify(body),
-  });
+function send(cluster: Cluster, id: number, path: string, body: unknown): ReturnType<typeof exchangeRaw> {
+  const request = rawPost(JSON.stringify(body), ['Content-Type: application/json', 'Connection: close']);
+  return exchangeRaw(cluster.port(id), request.replace('/RPC2', path));
 }
 
 /** The server answers the queries as the release did, except that objects may have gained members. */

@@ -6,6 +6,7 @@ import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/clus
 import { Program, root } from '../../lab/cluster/program.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { releasesWithData, unpackData } from './release.js';
+import { compile } from '../support/compiler.js';
 
 const fileOf = (release: string, name: string) => join(import.meta.dirname, release, name);
 
@@ -32,7 +33,7 @@ describe('programs that were written for a release', () => {
       target: 'esnext',
       skipDefaultLibCheck: true,
     };
-    const program = ts.createProgram(files, ts.convertCompilerOptionsFromJson(settings, folder).options);
+    const program = compile(files, settings, folder);
     expect(files).to.have.length.of.at.least(7);
     expect(ts.formatDiagnostics(ts.getPreEmitDiagnostics(program), ts.createCompilerHost({}))).to.equal('');
   });
@@ -42,7 +43,7 @@ describe('programs that were written for a release', () => {
       it(`run in Python: that of ${release} with ${isUpgraded ? 'the present' : 'its own'} package`, async () => {
         const PYTHONPATH = isUpgraded ? join(root, 'python') : temporaryFolder();
         if (!isUpgraded) unpackData(release, PYTHONPATH, 'python.tar.gz');
-        const cluster = await Cluster.start(1);
+        const cluster = await Cluster.start(1, { inProcess: true });
         await cluster.connect(MetadataClient).keepHistory({ keys_bytes: 2 ** 20 });
         const env = { PYTHONPATH, SURFSTORE_CLUSTER: cluster.configFile };
         const program = new Program(['python3', '-B', fileOf(release, 'program.py')], { env });

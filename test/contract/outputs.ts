@@ -1,9 +1,9 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { overviewCsv } from '../../chaos/grade/course/overviewCsv.js';
-import { surfstore } from '../../lab/cluster/program.js';
 import { sampleGrade } from '../chaos/grade/support/sample.js';
 import type { Place } from './place.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 /** The output of commands that programs read, and the files that a synced folder gets. */
 export async function outputLines({
@@ -16,7 +16,7 @@ export async function outputLines({
   for (const path of [home, notes]) mkdirSync(path);
   writeFileSync(join(notes, 'today.txt'), 'milk');
   const run = async (...args: readonly string[]): Promise<{ line: string; stdout: string }> => {
-    const program = surfstore(args, { env: { XDG_STATE_HOME: home } });
+    const program = callSurfstore(args, { env: { XDG_STATE_HOME: home } });
     const code = await program.closed;
     const words = args.map((word) => word.replace(config, 'CONFIG').replace(notes, 'FOLDER'));
     return { line: `surfstore ${words.join(' ')} ends with ${code}`, stdout: program.stdout.trim() };

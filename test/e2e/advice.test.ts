@@ -151,7 +151,7 @@ describe('the monitoring of a cluster', function () {
   it('needs no access to names or values', async () => {
     const [peer, monitor] = [newToken(), newToken()];
     const flags = ['--etcd', '--tokens', temporaryFile('tokens', `peer ${peer}\nmonitor ${monitor}\n`)];
-    const cluster = await Cluster.start(1, { flags, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(1, { flags, inProcess: true });
     const origin = `http://localhost:${cluster.port(0)}`;
     const { status, stdout, stderr } = await runScript(
       `SURFSTORE_TOKEN=${peer} surfstore kv set hidden hidden && surfstore health --wait 60s --json && surfstore status --json`,
@@ -232,7 +232,7 @@ describe('a revert on a full block store', function () {
     const cluster = await Cluster.start(1, {
       durable: true,
       flags: ['--block-store-bytes-max', '2000'],
-      startMs: LONG_TIMEOUT_MS,
+      inProcess: true,
     });
     const options = { cwd: temporaryFolder(), env: { SURFSTORE_CLUSTER: cluster.configFile } };
     await runScript(

@@ -17,7 +17,7 @@ import { authorText } from '../../src/protocol/authors.js';
 import { type Version, versionsOf } from '../../src/protocol/pagedReads.js';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 import { logLinesOf } from '../support/logLines.js';
-import { runScript } from './shell.js';
+import { runScriptInProcess, runScript } from './shell.js';
 
 describe('authors and notes', function () {
   this.timeout(3 * LONG_TIMEOUT_MS);
@@ -29,7 +29,7 @@ describe('authors and notes', function () {
   before(async () => {
     const lines = `peer ${tokens.admin} admin\nwrite ${tokens.ci} ci\nwrite ${tokens.ann} ann\nwrite ${tokens.unnamed}\nwrite:keys=open/ *\n`;
     const flags = ['--tokens', temporaryFile('tokens', lines), '--etcd', ...slowElections];
-    cluster = await Cluster.start(3, { flags, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, { flags, inProcess: true });
     follower = ((await cluster.leader(LONG_TIMEOUT_MS)) + 1) % 3;
     admin = cluster.connect(MetadataClient, { token: tokens.admin });
     await admin.keepHistory({ files_bytes: 2 ** 24, keys_bytes: 2 ** 24 }, { deadlineMs: LONG_TIMEOUT_MS });
@@ -64,7 +64,7 @@ describe('authors and notes', function () {
     const functions = Object.entries(tokens).map(
       ([name, token]) => `${name}() { SURFSTORE_TOKEN=${token} surfstore "$@"; }; `,
     );
-    return runScript(
+    return (onTerminal ? runScript : runScriptInProcess)(
       `set -e; ${functions.join('')}${script}`,
       { cwd, env: { SURFSTORE_CLUSTER: cluster.configFile } },
       onTerminal,

@@ -6,15 +6,16 @@ import { keyOf } from '../../src/protocol/blocks.js';
 import { FakeS3 } from '../support/fakeS3.js';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { DescribedApi } from '../support/describedApi.js';
-import { type ExitStatus, surfstore } from '../../lab/cluster/program.js';
+import type { ExitStatus } from '../../lab/cluster/program.js';
 import { within } from '../../lab/cluster/waiting.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 const env = { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' };
 const block = Buffer.from('kelp');
 const hash = keyOf(block);
 
 async function backup(...args: string[]): Promise<{ status: ExitStatus; stdout: string; stderr: string }> {
-  const program = surfstore(['backup', ...args], { env });
+  const program = callSurfstore(['backup', ...args], { env });
   const status = await within(program.closed, LONG_TIMEOUT_MS, 'the end of the command');
   return { status, stdout: program.stdout, stderr: program.stderr };
 }

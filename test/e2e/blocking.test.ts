@@ -47,9 +47,7 @@ class BlockedCluster {
   }
 }
 
-describe('calls on a leader without a majority', function () {
-  this.timeout(40_000);
-
+describe('calls on a leader without a majority', () => {
   /** Waits for ten seconds from here on while the other tests run; asserts that the calls did too. */
   let longWait: OpenCall<{ blocked: BlockedCluster; calls: OpenCall<ParsedValue>[] }>;
 

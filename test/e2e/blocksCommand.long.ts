@@ -7,7 +7,7 @@ import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { FakeS3 } from '../support/fakeS3.js';
 import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { DescribedApi } from '../support/describedApi.js';
-import { surfstore, type Program } from '../../lab/cluster/program.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 const hashOf = (block: Uint8Array): string => createHash('sha256').update(block).digest('hex');
 
@@ -31,7 +31,7 @@ describe('surfstore blocks', function () {
   afterEach(stopEverything);
 
   const run = async (name: string, ...args: readonly string[]): Promise<CommandResult> => {
-    const program: Program = surfstore(['blocks', name, cluster.configFile, ...args]);
+    const program = callSurfstore(['blocks', name, cluster.configFile, ...args]);
     const code = await program.closed;
     return { code, stdout: program.stdout, stderr: program.stderr };
   };

@@ -20,7 +20,7 @@ describe('the long poll for changes of files', function () {
 
   before(async () => {
     api = await DescribedApi.load();
-    cluster = await Cluster.start(3, { flags: quickElections, durable: true });
+    cluster = await Cluster.start(3, { flags: quickElections, durable: true, inProcess: true });
     // The entries that date the history would move the indexes that these tests compare.
     await cluster.call(await cluster.leader(), 'keephistory', [
       new Map([
@@ -106,7 +106,7 @@ describe('the long poll for changes of files', function () {
     await cluster.call(follower, 'crash');
     const answer = await asked;
     expect([answer.status, answer.text.split(':')[0]]).to.deep.equal([503, 'isCrashed']);
-    await cluster.kill(follower);
+    await cluster.takeDown(follower);
     await cluster.restart(follower);
     await update();
     expect(await ask(follower, index)).to.have.property('changed', true);

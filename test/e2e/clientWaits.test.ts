@@ -6,7 +6,7 @@ import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect } from 'chai';
-import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything, LONG_TIMEOUT_MS } from '../../lab/cluster/cluster.js';
 import { OpenCall, until } from '../../lab/cluster/waiting.js';
 import { type Client, ClientError, connect, isConflict, MetadataClient } from '../../src/client/index.js';
 
@@ -78,7 +78,7 @@ describe('the waits of the client of connect()', function () {
   const open = () => connect({ servers: [{ id: 0, host: '127.0.0.1', port: gate.port }], ...settings });
 
   before(async () => {
-    const cluster = await Cluster.start(1);
+    const cluster = await Cluster.start(1, { inProcess: true });
     port = cluster.port(0);
     direct = connect(cluster.addresses);
     const admin = new MetadataClient(cluster.addresses);
@@ -101,9 +101,9 @@ describe('the waits of the client of connect()', function () {
   async function expectAbort(call: OpenCall, controller: AbortController, mayReturn = false) {
     expect(call.outcome).to.equal(undefined);
     controller.abort();
-    await until('the call ends', () => call.outcome !== undefined, 2_000);
+    await until('the call ends', () => call.outcome !== undefined);
     if (!mayReturn) expect(call.outcome).to.nested.include({ 'error.code': 'aborted' });
-    await until('its requests end', () => gate.held.size === 0, 2_000);
+    await until('its requests end', () => gate.held.size === 0);
     await until('its listeners are gone', () => getEventListeners(controller.signal, 'abort').length === 0);
   }
 
@@ -310,7 +310,17 @@ describe('the waits of the client of connect()', function () {
       const older = new MetadataClient({ servers, ...settings });
       const renewals = { fair: 0, plain: 0, lease: 0 };
       const ttlMs = 6_000;
+      const sendBulk = (calls: number) => {
+        for (let call = 0; call < calls; call += 1) {
+          client.keys.get('bulk').catch(() => undefined);
+          older.getRecords({ keys: ['bulk'] }).catch(() => undefined);
+        }
+      };
       try {
+        // Hundreds of connections take seconds on a busy machine, so they are opened before any time to live begins.
+        gate.judge = (_path, body) => (body.includes('bulk') ? 'hold' : 'pass');
+        sendBulk(250);
+        await until('both clients are close to their limit', () => gate.held.size === 500, LONG_TIMEOUT_MS);
         const lease = await client.lease(ttlMs);
         const manual = await older.grantLease(HOUR_MS);
         const held = [
@@ -322,14 +332,11 @@ describe('the waits of the client of connect()', function () {
           if (body.includes(`"${lease.id}"`)) renewals.lease += 1;
           return body.includes('bulk') ? 'hold' : 'pass';
         };
-        for (let call = 0; call < 260; call += 1) {
-          client.keys.get('bulk').catch(() => undefined);
-          older.getRecords({ keys: ['bulk'] }).catch(() => undefined);
-        }
+        sendBulk(10);
         await until('both clients are at their limit', () => gate.held.size === 512);
         Object.assign(renewals, { fair: 0, plain: 0, lease: 0 });
         await until('all are renewed twice', () => Object.values(renewals).every((count) => count >= 2));
-        expect(await older.renewLease(manual.id, { deadlineMs: 5_000 })).to.include({ id: manual.id });
+        expect(await older.renewLease(manual.id)).to.include({ id: manual.id });
         expect(held.map(({ signal }) => signal.aborted)).to.deep.equal([false, false, false]);
       } finally {
         older.close();

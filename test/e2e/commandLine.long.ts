@@ -9,6 +9,7 @@ import {
   type ExitStatus,
 } from '../../lab/cluster/program.js';
 import { timed, until, within } from '../../lab/cluster/waiting.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 const ESCAPE = '\u001b';
 
@@ -18,7 +19,7 @@ describe('the command line', function () {
   let cluster: Cluster;
 
   before(async () => {
-    cluster = await Cluster.start(3);
+    cluster = await Cluster.start(3, { inProcess: true });
   });
   after(stopEverything);
   endProgramsWithTheirTest();
@@ -29,14 +30,14 @@ describe('the command line', function () {
     readonly stderr: string;
   }
 
-  async function finish(program: Program): Promise<Result> {
+  async function finish(program: Pick<Program, 'closed' | 'stdout' | 'stderr'>): Promise<Result> {
     const status = await within(program.closed, 20_000, 'the end of the command');
     return { status, stdout: program.stdout, stderr: program.stderr };
   }
 
   /** Runs a command on the cluster. */
   function run(command: string, ...args: readonly string[]): Promise<Result> {
-    return finish(surfstore([command, cluster.configFile, ...args]));
+    return finish(callSurfstore([command, cluster.configFile, ...args]));
   }
 
   /** The output of a command, which must succeed. */
@@ -92,7 +93,7 @@ describe('the command line', function () {
 
     it('shows servers that are not there as unreachable, and exits with 3', async () => {
       const nobody = await Cluster.prepare(2);
-      const { status, stdout } = await finish(surfstore(['status', nobody.configFile]));
+      const { status, stdout } = await finish(callSurfstore(['status', nobody.configFile]));
       expect(status).to.equal(3);
       expect(stdout.match(/ unreachable /g)).to.have.length(2);
     });
@@ -125,7 +126,7 @@ describe('the command line', function () {
         .and.contain(`leader in term `);
       const steps = JSON.parse(await output('status', '--trace', String(leader), '-o', 'json')) as object[];
       expect(steps.at(-1)).to.include({ kind: 'lifecycle', text: 'crashed' });
-      const { status, stderr } = await finish(surfstore(['status', cluster.configFile, '--trace', '9']));
+      const { status, stderr } = await finish(callSurfstore(['status', cluster.configFile, '--trace', '9']));
       expect(status).to.equal(2);
       expect(stderr).to.match(/^surfstore: .+\n$/);
     });
@@ -242,7 +243,9 @@ describe('the command line', function () {
       ];
       await Promise.all(
         commands.map(async ([command = '', ...args]) => {
-          const { status, stdout, stderr } = await run(command, ...args, '--timeout', '2s');
+          const { status, stdout, stderr } = await finish(
+            surfstore([command, cluster.configFile, ...args, '--timeout', '2s']),
+          );
           expect({ status, stdout }, command).to.deep.equal({ status: 3, stdout: '' });
           expect(stderr).to.match(/^surfstore: .*leader.*\n$/);
         }),
@@ -259,7 +262,7 @@ describe('the command line', function () {
         ['restore', nobody, 'all'],
       ];
       for (const { status, stdout, stderr } of await Promise.all(
-        commands.map((args) => finish(surfstore(args))),
+        commands.map((args) => finish(callSurfstore(args))),
       )) {
         expect({ status, stdout }).to.deep.equal({ status: 1, stdout: '' });
         expect(stderr).to.match(/^surfstore: .+\n$/);
@@ -280,13 +283,13 @@ describe('the command line', function () {
         ['restore', configFile, 'leader'],
         ['cluster', configFile, '--tick-ms', '0'],
       ];
-      const results = await Promise.all(wrong.map((args) => finish(surfstore(args))));
+      const results = await Promise.all(wrong.map((args) => finish(callSurfstore(args))));
       results.forEach(({ status, stdout, stderr }, at) => {
         expect({ status, stdout }, wrong[at]?.join(' ')).to.deep.equal({ status: 2, stdout: '' });
         expect(stderr).to.match(/^surfstore: .+\n/);
       });
       for (const args of [['--help'], ['server', '--help'], ['--version']]) {
-        const { status, stdout, stderr } = await finish(surfstore(args));
+        const { status, stdout, stderr } = await finish(callSurfstore(args));
         expect({ status, stderr }).to.deep.equal({ status: 0, stderr: '' });
         expect(stdout).not.to.equal('');
       }

@@ -20,7 +20,7 @@ describe('put, cat and rm, with the address of one server as the default cluster
   let session: Session<SurfStoreClient>;
 
   before(async () => {
-    ({ cluster } = await Cluster.startWithLeader(3, { flags: slowElections }));
+    ({ cluster } = await Cluster.startWithLeader(3, { flags: slowElections, inProcess: true }));
     folder = temporaryFolder();
     const config = readClusterFile(cluster.configFile);
     const connection = new Connection({ servers: config.servers });

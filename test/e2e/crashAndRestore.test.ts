@@ -5,13 +5,11 @@ import { timed, until } from '../../lab/cluster/waiting.js';
 /** The contract: testers sleep exactly one second. */
 const CATCH_UP_MS = 1_000;
 
-describe('crash and restore, in memory', function () {
-  this.timeout(30_000);
+describe('crash and restore, in memory', () => {
   hooksOf({ durable: false });
 });
 
-describe('crash and restore, with data directories', function () {
-  this.timeout(30_000);
+describe('crash and restore, with data directories', () => {
   hooksOf({ durable: true });
 });
 

@@ -158,7 +158,7 @@ describe('without a majority, a call that takes a deadline', function () {
     it(`fails at that deadline, in a cluster that ${hasLease ? 'has a lease and a history' : 'is new'}`, async () => {
       const cluster = await Cluster.start(3, {
         flags: ['--etcd', ...slowElections],
-        startMs: LONG_TIMEOUT_MS,
+        inProcess: true,
       });
       const leader = await cluster.leader(LONG_TIMEOUT_MS);
       const servers = [leader, (leader + 1) % 3];
@@ -191,7 +191,7 @@ describe('the deadline of an upload', function () {
   after(stopEverything);
 
   it('does not count the time in which the body arrives', async () => {
-    const { cluster } = await Cluster.startWithLeader(1, { startMs: LONG_TIMEOUT_MS });
+    const { cluster } = await Cluster.startWithLeader(1, { inProcess: true });
     const upload = async (path: string): Promise<number | undefined> => {
       const url = `http://127.0.0.1:${cluster.port(0)}${path}?timeout_ms=${LATE_MS}`;
       const sent = request(url, { method: 'PUT', agent: false });

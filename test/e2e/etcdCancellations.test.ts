@@ -25,7 +25,7 @@ describe('a call of the etcd API', function () {
   let client: GrpcClient;
 
   before(async () => {
-    cluster = await Cluster.start(1, { flags: ['--etcd'], startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(1, { flags: ['--etcd'], inProcess: true });
     client = new GrpcClient(cluster.port(0));
     await put(client, 'first');
   });

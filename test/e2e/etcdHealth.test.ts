@@ -32,7 +32,7 @@ describe('the state of a server, in the etcd API', function () {
     tokens = temporaryFile('tokens', `peer ${peer}\nwrite ${token}\nwrite ${revoked}\n`);
     cluster = await Cluster.start(2, {
       flags: ['--etcd', '--tokens', tokens, '--state-bytes-max', String(STATE_BYTES_MAX), ...slowElections],
-      startMs: LONG_TIMEOUT_MS,
+      inProcess: true,
     });
     leader = await cluster.leader(LONG_TIMEOUT_MS);
     client = new GrpcClient(cluster.port(leader), { token });

@@ -13,7 +13,7 @@ describe('the revisions of the etcd API', function () {
   let client: GrpcClient;
 
   beforeEach(async () => {
-    cluster = await Cluster.start(1, { flags: ['--etcd'], startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(1, { flags: ['--etcd'], inProcess: true });
     await cluster.leader(LONG_TIMEOUT_MS);
     client = new GrpcClient(cluster.port(0));
   });

@@ -121,7 +121,7 @@ describe('a token that is limited to app-a/, in the etcd API', function () {
     const tokens = temporaryFile('tokens', [...ALL_TOKENS, ...limited].join('\n'));
     cluster = await Cluster.start(3, {
       flags: ['--etcd', '--tokens', tokens, ...slowElections],
-      startMs: LONG_TIMEOUT_MS,
+      inProcess: true,
     });
     leader = await cluster.leader(LONG_TIMEOUT_MS);
     admin = new GrpcClient(cluster.port(leader), { token: tokenOf('write') });

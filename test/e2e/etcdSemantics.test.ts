@@ -13,7 +13,7 @@ describe('the etcd API of one server', () => {
   let native: MetadataClient;
 
   before(async () => {
-    cluster = await Cluster.start(1, { flags: ['--etcd'], startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(1, { flags: ['--etcd'], inProcess: true });
     await cluster.leader(LONG_TIMEOUT_MS);
     client = new GrpcClient(cluster.port(0));
     gateway = new GatewayClient(cluster.port(0));

@@ -61,7 +61,7 @@ describe('a token that is limited to app-a/', function () {
     const tokens = temporaryFile('tokens', [...ALL_TOKENS, ...limited].join('\n'));
     cluster = await Cluster.start(3, {
       flags: ['--tokens', tokens, ...slowElections],
-      startMs: LONG_TIMEOUT_MS,
+      inProcess: true,
     });
     leader = await cluster.leader(LONG_TIMEOUT_MS);
     await json(
@@ -113,13 +113,15 @@ describe('a token that is limited to app-a/', function () {
         }
       }
 
-      it('reaches nothing else through any method, request or message', async () => {
-        expect(everyCall).to.include.members(Object.keys({ ...callsWithName, ...otherCalls }));
-        for (const [call, requestsFor] of Object.entries(callsWithName)) {
+      for (const [call, requestsFor] of Object.entries(callsWithName))
+        it(`reaches nothing else through ${call}`, async () => {
           expect(requestsFor('x'), call).not.to.be.empty;
           for (const name of INSIDE) await expectAll(requestsFor(`${name}-${role}-${call.length}`), false);
           for (const name of OUTSIDE) await expectAll(requestsFor(name), true);
-        }
+        });
+
+      it('reaches nothing else through any other method, request or message', async () => {
+        expect(everyCall).to.include.members(Object.keys({ ...callsWithName, ...otherCalls }));
         await expectAll(Object.values(otherCalls).flat(), false, /planted|[">]app-b|[">]app-a["<]/);
         // A call that is added later belongs into one of those two tables, or must be refused.
         const rest = everyCall.filter((call) => !(call in callsWithName) && !(call in otherCalls));

@@ -9,7 +9,7 @@ describe('our clients while leaders crash under them', function () {
   let cluster: Cluster;
 
   before(async () => {
-    ({ cluster } = await Cluster.startWithLeader(3, { flags: quickElections }));
+    ({ cluster } = await Cluster.startWithLeader(3, { flags: quickElections, inProcess: true }));
   });
   after(stopEverything);
 

@@ -14,7 +14,7 @@ import { until } from '../../lab/cluster/waiting.js';
 import { lastMomentOf, readRecording } from '../../src/backup/changes/periods.js';
 import { connect, MetadataClient } from '../../src/client/index.js';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
-import { runScript } from './shell.js';
+import { runScriptInProcess } from './shell.js';
 
 describe('backup follow', function () {
   this.timeout(3 * LONG_TIMEOUT_MS);
@@ -28,7 +28,7 @@ describe('backup follow', function () {
     cluster = await Cluster.start(1, {
       durable: true,
       flags: ['--tokens', temporaryFile('tokens', lines)],
-      startMs: LONG_TIMEOUT_MS,
+      inProcess: true,
     });
     admin = cluster.connect(MetadataClient, { token: tokens.admin, deadlineMs: LONG_TIMEOUT_MS });
     await admin.keepHistory({ files_bytes: 2 ** 20, keys_bytes: 2 ** 20, files_for_ms: 60_000 });
@@ -45,9 +45,9 @@ describe('backup follow', function () {
   });
   afterEach(stopEverything);
 
-  function run(script: string): ReturnType<typeof runScript> {
+  function run(script: string): ReturnType<typeof runScriptInProcess> {
     const as = 'ci() { SURFSTORE_TOKEN=$CI surfstore "$@"; }; ann() { SURFSTORE_TOKEN=$ANN surfstore "$@"; }';
-    return runScript(`set -e; ${as}; ${script}`, { cwd: folder, env });
+    return runScriptInProcess(`set -e; ${as}; ${script}`, { cwd: folder, env });
   }
 
   async function output(script: string): Promise<string> {
@@ -119,7 +119,7 @@ describe('backup follow', function () {
     await output('surfstore kv set k v; echo text | surfstore put - f');
     const revision = await onlyInBackup();
     expect(await output('surfstore backup check backups --max-age 1m')).to.include('backups is whole');
-    await cluster.kill(0);
+    await cluster.takeDown(0);
     await until(
       'the follower warns',
       () => follower.stderr.includes('cannot record changes'),

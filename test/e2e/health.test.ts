@@ -11,7 +11,7 @@ describe('surfstore health', function () {
   endProgramsWithTheirTest();
 
   it('exits with 0 while all servers are voters, with 1 when one is down, and with 3 without a majority', async () => {
-    const cluster = await Cluster.start(3, { startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(3, { inProcess: true });
     const { configFile } = cluster;
     const healthy = await health(configFile, ['--wait', '60s']);
     expect(healthy.text).to.match(
@@ -23,7 +23,7 @@ describe('surfstore health', function () {
     expect(balanced.text).to.match(/^not judged: .* a cluster of 3 servers.*\nnext: .* load balancer/);
     expect(balanced.status).to.equal(2);
 
-    await cluster.kill(0);
+    await cluster.takeDown(0);
     const other = await health(configFile, ['--server', '1', '--wait', '60s']);
     expect(other.text).to.match(/^healthy: server 1 (leads|follows server 2) in term/);
     expect(other.status).to.equal(0);
@@ -38,7 +38,7 @@ describe('surfstore health', function () {
     expect(degraded.text).to.include('\n  server 0 does not answer: ').and.to.include('\nnext: ');
     expect(degraded.status).to.equal(1);
 
-    await cluster.kill(1, 2);
+    await cluster.takeDown(1, 2);
     const down = await health(configFile, ['--wait', '300ms', '-o', 'json']);
     expect(JSON.parse(down.text)).to.include({ level: 'down' });
     expect(down.status).to.equal(3);

@@ -14,7 +14,7 @@ import {
 } from '../../src/protocol/history.js';
 import type { Records, ChangePage } from '../../src/protocol/records.js';
 import { plain, toXmlRpc, type Json } from '../compat/release.js';
-import { runScript } from './shell.js';
+import { runScriptInProcess } from './shell.js';
 
 describe('history, leases and plain bytes on a follower of a new durable cluster', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
@@ -25,7 +25,7 @@ describe('history, leases and plain bytes on a follower of a new durable cluster
 
   before(async () => {
     api = await DescribedApi.load();
-    cluster = await Cluster.start(3, { durable: true, flags: slowElections, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, { durable: true, flags: slowElections, inProcess: true });
     follower = ((await cluster.leader(LONG_TIMEOUT_MS)) + 1) % 3;
     await cluster.waitForVoters();
     port = cluster.port(follower);
@@ -52,7 +52,7 @@ describe('history, leases and plain bytes on a follower of a new durable cluster
   const versions = async (of: string, name: string) =>
     (await post<VersionPage>('/versions', { of, name })).versions;
   const command = (line: string) =>
-    runScript(`surfstore ${line}`, { env: { SURFSTORE_CLUSTER: cluster.configFile } });
+    runScriptInProcess(`surfstore ${line}`, { env: { SURFSTORE_CLUSTER: cluster.configFile } });
 
   for (const root of ['/values/', '/files/']) {
     it(`return the same bytes at ${root}, also from the past`, async () => {

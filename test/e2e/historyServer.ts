@@ -1,14 +1,8 @@
 import { expect } from 'chai';
-import {
-  Cluster,
-  LONG_TIMEOUT_MS,
-  stopEverything,
-  temporaryFile,
-  temporaryFolder,
-} from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything, temporaryFile, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { MetadataClient, type Step } from '../../src/client/index.js';
-import { runScript } from './shell.js';
+import { runScriptInProcess } from './shell.js';
 
 /** One server with history for a suite. Scripts use a token that is limited to `app/`, unless they run `admin`. */
 export class HistoryServer {
@@ -21,7 +15,7 @@ export class HistoryServer {
     before(async () => {
       const [peer, limited] = [newToken(), newToken()];
       const tokens = temporaryFile('tokens', `peer ${peer}\nwrite:files=app/,write:keys=app/ ${limited}\n`);
-      const cluster = await Cluster.start(1, { flags: ['--tokens', tokens], startMs: LONG_TIMEOUT_MS });
+      const cluster = await Cluster.start(1, { flags: ['--tokens', tokens], inProcess: true });
       this.port = cluster.port(0);
       this.env = { SURFSTORE_CLUSTER: cluster.configFile, SURFSTORE_TOKEN: limited, ADMIN_TOKEN: peer };
       this.client = new MetadataClient(cluster.addresses, { token: peer });
@@ -36,9 +30,9 @@ export class HistoryServer {
     });
   }
 
-  run(script: string): ReturnType<typeof runScript> {
+  run(script: string): ReturnType<typeof runScriptInProcess> {
     const admin = 'admin() { SURFSTORE_TOKEN=$ADMIN_TOKEN surfstore "$@"; }';
-    return runScript(`set -e; ${admin}; ${script}`, { cwd: this.folder, env: this.env });
+    return runScriptInProcess(`set -e; ${admin}; ${script}`, { cwd: this.folder, env: this.env });
   }
 
   /** The output of a script that must succeed without a warning. */

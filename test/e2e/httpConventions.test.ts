@@ -20,7 +20,7 @@ for (const method of ['GET', 'HEAD'])
       const tokens = join(temporaryFolder(), 'tokens');
       writeFileSync(tokens, `peer ${'p'.repeat(32)}\nwrite *\n`);
       const flags = ['--tokens', tokens, '--allow-origins', PAGE];
-      ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags }));
+      ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags, inProcess: true }));
       await cluster.call(0, 'putblock', [Buffer.from('block')]);
       const client = new KeyValueClient(cluster.addresses);
       await client.put('small', ['x']);

@@ -15,7 +15,10 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
 
   before(async () => {
     api = await DescribedApi.load();
-    cluster = await Cluster.start(3, { flags: [...quickElections, '--body-bytes-max', '100000'] });
+    cluster = await Cluster.start(3, {
+      flags: [...quickElections, '--body-bytes-max', '100000'],
+      inProcess: true,
+    });
   });
   beforeEach(async () => {
     leader = await cluster.heal();
@@ -391,7 +394,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
   });
 
   it('a write adds one entry to the log, even if it is the first write through its server', async () => {
-    const fresh = await Cluster.start(3, { flags: quickElections });
+    const fresh = await Cluster.start(3, { flags: quickElections, inProcess: true });
     const entries = async (): Promise<unknown> => {
       const leads = await fresh.leader();
       const status = await (await ask(fresh.port(leads), 'GET', '/admin/status')).json();

@@ -3,8 +3,9 @@ import { KeyValueClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import { Cluster, stopEverything, temporaryFile, writeClusterFile } from '../../lab/cluster/cluster.js';
 import { freePorts } from '../../lab/cluster/ports.js';
-import { endProgramsWithTheirTest, surfstore, type ExitStatus } from '../../lab/cluster/program.js';
+import { endProgramsWithTheirTest, type ExitStatus } from '../../lab/cluster/program.js';
 import { within } from '../../lab/cluster/waiting.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 interface Result {
   readonly status: ExitStatus;
@@ -18,13 +19,13 @@ describe('the command line: surfstore kv', function () {
   let cluster: Cluster;
 
   before(async () => {
-    cluster = await Cluster.start(3);
+    cluster = await Cluster.start(3, { inProcess: true });
   });
   after(stopEverything);
   endProgramsWithTheirTest();
 
   async function runOn(configFile: string, command: string, ...args: readonly string[]): Promise<Result> {
-    const program = surfstore(['kv', command, configFile, ...args]);
+    const program = callSurfstore(['kv', command, configFile, ...args]);
     const status = await within(program.closed, 20_000, 'the end of the command');
     return { status, stdout: program.stdout, stderr: program.stderr };
   }
@@ -134,7 +135,7 @@ describe('the command line: surfstore kv', function () {
       ['get', '/nowhere', 'k'],
     ];
     for (const args of wrong) {
-      const program = surfstore(['kv', ...args]);
+      const program = callSurfstore(['kv', ...args]);
       expect(await within(program.closed, 20_000, 'its end'), args.join(' ')).to.equal(2);
       expect(program.stdout).to.equal('');
     }

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { ClientError, SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import { atEnd, Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
-import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 /**
  * A leadership transfer has a time limit, which a busy machine can miss. So these tests wait for one that succeeds, and
@@ -30,7 +30,7 @@ describe('leadership transfer between real servers', function () {
     const stdout = await until(
       'a transfer succeeds',
       async () => {
-        const command = surfstore(['transfer', cluster.configFile, String(to)]);
+        const command = callSurfstore(['transfer', cluster.configFile, String(to)]);
         return (await command.closed) === 0 ? command.stdout : undefined;
       },
       LONG_TIMEOUT_MS,

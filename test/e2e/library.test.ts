@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { credentialsOf } from '../../src/client/cluster/credentials.js';
@@ -13,9 +12,10 @@ import {
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
 import { freePorts } from '../../lab/cluster/ports.js';
-import { Program, root, surfstoreCommand } from '../../lab/cluster/program.js';
+import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
 import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
+import { pack } from './packing.js';
 
 /** What `jest.useFakeTimers()` does to the globals. Node's own modules keep the real `nextTick` there, as they do here. */
 const FAKE_TIMERS = `
@@ -24,9 +24,7 @@ const FAKE_TIMERS = `
   globalThis.performance = { now: () => 0 };
   globalThis.process = Object.create(process, { nextTick: { value: never } });`;
 
-describe('the packed library, on a cluster with TLS and tokens whose first server has crashed', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
-
+describe('the packed library, on a cluster with TLS and tokens whose first server has crashed', () => {
   const token = newToken();
   let project: string;
   let ca: string;
@@ -37,17 +35,9 @@ describe('the packed library, on a cluster with TLS and tokens whose first serve
     project = temporaryFolder();
     const installed = join(project, 'node_modules', 'surfstore');
     mkdirSync(installed, { recursive: true });
-    const flags = ['--ignore-scripts', '--offline', '--no-update-notifier', '--silent'];
-    const packed = execFileSync('npm', ['pack', '--pack-destination', project, ...flags], { cwd: root });
-    execFileSync('tar', [
-      '-xzf',
-      join(project, String(packed).trim()),
-      '-C',
-      installed,
-      '--strip-components=1',
-    ]);
+    pack().unpackInto(installed);
 
-    const cluster = await Cluster.prepare(3, [], { startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.prepare(3, [], { inProcess: true });
     const secrets = new ClusterSecrets(cluster);
     await secrets.certs();
     const tokens = [`peer ${newToken()}`, `operate ${token}`];

@@ -11,7 +11,7 @@ import {
 import { endProgramsWithTheirTest, root, surfstore } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { runScript } from './shell.js';
+import { runScriptInProcess } from './shell.js';
 
 describe('commands with a token that is limited to a prefix', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
@@ -27,15 +27,17 @@ describe('commands with a token that is limited to a prefix', function () {
       'tokens',
       `peer ${peer}\nwrite:files=app-a/,write:keys=app-a/ ${laptop} laptop\nwrite:files=app-a/ ${desktop} desktop\nread:files=app-b/ ${reader}\n`,
     );
-    cluster = await Cluster.start(1, { flags: ['--tokens', tokens], startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(1, { flags: ['--tokens', tokens], inProcess: true });
     await cluster.leader(LONG_TIMEOUT_MS);
-    expect(await runScript('echo secret | surfstore put - app-b/secret', as(peer))).to.include({ status: 0 });
+    expect(await runScriptInProcess('echo secret | surfstore put - app-b/secret', as(peer))).to.include({
+      status: 0,
+    });
   });
   after(stopEverything);
   endProgramsWithTheirTest();
 
   it('download with a read-only token, also as the first client of a cluster', async () => {
-    const { stdout, stderr } = await runScript('surfstore sync . --tree; cat app-b/secret', {
+    const { stdout, stderr } = await runScriptInProcess('surfstore sync . --tree; cat app-b/secret', {
       ...as(reader),
       cwd: temporaryFolder(),
     });
@@ -44,8 +46,8 @@ describe('commands with a token that is limited to a prefix', function () {
 
   it('delete nothing from a folder that was synced before its token was limited', async () => {
     const folder = temporaryFolder();
-    expect(await runScript(`surfstore sync ${folder} --tree`, as(peer))).to.include({ status: 0 });
-    const { status, stderr } = await runScript(`surfstore sync ${folder} --tree`, as(laptop));
+    expect(await runScriptInProcess(`surfstore sync ${folder} --tree`, as(peer))).to.include({ status: 0 });
+    const { status, stderr } = await runScriptInProcess(`surfstore sync ${folder} --tree`, as(laptop));
     expect(status, stderr).not.to.equal(0);
     expect(readFileSync(join(folder, 'app-b/secret'), 'utf8')).to.equal('secret\n');
   });
@@ -74,7 +76,7 @@ describe('commands with a token that is limited to a prefix', function () {
 
   it('lock, watch, put, cat and list inside the prefix', async () => {
     const watch = surfstore(['watch', 'app-a/', '--keys'], as(laptop));
-    const { status, stdout, stderr } = await runScript(
+    const { status, stdout, stderr } = await runScriptInProcess(
       'set -e; echo hello | surfstore put - app-a/f; surfstore lock app-a/lock -- "${main[@]}" cat app-a/f; surfstore kv put app-a/k v w; surfstore files',
       as(laptop),
     );
@@ -90,7 +92,7 @@ describe('commands with a token that is limited to a prefix', function () {
     ['sync . --tree --prefix app-b/', 'read:files=app-b/'],
   ] as const)
     it(`name the missing permission: ${command}`, async () => {
-      const { status, stderr } = await runScript(`surfstore ${command}`, {
+      const { status, stderr } = await runScriptInProcess(`surfstore ${command}`, {
         ...as(laptop),
         cwd: temporaryFolder(),
       });

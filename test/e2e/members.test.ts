@@ -16,6 +16,7 @@ import { surfstore, type Program } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { MetadataClient, SurfStoreClient, type ClusterMembers } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 describe('surfstore member, while clients that know only server 0 are running', function () {
   this.timeout(3 * LONG_TIMEOUT_MS);
@@ -43,7 +44,7 @@ describe('surfstore member, while clients that know only server 0 are running', 
   }
 
   async function run(...args: readonly string[]) {
-    const program = surfstore(args);
+    const program = callSurfstore(args);
     return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
   }
 

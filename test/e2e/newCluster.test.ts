@@ -11,6 +11,7 @@ describe('the first transaction of a new cluster', function () {
         durable,
         flags: quickElections,
         up: [0, 1],
+        inProcess: true,
       });
       if (!durable) expect(await cluster.status(leader)).to.include({ clusterLevel: 0 });
       const post = async (id: number, path: string, body: object): Promise<unknown> => {

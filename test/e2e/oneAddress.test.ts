@@ -26,7 +26,7 @@ describe('commands through a port that is forwarded to a follower', function () 
   }
 
   before(async () => {
-    cluster = await Cluster.start(3, { durable: true });
+    cluster = await Cluster.start(3, { durable: true, inProcess: true });
     follower = ((await cluster.leader()) + 1) % 3;
     const [forwarded = 0, closed = 0] = await freePorts(2);
     // In the commands, every other port refuses connections.
@@ -69,7 +69,7 @@ describe('commands through a port that is forwarded to a follower', function () 
     expect(await run('health', '--wait', '60s')).to.match(/^0 healthy: .*3 of 3 answer/);
     const leader = await cluster.leader();
     const [victim = 0] = cluster.others(follower).filter((id) => id !== leader);
-    await cluster.kill(victim);
+    await cluster.takeDown(victim);
     expect(await run('health'))
       .to.match(/^1 degraded/)
       .and.include(`connection refused (asked through server ${follower})`);
@@ -82,7 +82,7 @@ describe('a follower that forwards an update', function () {
 
   it("passes on the leader's reason for refusing it", async () => {
     const flags = ['--names', 'bmp'];
-    const { cluster } = await Cluster.startWithLeader(3, { flags, up: [0, 1] });
+    const { cluster } = await Cluster.startWithLeader(3, { flags, up: [0, 1], inProcess: true });
     await surfstore(['server', cluster.configFile, '2']).firstLine(LONG_TIMEOUT_MS);
     const headers = { 'Surfstore-Forward': '1' };
     const client = new XmlRpcClient({ host: 'localhost', port: cluster.port(2), headers, keepAlive: false });

@@ -8,14 +8,12 @@ import { Program } from '../../lab/cluster/program.js';
 import { python } from '../support/python.js';
 import { OpenCall, until, within } from '../../lab/cluster/waiting.js';
 
-describe('third-party clients', function () {
-  this.timeout(30_000);
-
+describe('third-party clients', () => {
   let cluster: Cluster;
   let leader: number;
 
   before(async () => {
-    cluster = await Cluster.start(3);
+    cluster = await Cluster.start(3, { inProcess: true });
   });
   beforeEach(async () => {
     leader = await cluster.heal();

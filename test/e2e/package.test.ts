@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { minVersion, satisfies } from 'semver';
 import ts from 'typescript';
@@ -10,38 +10,14 @@ import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../..
 import { root } from '../../lab/cluster/program.js';
 import { blocksOf, readPages } from '../docs/markdown.js';
 import { Tree } from '../support/sourceTree.js';
+import { compile } from '../support/compiler.js';
+import { pack } from './packing.js';
 
-interface PackResult {
-  readonly files: readonly { readonly path: string }[];
-}
-
-function packedPathsOf(folder: string): string[] {
-  // Otherwise npm may ask the registry for a newer npm, and wait for an answer.
-  const alone = ['--offline', '--no-update-notifier'];
-  const text = execFileSync('npm', ['pack', '--dry-run', '--json', ...alone], {
-    cwd: folder,
-    encoding: 'utf8',
-    stdio: ['ignore', 'pipe', 'ignore'],
-  });
-  const [packed] = JSON.parse(text) as [PackResult];
-  return packed.files.map(({ path }) => path);
-}
-
-describe('the package', function () {
-  this.timeout(60_000);
-
+describe('the package', () => {
   let paths: readonly string[] = [];
+  let unpackInto: (folder: string) => void;
 
-  before(() => {
-    // Even a dry run reads and compresses all files of the bundled dependencies, so this packs a copy without them.
-    const copy = temporaryFolder();
-    const leftOut = ['node_modules', '.git', '__pycache__'];
-    cpSync(root, copy, { recursive: true, filter: (path) => !leftOut.includes(basename(path)) });
-    const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as object;
-    // The copy has no scripts, because npm would run `prepare` even with --ignore-scripts.
-    writeFileSync(join(copy, 'package.json'), JSON.stringify({ ...manifest, scripts: {} }));
-    paths = packedPathsOf(copy);
-  });
+  before(() => ({ paths, unpackInto } = pack()));
 
   it('holds the program, its types, the documents, the files for operators and the licence, and nothing else', () => {
     for (const path of [
@@ -110,8 +86,7 @@ describe('the package', function () {
           target: 'es2022',
           skipDefaultLibCheck: true,
         };
-        const { options } = ts.convertCompilerOptionsFromJson(settings, folder);
-        const errors = ts.getPreEmitDiagnostics(ts.createProgram(files, options));
+        const errors = ts.getPreEmitDiagnostics(compile(files, settings, folder));
         expect(errors.map(({ messageText }) => messageText)).to.deep.equal([]);
       }
     } finally {
@@ -123,7 +98,7 @@ describe('the package', function () {
     const folder = temporaryFolder();
     let client: Etcd3 | undefined;
     try {
-      for (const path of paths) cpSync(join(root, path), join(folder, path));
+      unpackInto(folder);
       const main = join(folder, 'dist', 'src', 'cli', 'main.js');
       const cluster = await Cluster.start(1, { main, flags: ['--etcd'], startMs: LONG_TIMEOUT_MS });
       client = new Etcd3({ hosts: `127.0.0.1:${cluster.port(0)}` });
@@ -177,9 +152,7 @@ describe('the package', function () {
         types: ['node'],
         typeRoots: [join(root, 'node_modules', '@types')],
       };
-      const errors = ts.getPreEmitDiagnostics(
-        ts.createProgram(files, ts.convertCompilerOptionsFromJson(settings, folder).options),
-      );
+      const errors = ts.getPreEmitDiagnostics(compile(files, settings, folder));
       expect(files).not.to.be.empty;
       expect(errors.map(({ file, messageText }) => [file?.fileName, messageText])).to.deep.equal([]);
     } finally {

@@ -20,9 +20,7 @@ const STOP_MS = 2_000;
 
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
-describe('a server process', function () {
-  this.timeout(40_000);
-
+describe('a server process', () => {
   /** Their three seconds pass while the other tests run. */
   const outages = new Map<string, OpenCall<Outage>>();
 

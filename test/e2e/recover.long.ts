@@ -3,8 +3,9 @@ import { expect } from 'chai';
 import { isCursorRefused, MetadataClient } from '../../src/client/index.js';
 import { atEnd, Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { apartFromLeaders } from '../support/logLines.js';
-import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
+import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 describe('surfstore recover', function () {
   this.timeout(60_000);
@@ -30,7 +31,7 @@ describe('surfstore recover', function () {
     id: number,
     ...flags: readonly string[]
   ): Promise<{ status: unknown; stdout: string; stderr: string }> {
-    const program = surfstore([
+    const program = callSurfstore([
       'recover',
       ...[cluster.configFile, String(id), '--data-dir', cluster.dataDir(id)],
       ...flags,

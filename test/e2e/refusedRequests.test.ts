@@ -10,7 +10,7 @@ describe('requests that a server must not execute', function () {
   before(async () => {
     const tokens = temporaryFile('tokens', `peer ${'p'.repeat(32)}\nwrite *\n`);
     const flags = ['--allowed-hosts', 'Store.example,bücher.example', '--tokens', tokens];
-    cluster = await Cluster.start(1, { flags, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(1, { flags, inProcess: true });
     await cluster.leader(LONG_TIMEOUT_MS);
   });
   after(stopEverything);

@@ -16,6 +16,8 @@ import { until } from '../../lab/cluster/waiting.js';
 import { connect, KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { startRecordingProxy } from '../support/recordingProxy.js';
 import { runScript } from './shell.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
+import { surfstore } from '../../lab/cluster/program.js';
 
 type Steps = Readonly<Record<string, () => Promise<unknown>>>;
 
@@ -173,7 +175,7 @@ describe('the requests of the commands and of the library', function () {
   after(stopEverything);
 
   it('are those of requests.txt', async () => {
-    const { cluster } = await Cluster.startWithLeader(1, { durable: true });
+    const { cluster } = await Cluster.startWithLeader(1, { durable: true, inProcess: true });
     const { port, lines } = await startRecordingProxy(cluster.port(0));
     const options = { servers: [{ id: 0, host: '127.0.0.1', port }] };
     const own = <Client extends { close(): void }>(client: Client): Client => {
@@ -183,16 +185,16 @@ describe('the requests of the commands and of the library', function () {
     const shell = { cwd: temporaryFolder(), env: { SURFSTORE_CLUSTER: writeClusterFile([port]) } };
     await runScript('mkdir first second; echo local >local.txt; echo synced >first/a.txt', shell);
     const commands = COMMANDS.trim().split(/\n */);
+    // `lock` handles the signals of its process.
+    const start = (line: string) =>
+      (line.startsWith('lock') ? surfstore : callSurfstore)(line.split(' '), shell);
     const groups: Readonly<Record<string, Steps>> = {
       SurfStoreClient: stepsOfFileMap(own(new SurfStoreClient(options))),
       KeyValueClient: stepsOfKeys(own(new KeyValueClient(options))),
       MetadataClient: stepsOfRecords(own(new MetadataClient(options)), lines),
       connect: stepsOfConnect(own(connect(options))),
       surfstore: Object.fromEntries(
-        commands.map((line) => [
-          line,
-          async () => lines.push(`exit code ${(await runScript(`surfstore ${line}`, shell)).status}`),
-        ]),
+        commands.map((line) => [line, async () => lines.push(`exit code ${await start(line).closed}`)]),
       ),
     };
     let recorded = '';

@@ -1,21 +1,23 @@
 import { expect } from 'chai';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
-import { surfstore } from '../../lab/cluster/program.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { connect } from '../../src/client/index.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 describe('a revert that does not fit into a full store', () => {
   after(stopEverything);
 
   it('says so without waiting for its deadline', async () => {
     const flags = ['--state-bytes-max', '100000'];
-    const cluster = await Cluster.start(1, { flags, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(1, { flags, inProcess: true });
     const client = connect(cluster.addresses);
     try {
-      expect(await surfstore(['history', 'keep', cluster.configFile, '--keys', '1MiB']).closed).to.equal(0);
+      expect(await callSurfstore(['history', 'keep', cluster.configFile, '--keys', '1MiB']).closed).to.equal(
+        0,
+      );
       const to = await client.keys.set('old', 'x'.repeat(55_000));
       await client.keys.delete('old');
       await client.keys.set('new', 'x'.repeat(55_000));
-      const revert = surfstore([
+      const revert = callSurfstore([
         'revert',
         cluster.configFile,
         'old',

@@ -23,7 +23,10 @@ describe('revisions on a cluster', function () {
   let follower: number;
 
   before(async () => {
-    [api, cluster] = await Promise.all([DescribedApi.load(), Cluster.start(3, { flags: quickElections })]);
+    [api, cluster] = await Promise.all([
+      DescribedApi.load(),
+      Cluster.start(3, { flags: quickElections, inProcess: true }),
+    ]);
   });
   beforeEach(async () => {
     leader = await cluster.heal();

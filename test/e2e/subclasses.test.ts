@@ -14,6 +14,7 @@ import { root } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import type * as Library from '../../src/client/index.js';
 import type { ChangeQuery, NameSpace, OperationOptions, Step } from '../../src/client/index.js';
+import { compile } from '../support/compiler.js';
 
 const ENTRIES = ['client/index', 'config/clusterFile'];
 
@@ -22,7 +23,8 @@ const FORMER_NAMES =
   'caller follow held keysOf locks read renewals transactOrUndo write writeIdempotent'.split(' ');
 
 function programOf(files: readonly string[]): ts.Program {
-  const { options } = ts.convertCompilerOptionsFromJson(
+  return compile(
+    files,
     {
       module: 'nodenext',
       target: 'es2022',
@@ -33,7 +35,6 @@ function programOf(files: readonly string[]): ts.Program {
     },
     root,
   );
-  return ts.createProgram(files, options);
 }
 
 /** The members of each class that a declaration file exports, except those of `Error` and those under a symbol. */
@@ -73,7 +74,9 @@ for (const [build, folder, load] of [
 
     before(async () => {
       library = (await load(pathOf('client/index', '.js'))) as typeof Library;
-      ({ addresses } = (await Cluster.startWithLeader(1, { flags: quickElections })).cluster);
+      ({ addresses } = (
+        await Cluster.startWithLeader(1, { flags: quickElections, inProcess: true })
+      ).cluster);
     });
     after(stopEverything);
 

@@ -35,7 +35,7 @@ describe('surfstore sync', function () {
   let client: SurfStoreClient;
 
   before(async () => {
-    ({ cluster } = await Cluster.startWithLeader(3));
+    ({ cluster } = await Cluster.startWithLeader(3, { inProcess: true }));
     root = mkdtempSync(join(tmpdir(), 'surfstore-sync-'));
     const servers = cluster.ports.map((port, id) => ({ id, host: 'localhost', port }));
     client = new SurfStoreClient({ servers });
@@ -266,7 +266,7 @@ describe('surfstore sync', function () {
   });
 
   it('leaves the feature level alone, but follows the change feed with --prefix, also after a crash', async () => {
-    const { cluster: fresh } = await Cluster.startWithLeader(3);
+    const { cluster: fresh } = await Cluster.startWithLeader(3, { inProcess: true });
     const servers = fresh.ports.map((port, id) => ({ id, host: 'localhost', port }));
     const admin = new SurfStoreClient({ servers });
     const start = (folder: string, ...flags: readonly string[]): Program =>

@@ -37,7 +37,7 @@ describe('surfstore sync, slowed down and interrupted', function () {
   let folders = 0;
 
   before(async () => {
-    const { cluster } = await Cluster.startWithLeader(3);
+    const { cluster } = await Cluster.startWithLeader(3, { inProcess: true });
     address = cluster.addresses[0] ?? '';
     root = temporaryFolder();
   });

@@ -6,8 +6,8 @@ import {
   temporaryFile,
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
-import { surfstore } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 describe('a token in a URL', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
@@ -33,7 +33,7 @@ describe('a token in a URL', function () {
       ['health', 'cluster.txt', `--url=${url}`],
     ];
     for (const args of commands) {
-      const program = surfstore(args);
+      const program = callSurfstore(args);
       expect(await program.closed).to.equal(2);
       expect(program.stdout + program.stderr)
         .to.include('***@')

@@ -5,9 +5,7 @@ import { TcpProxy, portOf } from '../../lab/kit/processes/tcpProxy.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
-describe('updatefile and the map', function () {
-  this.timeout(30_000);
-
+describe('updatefile and the map', () => {
   let cluster: Cluster;
   let leader: number;
 
@@ -96,7 +94,7 @@ describe('updatefile and the map', function () {
 
   it('a map of 3,000 files is complete, and reading it does not cost the leader its leadership', async () => {
     const clients = Array.from(
-      { length: 16 },
+      { length: 100 },
       () => new XmlRpcClient({ host: '127.0.0.1', port: cluster.port(leader) }),
     );
     const hashes = Array.from({ length: 4 }, (_, block) => `${block}`.repeat(64));
@@ -126,9 +124,7 @@ describe('updatefile and the map', function () {
   }
 });
 
-describe('when updatefile has replied', function () {
-  this.timeout(30_000);
-
+describe('when updatefile has replied', () => {
   // Over this path, what a leader sends arrives after any answer that it gives at the same moment.
   const DELAY_MS = 40;
   let cluster: Cluster;
@@ -164,13 +160,11 @@ describe('when updatefile has replied', function () {
   });
 });
 
-describe('method names', function () {
-  this.timeout(20_000);
-
+describe('method names', () => {
   let client: XmlRpcClient;
 
   before(async () => {
-    const { cluster } = await Cluster.startWithLeader(1);
+    const { cluster } = await Cluster.startWithLeader(1, { inProcess: true });
     client = new XmlRpcClient({ host: '127.0.0.1', port: cluster.port(0) });
   });
   after(async () => {
@@ -244,16 +238,14 @@ describe('method names', function () {
   });
 });
 
-describe('a server with a lower --body-bytes-max than the others had', function () {
-  this.timeout(30_000);
-
+describe('a server with a lower --body-bytes-max than the others had', () => {
   after(stopEverything);
   endProgramsWithTheirTest();
 
   it('gets all that they accepted', async () => {
-    const { cluster, leader } = await Cluster.startWithLeader(3, { flags: quickElections });
+    const { cluster, leader } = await Cluster.startWithLeader(3, { flags: quickElections, inProcess: true });
     const [late = 0] = cluster.ids.filter((id) => id !== leader);
-    await cluster.kill(late);
+    await cluster.takeDown(late);
     const hashes = Array.from({ length: 300 }, () => 'h'.repeat(1_000));
     expect(await cluster.update(leader, 'large', 1, hashes)).to.equal(true);
     for (let version = 1; version <= 100; version += 1)

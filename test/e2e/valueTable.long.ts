@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { Etcd3 } from 'etcd3';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { type Client, connect, type JsonValue, KeyValueClient } from '../../src/client/index.js';
 import { type ParsedValue, XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 import { runScript } from './shell.js';
@@ -25,7 +25,7 @@ describe('a value, through each pair of interfaces', function () {
   this.timeout(90_000);
   let address: string, cwd: string, client: Client, messages: KeyValueClient, etcd: Etcd3, rpc: XmlRpcClient;
   before(async () => {
-    const port = (await Cluster.start(1, { flags: ['--etcd'], startMs: LONG_TIMEOUT_MS })).port(0);
+    const port = (await Cluster.start(1, { flags: ['--etcd'], inProcess: true })).port(0);
     [address, cwd] = [`127.0.0.1:${port}`, temporaryFolder()];
     [client, messages, etcd] = [connect(address), new KeyValueClient(address), new Etcd3({ hosts: address })];
     rpc = new XmlRpcClient({ host: '127.0.0.1', port });

@@ -90,7 +90,7 @@ describe('the sources of files.write', () => {
   };
 
   before(async () => {
-    cluster = await Cluster.start(1);
+    cluster = await Cluster.start(1, { inProcess: true });
     await once(web.listen(0, '127.0.0.1'), 'listening');
   });
   beforeEach(async () => {

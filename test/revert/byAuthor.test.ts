@@ -44,7 +44,7 @@ describe(`revert --by, against a model (SEED=${SEED})`, function () {
     const [peer = '', ...tokens] = ['peer', ...AUTHORS].map(newToken);
     const lines = [`peer ${peer}`, ...AUTHORS.map((name, at) => `write ${tokens[at] ?? ''} ${name}`)];
     const flags = ['--tokens', temporaryFile('tokens', lines.join('\n'))];
-    const cluster = await Cluster.start(1, { flags, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(1, { flags, inProcess: true });
     admin = new MetadataClient(cluster.addresses, { token: peer });
     await admin.keepHistory({ files_bytes: 2 ** 24, keys_bytes: 2 ** 24 });
     for (const [at, name] of AUTHORS.entries()) {

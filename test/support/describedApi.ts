@@ -28,7 +28,10 @@ export class DescribedApi {
   static async load(): Promise<DescribedApi> {
     const file = join(import.meta.dirname, '..', '..', 'docs', 'openapi.yaml');
     const definition = parse(readFileSync(file, 'utf8'), closed) as Document;
-    const backend = new OpenAPIBackend({ definition, strict: true, ajvOpts: { strict: false } });
+    // With `quick`, a schema is compiled at its first use, and `init` does not validate the document.
+    const backend = new OpenAPIBackend({ definition, strict: true, quick: true, ajvOpts: { strict: false } });
+    await backend.loadDocument();
+    backend.validateDefinition();
     await backend.init();
     return new DescribedApi(backend);
   }

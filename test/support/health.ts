@@ -1,4 +1,5 @@
-import { surfstore, type ExitStatus } from '../../lab/cluster/program.js';
+import type { ExitStatus } from '../../lab/cluster/program.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 /** Runs `surfstore health`; `text` is its stdout followed by its stderr. */
 export async function health(
@@ -6,6 +7,6 @@ export async function health(
   flags: readonly string[] = [],
   env: Readonly<Record<string, string>> = {},
 ): Promise<{ status: ExitStatus; text: string }> {
-  const program = surfstore(['health', config, ...flags], { env });
+  const program = callSurfstore(['health', config, ...flags], { env });
   return { status: await program.closed, text: program.stdout + program.stderr };
 }

@@ -1,9 +1,10 @@
 import fc from 'fast-check';
 import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
+import { anyCodePoint } from './anyCodePoint.js';
 
 /** Strings of any code units at all, lone surrogates and control characters included. */
 export const anyText: fc.Arbitrary<string> = fc.oneof(
-  fc.string({ unit: 'binary' }),
+  fc.string({ unit: anyCodePoint }),
   fc.array(fc.nat(0xffff), { maxLength: 20 }).map((units) => String.fromCharCode(...units)),
   fc.string({
     unit: fc.constantFrom('&', '<', '>', '\r', '\n', ']', ' ', 'a', '"', '\u0000', '\ud800', '\ufffe'),

@@ -1,4 +1,5 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { FastPath, type FastPathOptions } from '../../src/wire/http/fastPath.js';
 import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
 import { handleXmlRpc, type Dispatch, type XmlRpcServerOptions } from '../../src/wire/xmlrpc/index.js';
@@ -118,11 +119,11 @@ export async function exchangeRaw(port: number, text: string | Buffer): Promise<
   };
 }
 
-/** Resolves once the condition holds, checked in every event-loop iteration; mocha's timeout is the limit. */
+/** Resolves once the condition holds, checked in each of the next event-loop iterations, and then every millisecond. */
 export async function until(condition: () => boolean, withinMs = 15_000): Promise<void> {
   const endsAt = performance.now() + withinMs;
-  while (!condition()) {
+  for (let checks = 1; !condition(); checks += 1) {
     if (performance.now() > endsAt) throw new Error(`not so within ${withinMs} ms: ${condition.toString()}`);
-    await new Promise((resolve) => setImmediate(resolve));
+    await (checks < 20 ? nextTurn() : sleep(1));
   }
 }

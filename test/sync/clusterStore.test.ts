@@ -8,47 +8,12 @@ import { keyOf } from '../../src/protocol/blocks.js';
 import { Limiter } from '../../src/sync/remote/blockTransport.js';
 import { MapCache } from '../../src/sync/remote/mapCache.js';
 import type { UpdateResult } from '../../src/sync/remote/store.js';
-import {
-  handleXmlRpc,
-  XmlRpcFault,
-  type Dispatch,
-  type ParsedValue,
-  type XmlRpcValue,
-} from '../../src/wire/xmlrpc/index.js';
+import { handleXmlRpc, type Dispatch } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, listen } from '../support/xmlrpcServer.js';
 import { MemoryFileSystem } from '../../lab/sim/sync/memoryFileSystem.js';
 import { Service } from '../server/api/service.js';
 import { createBudgets } from '../../src/wire/http/budgets.js';
-
-/** A server of the course: one file map, its blocks, and none of the calls that only ours have. */
-class CourseServer {
-  readonly files = new Map<string, XmlRpcValue>();
-  readonly blocks = new Map<string, Uint8Array>();
-
-  readonly dispatch = (method: string, params: ParsedValue[]): XmlRpcValue => {
-    const [first, version, hashes] = params;
-    switch (method) {
-      case 'surfstore.isLeader':
-        return true;
-      case 'surfstore.isCrashed':
-        return false;
-      case 'surfstore.getfileinfomap':
-        return this.files;
-      case 'surfstore.updatefile':
-        this.files.set(first as string, [version as number, hashes as XmlRpcValue]);
-        return true;
-      case 'surfstore.hasblocks':
-        return (first as string[]).filter((hash) => this.blocks.has(hash));
-      case 'surfstore.putblock':
-        this.blocks.set(keyOf(first as Uint8Array), first as Uint8Array);
-        return true;
-      case 'surfstore.getblock':
-        return this.blocks.get(first as string) ?? '';
-      default:
-        throw new XmlRpcFault(1, `there is no ${method}`);
-    }
-  };
-}
+import { CourseServer } from './courseServer.js';
 
 /** How a client reaches servers on these ports. */
 function optionsFor(port: number): ConstructorParameters<typeof ClusterStore>[0] {

@@ -3,28 +3,8 @@ import { StoreRefusal } from '../../src/client/cluster/httpBlocks.js';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { CourseBlocks, Limiter } from '../../src/sync/remote/blockTransport.js';
 import { keyOf as hashOf } from '../../src/protocol/blocks.js';
-import { XmlRpcFault, type ParsedValue, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, startServer } from '../support/xmlrpcServer.js';
-
-/** A server that has the three calls of the course and no other, and keeps its blocks to itself. */
-class CourseServer {
-  readonly blocks = new Map<string, Uint8Array>();
-  isFull = false;
-  asked = 0;
-
-  readonly dispatch = (method: string, [param]: ParsedValue[]): XmlRpcValue => {
-    this.asked += 1;
-    if (method === 'surfstore.hasblocks') return (param as string[]).filter((hash) => this.blocks.has(hash));
-    if (method === 'surfstore.putblock') {
-      if (this.isFull) throw new XmlRpcFault(1, 'the disk is full');
-      this.blocks.set(hashOf(param as Uint8Array), param as Uint8Array);
-      return true;
-    }
-    const block = this.blocks.get(param as string);
-    if (method !== 'surfstore.getblock' || block === undefined) throw new XmlRpcFault(1, 'no such block');
-    return block;
-  };
-}
+import { CourseServer } from './courseServer.js';
 
 describe('blocks on servers of the course', () => {
   const block = Buffer.from('the bytes of a block');

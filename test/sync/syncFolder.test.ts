@@ -14,6 +14,8 @@ import { join } from 'node:path';
 import type { SyncResult } from '../../src/sync/syncOptions.js';
 import { MemoryStore } from './memoryStore.js';
 import { kindsOf, twoFolders, type SyncedFolder } from './syncedFolder.js';
+import { IS_FULL_SIZE } from '../support/fullSize.js';
+import { blockSizeFor } from '../../src/sync/folder/scan.js';
 
 describe('the client of a folder', () => {
   let root: string;
@@ -86,6 +88,8 @@ describe('the client of a folder', () => {
   });
 
   it('cuts a very large file into larger blocks: the list of their hashes must fit into a request', async () => {
+    expect([4 * 65_536, 4 * 65_536 + 1].map((size) => blockSizeFor(size, 4))).to.deep.equal([4, 8]);
+    if (!IS_FULL_SIZE) return;
     await a.write('large', 'x'.repeat(4 * 65_536));
     await a.write('larger', 'x'.repeat(4 * 65_536 + 1));
     await a.sync();

@@ -78,7 +78,7 @@ const WAIT_MARGIN_MS = 5;
 const BLOCKS_MAX = 65_536;
 
 /** The block size of a file of `size` bytes: the wanted one, doubled until there are few enough blocks. */
-function blockSizeFor(size: number, wanted: number): number {
+export function blockSizeFor(size: number, wanted: number): number {
   let blockSize = wanted;
   while (size > blockSize * BLOCKS_MAX) blockSize *= 2;
   return blockSize;

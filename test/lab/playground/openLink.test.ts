@@ -18,9 +18,7 @@ async function open(...args: readonly string[]): Promise<{ code: number; stdout:
   }
 }
 
-describe('a link that is opened on the command line', function () {
-  this.timeout(30_000);
-
+describe('a link that is opened on the command line', () => {
   it('leads to the same state, and says which property is broken', async () => {
     const { world, setup, actions } = filmOf('forgets-sessions', true).history;
     const link = await linkTo({ ...setup, actions, position: world.position });

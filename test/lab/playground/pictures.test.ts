@@ -45,9 +45,7 @@ async function opened(link: string): Promise<PageModel> {
   return model;
 }
 
-describe('the pictures of the Raft page show what its sentences say', function () {
-  this.timeout(30_000);
-
+describe('the pictures of the Raft page show what its sentences say', () => {
   it('the tour has one copy, then two, and then a refused vote', () => {
     expect(copiesIn(pictureAt(tour, 'One copy'))).to.deep.equal(['dotted', 'none', 'none']);
     expect(copiesIn(pictureAt(tour, 'Stored on a majority'))).to.deep.equal(['solid', 'none', 'solid']);

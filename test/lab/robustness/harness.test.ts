@@ -76,8 +76,8 @@ describe('the robustness harness', function () {
     if (process.platform !== 'linux') this.skip();
     const server = new Program([
       process.execPath,
-      '-p',
-      'setInterval(() => {}, 1000); Buffer.alloc(2 ** 27, 1).length',
+      '-e',
+      'setInterval(() => {}, 1000); console.log(Buffer.alloc(2 ** 27, 1).length)',
     ]);
     await server.firstLine();
     expect(checkServers([server], new Set())).to.be.above(128);

@@ -12,12 +12,18 @@ function told({ plan, violation }: RunResult): string {
 }
 
 describe('the simulator', () => {
-  /** A sample of seeds, run once for several tests. */
+  /** A sample of seeds, run once for several tests. `.ci/run` continues with further seeds. */
   const sample: RunResult[] = [];
 
   before(async function () {
     this.timeout(180_000);
-    for (let seed = 1; seed <= 60; seed += 1) sample.push(await runPlan(generatePlan(seed), options));
+    for (let seed = 1; seed <= 60; seed += 1) {
+      const plan = generatePlan(seed);
+      const hasNewFault = plan.faults.some(
+        ({ kind }) => !sample.some(({ counts }) => counts.faults.has(kind)),
+      );
+      if (seed <= 20 || hasNewFault) sample.push(await runPlan(plan, options));
+    }
   });
 
   it('finds nothing wrong in a sample of seeds', () => {

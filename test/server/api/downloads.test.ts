@@ -6,11 +6,15 @@ import type { BlockService } from '../../../src/server/service/blockService.js';
 import { ContentService } from '../../../src/server/service/contentService.js';
 import type { RecordService } from '../../../src/server/service/recordService.js';
 import type { Services } from '../../../src/server/service/services.js';
-import { OPEN_BYTES_MAX } from '../../../src/wire/http/limits.js';
+import { OpenReplies, OPEN_BYTES_MAX } from '../../../src/wire/http/limits.js';
 import { closeListeners, listen, listenerOf } from '../listener/listeners.js';
 import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { IS_FULL_SIZE } from '../../support/fullSize.js';
 
-const budgets = createBudgets();
+const DOWNLOADS_MAX = IS_FULL_SIZE ? OPEN_BYTES_MAX / BLOCK_BYTES_MAX : 3;
+const budgets = createBudgets(
+  IS_FULL_SIZE ? {} : { replies: new OpenReplies(DOWNLOADS_MAX * BLOCK_BYTES_MAX) },
+);
 
 describe('downloads and the limit on unread replies', function () {
   this.timeout(30_000);
@@ -42,9 +46,9 @@ describe('downloads and the limit on unread replies', function () {
   for (const path of ['/files/a', '/values/a'])
     it(`refuse ${path} while many clients do not read, until those disconnect`, async () => {
       const url = (await serve([large])) + path;
-      const responses = await Promise.all(Array.from({ length: 40 }, () => fetch(url)));
+      const responses = await Promise.all(Array.from({ length: DOWNLOADS_MAX + 2 }, () => fetch(url)));
       const accepted = responses.filter(({ ok }) => ok);
-      expect(accepted).to.have.length(OPEN_BYTES_MAX / large.length);
+      expect(accepted).to.have.length(DOWNLOADS_MAX);
       for (const refused of responses.filter(({ ok }) => !ok))
         expect(`${refused.status} ${await refused.text()}`)
           .to.match(/^503 /)

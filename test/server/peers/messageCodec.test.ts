@@ -7,6 +7,7 @@ import {
   encodeMessage,
   MessageError,
 } from '../../../src/server/peers/messageCodec.js';
+import { anyCodePoint } from '../../support/anyCodePoint.js';
 
 const count = fc.maxSafeNat();
 const id = fc.nat(9);
@@ -53,7 +54,7 @@ const appendEntries: fc.Arbitrary<RequestMessage> = fc
     to: id,
     prevLogIndex: fc.nat(1_000_000),
     terms: fc.array(fc.nat(1000), { minLength: 1, maxLength: 8 }).map((terms) => terms.sort((a, b) => a - b)),
-    commands: fc.array(fc.string({ unit: 'binary' }), { minLength: 8, maxLength: 8 }),
+    commands: fc.array(fc.string({ unit: anyCodePoint }), { minLength: 8, maxLength: 8 }),
     leaderCommit: count,
     hasQuorum: fc.boolean(),
     sequence: count,
@@ -76,7 +77,7 @@ const installSnapshot: fc.Arbitrary<RequestMessage> = fc
     term: fc.integer({ min: 500, max: Number.MAX_SAFE_INTEGER }),
     last: fc.record({ term: fc.nat(500), index: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }) }),
     chunks: fc.tuple(count, fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER })),
-    data: fc.string({ unit: 'binary' }),
+    data: fc.string({ unit: anyCodePoint }),
     hasQuorum: fc.boolean(),
     sequence: count,
     readRound: count,

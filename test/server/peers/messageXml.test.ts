@@ -5,6 +5,7 @@ import { decodeRequest } from '../../../src/server/peers/messageCodec.js';
 import { messageXml } from '../../../src/server/peers/messageXml.js';
 import { parseMethodCall, serializeValuePieces } from '../../../src/wire/xmlrpc/index.js';
 import { methodCallBody } from '../../../src/wire/xmlrpc/writer.js';
+import { anyCodePoint } from '../../support/anyCodePoint.js';
 
 const LARGE = 64 * 1024;
 
@@ -42,7 +43,7 @@ async function shared(message: AppendEntries): Promise<Uint8Array[]> {
 describe('messages as parameters', () => {
   it('arrive as they were sent, whatever is in their commands and however large these are', async () => {
     const command = fc
-      .tuple(fc.string({ unit: 'binary' }), fc.boolean())
+      .tuple(fc.string({ unit: anyCodePoint }), fc.boolean())
       .map(([text, isLarge]) => (isLarge ? text + '<"&\u{1f600}\ufffe'.repeat(LARGE / 5) : text));
     await fc.assert(
       fc.asyncProperty(fc.array(command, { maxLength: 4 }), async (commands) => {

@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { completed } from '../../../src/util/slices/sliced.js';
 import fc from 'fast-check';
 import { ChunkReader, recordsOf, SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
+import { anyCodePoint } from '../../support/anyCodePoint.js';
 
 const recordsIn = (chunk: string): readonly unknown[] => completed(recordsOf(chunk));
 
@@ -63,7 +64,7 @@ describe('chunks of a snapshot', () => {
   });
 
   it('hold all records in their order, however they are cut', () => {
-    const records = fc.array(fc.tuple(fc.string({ unit: 'binary' }), fc.nat()));
+    const records = fc.array(fc.tuple(fc.string({ unit: anyCodePoint }), fc.nat()));
     fc.assert(
       fc.property(records, fc.integer({ min: 1, max: 200 }), (written, chunkChars) => {
         const chunks = chunksOf(written, chunkChars);

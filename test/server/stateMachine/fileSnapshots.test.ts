@@ -6,6 +6,7 @@ import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
 import type { SnapshotReader } from '../../../src/node/stateMachine.js';
 import { viewsKept } from '../../support/viewsKept.js';
+import { anyCodePoint } from '../../support/anyCodePoint.js';
 
 function apply(state: ServiceState, ...commands: readonly string[]): void {
   for (const command of commands) {
@@ -36,7 +37,7 @@ function install(state: ServiceState, chunks: readonly string[], lastApplied: nu
 const hashList = fc.letrec<{ list: HashList }>((tie) => ({
   list: fc.oneof(
     { maxDepth: 3, withCrossShrink: true },
-    fc.string({ unit: 'binary' }),
+    fc.string({ unit: anyCodePoint }),
     fc.integer(),
     fc.double({ noNaN: true, noDefaultInfinity: true }),
     fc.boolean(),

@@ -26,7 +26,7 @@ const CORRUPTIONS = 300;
 
 describe('a corrupt data directory', function () {
   this.timeout(60_000);
-  const newDirectory = temporaryDirectories();
+  const newDirectory = temporaryDirectories(inMemory);
   const whole = { directory: '', state: undefined as StoredState | undefined };
 
   before(async () => {
@@ -161,8 +161,12 @@ describe('every byte of a small data directory', function () {
             expect(outcome, what).to.deep.equal(state);
             started += 1;
           }
-          for (const other of files) writeFileSync(join(directory, other.file), other.bytes);
+          // A directory that is refused stays as it was.
+          const changed = outcome instanceof StorageError ? [{ file, bytes }] : files;
+          for (const other of changed) writeFileSync(join(directory, other.file), other.bytes);
         }
+        expect(await outcomeOf(directory), `after ${file}`).to.deep.equal(state);
+        for (const other of files) writeFileSync(join(directory, other.file), other.bytes);
       }
       // Corruption of preallocated zeros, or to one of the two numbers of the newest acknowledged group, loses nothing.
       expect(started).to.be.above(100);
@@ -172,7 +176,7 @@ describe('every byte of a small data directory', function () {
 
 describe('a log with a torn tail', function () {
   this.timeout(60_000);
-  const newDirectory = temporaryDirectories();
+  const newDirectory = temporaryDirectories(inMemory);
 
   it('loads as after some group that was not acknowledged before, and is refused when an acknowledged one is lost', async () => {
     const { torn, acknowledged, states, ends } = await writeAndTear(newDirectory);

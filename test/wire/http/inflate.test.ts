@@ -3,6 +3,8 @@ import { deflateSync, gzipSync } from 'node:zlib';
 import { Inflater, type Inflated } from '../../../src/wire/http/inflate.js';
 import { until } from '../../../lab/cluster/waiting.js';
 import { closeListeners, listenerOf, listen } from '../../server/listener/listeners.js';
+import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { IS_FULL_SIZE } from '../../support/fullSize.js';
 
 const MIB = 1024 * 1024;
 const large = gzipSync(Buffer.alloc(MIB, ' '));
@@ -35,14 +37,15 @@ describe('http: compressed request bodies', () => {
     expect(await inflated(inflater, large)).to.have.lengthOf(MIB);
   });
 
-  it('are served a few at a time when each inflates to megabytes, and all get their answer', async () => {
+  it('are served a few at a time when each inflates to a quarter of the limit, and all get their answer', async () => {
     const held: (() => void)[] = [];
     let isHolding = true;
     const dispatch = (name: string): boolean | Promise<boolean> =>
       name !== 'hold' || !isHolding || new Promise((resolve) => held.push(() => resolve(true)));
-    const url = `http://127.0.0.1:${await listen(listenerOf({ xmlrpc: { dispatch } }))}/RPC2`;
+    const budgets = createBudgets(IS_FULL_SIZE ? {} : { inflater: new Inflater(4 * MIB) });
+    const url = `http://127.0.0.1:${await listen(listenerOf({ xmlrpc: { dispatch }, budgets }))}/RPC2`;
     const xml = (name: string): string =>
-      `<methodCall><methodName>${name}</methodName></methodCall>`.padEnd(8 * MIB);
+      `<methodCall><methodName>${name}</methodName></methodCall>`.padEnd(IS_FULL_SIZE ? 8 * MIB : MIB);
     const post = { method: 'POST', headers: { 'Content-Encoding': 'gzip' }, body: gzipSync(xml('hold')) };
     const answers = Array.from({ length: 6 }, async () => (await fetch(url, post)).text());
     await until('four are being served', () => held.length >= 4, 60_000);

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { parseMethodCall, XmlRpcParseError, type ParserLimits } from '../../../src/wire/xmlrpc/index.js';
+import { anyCodePoint } from '../../support/anyCodePoint.js';
 
 const valued = (content: string): string =>
   `<methodCall><methodName>m</methodName><params><param>${content}</param></params></methodCall>`;
@@ -252,7 +253,7 @@ describe('XML-RPC parser: what it refuses', () => {
     const mutation = fc.record({
       at: fc.nat(400),
       remove: fc.nat(12),
-      insert: fc.oneof(snippets, fc.constant(''), fc.string({ unit: 'binary', maxLength: 3 })),
+      insert: fc.oneof(snippets, fc.constant(''), fc.string({ unit: anyCodePoint, maxLength: 3 })),
     });
     const mutated = fc
       .tuple(fc.constantFrom(...seeds), fc.array(mutation, { maxLength: 4 }), fc.option(fc.nat(400)))

@@ -7,6 +7,7 @@ import { grantText } from '../../../../src/util/grants.js';
 import { closeListeners, rawTo } from '../listeners.js';
 import { ALL_TOKENS, bearer, GuardedServer, requestText, tokenOf } from './guardedServer.js';
 import { post, rpc, type Request } from './prefixCalls.js';
+import { anyCodePoint } from '../../../support/anyCodePoint.js';
 
 const SECRET = '9f86d081884c7d659a2feaa0c55ad015';
 
@@ -31,7 +32,7 @@ describe('permissions in the tokens file', () => {
 
   it('can be copied from a refusal, for any prefix', () =>
     fc.assert(
-      fc.property(fc.oneof(fc.string(), fc.string({ unit: 'binary' })), (prefix) => {
+      fc.property(fc.oneof(fc.string(), fc.string({ unit: anyCodePoint })), (prefix) => {
         const grant = { right: 'read', of: 'files', prefix } as const;
         expect(parse(`${grantText(grant)} ${SECRET}`).holderOf(SECRET)?.grants).to.deep.equal([grant]);
       }),
