@@ -8,22 +8,42 @@ exec </dev/null
 export CI=true
 
 test_seconds_max=2400
-# .ci/run runs the tests of test:compat that have this release in their titles, and .ci/nightly runs all the others.
+# .ci/run runs the long tests that have this release in their titles, and .ci/nightly runs all the others.
 last_release=$(grep -oP "^export const LAST_RELEASE = '\K\w+" lab/robustness/faults/upgrade.ts) || {
   echo 'lab/robustness/faults/upgrade.ts does not define LAST_RELEASE' >&2
   exit 1
 }
-# By this status a check that was begun says that it cannot be done here. It counts neither as passed nor as failed.
+# By this status a check says that it cannot be done here. It counts neither as passed nor as failed.
 status_of_skipped=77
 passed=0
 failed=0
 skipped=0
 failures=()
-counts=$(mktemp)
-outputs=$(mktemp -d)
-trap 'rm -rf "$counts" "$outputs"' EXIT
+results=$(mktemp -d)
+trap 'rm -rf "$results"' EXIT
+for signal in INT TERM HUP; do trap "stop_descendants $$; exit $((128 + $(kill -l "$signal")))" "$signal"; done
+export TEST_FILE_TIMES=$results/file-times
+: >"$results/step-times"
+
+# A signal to this script, or to its process group, would not reach every step.
+stop_descendants() {
+  local child
+  for child in $(pgrep -P "$1"); do
+    stop_descendants "$child"
+    kill "$child" 2>/dev/null
+  done
+}
+
+# print_times TITLE: prints the lines "SECONDS NAME" of its input as minutes and seconds.
+print_times() {
+  local seconds name
+  printf '\n== %s\n' "$1"
+  while read -r seconds name; do printf '%4d:%02d  %s\n' $((seconds / 60)) $((seconds % 60)) "$name"; done
+}
 
 finish() {
+  if [ -s "$TEST_FILE_TIMES" ]; then sort -rn "$TEST_FILE_TIMES" | sed -n 1,10p | print_times 'the slowest test files'; fi
+  { sort -rn "$results/step-times" && echo "$SECONDS in total"; } | print_times 'the time of each step'
   if [ "${#failures[@]}" -gt 0 ]; then printf '\nFAILED: %s' "${failures[@]}"; echo; fi
   if [ "$skipped" -gt 0 ]; then printf '%d skipped\n' "$skipped"; fi
   printf '%d passed, %d failed\n' "$passed" "$failed"
@@ -37,30 +57,18 @@ failure() {
   failures+=("$*")
 }
 
-# check NAME COMMAND...: runs the command and counts it as one.
-check() {
-  local name=$1
-  shift
-  printf '\n== %s\n' "$name"
-  if "$@"; then passed=$((passed + 1)); else failure "$name"; fi
+# timed NUMBER NAME COMMAND...: runs a step, and records its time.
+timed() {
+  local counts=$results/$1.counts started=$SECONDS status=0
+  "${@:3}" || status=$?
+  echo "$((SECONDS - started)) $2" >>"$results/step-times"
+  return "$status"
 }
 
-# begin NAME COMMAND...: like check, beside others; for what needs a core and no clock. `conclude` waits for all of them.
-begun=()
-begin() {
-  local name=$1
-  shift
-  "$@" >"$outputs/${#begun[@]}" 2>&1 &
-  begun+=("$! $name")
-}
-
-conclude() {
-  local number
-  for number in "${!begun[@]}"; do
-    local pid=${begun[number]%% *} name=${begun[number]#* } status=0
-    wait "$pid" || status=$?
-    printf '\n== %s\n' "$name"
-    cat "$outputs/$number"
+# tally NUMBER NAME STATUS: counts a step that has ended as one check, or its tests one by one.
+tally() {
+  local counts=$results/$1.counts name=$2 status=$3 tests_passed tests_failed tests_skipped
+  if [ ! -e "$counts" ]; then
     case $status in
       0) passed=$((passed + 1)) ;;
       "$status_of_skipped")
@@ -69,29 +77,67 @@ conclude() {
         ;;
       *) failure "$name" ;;
     esac
-  done
-  begun=()
+  elif ! read -r tests_passed tests_failed tests_skipped <"$counts"; then
+    failure "$name ended with status $status and without a summary"
+  else
+    mapfile -t -O "${#failures[@]}" failures < <(tail -n +2 "$counts" | sed "s/^/$name: /")
+    passed=$((passed + tests_passed))
+    failed=$((failed + tests_failed))
+    skipped=$((skipped + tests_skipped))
+    if [ "$((tests_passed + tests_failed))" -eq 0 ]; then
+      failure "$name ran no test"
+    elif [ "$status" -ne 0 ] && [ "$tests_failed" -eq 0 ]; then
+      failure "$name ended with status $status"
+    fi
+  fi
 }
 
-# apt_install PACKAGE...: where that is possible; the checks continue without them otherwise. Only downloads have a time
-# limit, because an installation that is broken off leaves the packages of the machine in disorder.
-download_seconds_max=600
-apt_install() {
-  if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
-    echo "not root, or no apt-get: continuing without $*"
-    return
-  fi
-  export DEBIAN_FRONTEND=noninteractive
-  local limited=(timeout --kill-after=5 "$download_seconds_max")
-  local install=(apt-get install -y -qq --no-install-recommends)
-  if [ -z "$lists_are_new" ]; then
-    "${limited[@]}" apt-get update -qq || echo 'apt-get update failed: continuing with the known lists'
-    lists_are_new=yes
-  fi
-  { "${limited[@]}" "${install[@]}" --download-only "$@" && "${install[@]}" --no-download "$@"; } >/dev/null ||
-    echo "apt-get cannot install $*: continuing without"
+# check NAME COMMAND...: runs a step, and shows its output at once.
+step_count=0
+check() {
+  step_count=$((step_count + 1))
+  printf '\n== %s\n' "$1"
+  # Bash handles a signal during `wait`, but not while a command runs in the foreground.
+  timed "$step_count" "$@" &
+  wait $!
+  tally "$step_count" "$1" $?
 }
-lists_are_new=
+
+# begin NAME COMMAND...: runs a step beside others. `conclude` shows its output.
+begun=()
+begin() {
+  step_count=$((step_count + 1))
+  timed "$step_count" "$@" >"$results/$step_count.output" 2>&1 &
+  begun[step_count]="$! $1"
+}
+
+# conclude [COUNT]: waits until at most this many of the begun steps are running, by default none.
+conclude() {
+  local number pid name
+  while [ "${#begun[@]}" -gt "${1-0}" ]; do
+    sleep 0.2
+    for number in "${!begun[@]}"; do
+      pid=${begun[number]%% *} name=${begun[number]#* }
+      if kill -0 "$pid" 2>/dev/null; then continue; fi
+      printf '\n== %s\n' "$name"
+      cat "$results/$number.output"
+      wait "$pid"
+      tally "$number" "$name" $?
+      unset 'begun[number]'
+    done
+  done
+}
+
+# run_tests COMMAND...: makes a step of a command that runs mocha in parallel, and that takes further flags of mocha.
+run_tests() {
+  : >"$counts"
+  timeout --kill-after=30 "$test_seconds_max" "$@" --require ./scripts/fileTimes.cjs \
+    --reporter ./scripts/countingReporter.cjs --reporter-option "counts=$counts"
+}
+
+apt_install() {
+  bash scripts/aptInstall.sh "$@" || echo "continuing without $*"
+}
 
 # The tests drive the servers with Python and, where it is offered, with the xmlrpc command of xmlrpc-c, which Debian
 # keeps among that library's development files, and the pages with Chromium.
@@ -120,27 +166,6 @@ install_packages() {
   return 1
 }
 
-# run_tests SCRIPT [FLAG...]: a script of package.json that runs mocha, whose tests are counted one by one.
-run_tests() {
-  printf '\n== %s\n' "$1"
-  local status=0 tests_passed tests_failed
-  : >"$counts"
-  timeout --kill-after=30 "$test_seconds_max" npm run "$1" -- "${@:2}" \
-    --reporter ./scripts/countingReporter.cjs --reporter-option "counts=$counts" || status=$?
-  if ! read -r tests_passed tests_failed <"$counts"; then
-    failure "$1 ended with status $status and without a summary"
-    return
-  fi
-  mapfile -t -O "${#failures[@]}" failures < <(tail -n +2 "$counts")
-  passed=$((passed + tests_passed))
-  failed=$((failed + tests_failed))
-  if [ "$((tests_passed + tests_failed))" -eq 0 ]; then
-    failure "$1 ran no test"
-  elif [ "$status" -ne 0 ] && [ "$tests_failed" -eq 0 ]; then
-    failure "$1 ended with status $status"
-  fi
-}
-
 work_tree() {
   git status --porcelain
 }
@@ -155,10 +180,10 @@ unchanged_work_tree() {
 }
 
 before=$(work_tree)
-install_system_packages
+timed 0 'system packages' install_system_packages
 
 printf '\n== npm ci\n'
-if ! install_packages; then
+if ! timed 0 'npm ci' install_packages; then
   failure 'npm ci'
   finish
 fi

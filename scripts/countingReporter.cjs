@@ -1,6 +1,6 @@
-// Mocha's spec reporter that also writes "PASSED FAILED" to the file named by the reporter option `counts`, at the very
-// end: no file means that the run died before its summary. The lines after the first name each failed test and its
-// error, for the end of a long output, where they are seen.
+// Mocha's spec reporter that also writes "PASSED FAILED SKIPPED" to the file named by the reporter option `counts`, at
+// the very end: no file means that the run died before its summary. The lines after the first name each failed test and
+// its error, for the end of a long output, where they are seen.
 const { writeFileSync } = require('node:fs');
 const { reporters, Runner } = require('mocha');
 
@@ -14,7 +14,10 @@ module.exports = class CountingReporter extends reporters.Spec {
       failures.push(`${test.fullTitle()}: ${String(error.message).slice(0, 600)}`.replaceAll('\n', ' '));
     });
     runner.once(Runner.constants.EVENT_RUN_END, () => {
-      writeFileSync(file, [`${this.stats.passes} ${this.stats.failures}`, ...failures, ''].join('\n'));
+      writeFileSync(
+        file,
+        [`${this.stats.passes} ${this.stats.failures} ${this.stats.pending}`, ...failures, ''].join('\n'),
+      );
     });
   }
 };

@@ -1,8 +1,9 @@
 // Installs the programs that a check lacks. A program that is on PATH is used as it is.
 import { spawnSync } from 'node:child_process';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { root } from '../cluster/program.js';
 
 /** For each package, a shell command that succeeds if the package is not needed. */
 const DEBIAN = {
@@ -37,6 +38,7 @@ export type Package = keyof typeof PROBES;
 export const SKIPPED = 77;
 
 const CACHE = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'surfstore-checks');
+const APT_INSTALL = join(root, 'scripts', 'aptInstall.sh');
 const DOWNLOAD_MS = 600_000;
 /** Debian's packages start their services, unless this program exits with `FORBIDDEN`. */
 const SERVICE_POLICY = '/usr/sbin/policy-rc.d';
@@ -44,6 +46,8 @@ const FORBIDDEN = 101;
 
 /** Returns advice for each package that is still missing afterwards. Extends the PATH of this process. */
 export function install(packages: readonly Package[]): string[] {
+  // Another check may be unpacking a package, and holds this lock meanwhile.
+  spawnSync('flock', [APT_INSTALL, 'true']);
   const missing = packages.filter(isMissing);
   installFromDebian(missing.filter((name) => name in DEBIAN));
   for (const name of missing) if (name in CONDA_FORGE) installFromCondaForge(name);
@@ -70,17 +74,9 @@ function isMissing(name: Package): boolean {
 }
 
 function installFromDebian(names: readonly Package[]): void {
-  if (names.length === 0 || process.getuid?.() !== 0) return;
-  const hasPolicy = existsSync(SERVICE_POLICY);
-  // The administrator's own policy is never replaced.
-  if (hasPolicy && spawnSync(SERVICE_POLICY, ['etcd', 'start']).status !== FORBIDDEN) return;
-  const args = ['install', '-y', '-qq', '--no-install-recommends', ...names];
-  run('apt-get', ['update', '-qq'], DOWNLOAD_MS);
-  if (!run('apt-get', [...args, '--download-only'], DOWNLOAD_MS)) return;
-  if (!hasPolicy) writeFileSync(SERVICE_POLICY, `#!/bin/sh\nexit ${FORBIDDEN}\n`, { mode: 0o755 });
-  // No time limit: an interrupted installation leaves the packages of the machine in disorder.
-  run('apt-get', [...args, '--no-download']);
-  if (!hasPolicy) rmSync(SERVICE_POLICY);
+  const startsServices =
+    existsSync(SERVICE_POLICY) && spawnSync(SERVICE_POLICY, ['etcd', 'start']).status !== FORBIDDEN;
+  if (names.length > 0 && !startsServices) run('bash', [APT_INSTALL, ...names]);
 }
 
 function installFromCondaForge(name: Package): void {
@@ -90,8 +86,7 @@ function installFromCondaForge(name: Package): void {
     run('micromamba', ['create', '-y', '-q', '-p', prefix, '-c', 'conda-forge', name], DOWNLOAD_MS);
 }
 
-function run(program: string, args: readonly string[], timeout?: number): boolean {
+function run(program: string, args: readonly string[], timeout?: number): void {
   console.log(program, ...args);
-  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  return spawnSync(program, args, { env, timeout, stdio: ['ignore', 'ignore', 'inherit'] }).status === 0;
+  spawnSync(program, args, { timeout, stdio: ['ignore', 'ignore', 'inherit'] });
 }

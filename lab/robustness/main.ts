@@ -19,6 +19,7 @@ redirectWarnings(() => undefined);
 interface Flags extends Partial<Plan> {
   readonly seed: number;
   readonly all?: boolean;
+  readonly except?: readonly string[];
   readonly turns: number;
   readonly matrix?: boolean;
   readonly random?: number;
@@ -91,6 +92,7 @@ const command = new Command('robustness')
   .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, Date.now() % 2 ** 30)
   .optionsGroup('Many runs:')
   .option('--all', 'every scenario')
+  .addOption(listOf('--except', 'with --all, leave these out', Object.keys(scenarios)))
   .option('--turns <n>', 'with --all, only one in n long scenarios, which the seed selects', positive, 1)
   .option('--matrix', 'every fault under every workload')
   .option('--random <minutes>', 'start random combinations for this long', positive)
@@ -102,10 +104,20 @@ const command = new Command('robustness')
   .exitOverride(exitOnBadUsage)
   .parse();
 
-const { all = false, turns, matrix: isMatrix = false, random = 0, jobs, ...changes } = command.opts<Flags>();
+const {
+  all = false,
+  except = [],
+  turns,
+  matrix: isMatrix = false,
+  random = 0,
+  jobs,
+  ...changes
+} = command.opts<Flags>();
 const long = rows.filter(([, { isLong }]) => isLong);
 const resting = long.filter((_row, at) => (at + changes.seed) % turns !== 0);
-const chosen = rows.filter((row) => command.args.includes(row[0]) || (all && !resting.includes(row)));
+const chosen = rows.filter(
+  (row) => command.args.includes(row[0]) || (all && !resting.includes(row) && !except.includes(row[0])),
+);
 const runs = [...chosen.map(([, { run }]) => run), ...(isMatrix ? matrix() : [])];
 const [first = {}] = runs;
 

@@ -1,0 +1,98 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect } from 'chai';
+import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { root } from '../../lab/cluster/program.js';
+
+describe('.ci/nightly', () => {
+  let cwd: string;
+  // A hook of git sets variables that name the real repository.
+  const env = { PATH: `bin:${process.env['PATH']}` };
+  const git = (...args: string[]) =>
+    execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.org', ...args], {
+      cwd,
+      env,
+      stdio: 'pipe',
+    });
+  const nightly = (...args: string[]) =>
+    spawnSync('bash', ['.ci/nightly', ...args], { cwd, env, encoding: 'utf8' });
+  const selected = (...args: string[]) =>
+    /^selected: (.*)/m.exec(nightly('--list', ...args).stdout)?.[1]?.split(' ');
+
+  function write(path: string, text = path) {
+    mkdirSync(dirname(join(cwd, path)), { recursive: true });
+    writeFileSync(join(cwd, path), text, { mode: 0o755 });
+  }
+
+  function commit() {
+    git('add', '.');
+    git('commit', '--message', 'a change');
+  }
+
+  beforeEach(() => {
+    cwd = temporaryFolder();
+    for (const path of ['.ci', 'lab/robustness/faults/upgrade.ts'])
+      cpSync(join(root, path), join(cwd, path), { recursive: true });
+    write('src/raft/core.ts');
+    write('docs/a.md');
+    write('scripts/aptInstall.sh', '');
+    write(
+      'bin/npm',
+      '#!/bin/sh\necho "npm $*"\ncase "$*" in *vault*) exit 77 ;; *soak* | *tooz*) exit 1 ;; esac\n',
+    );
+    git('init');
+    commit();
+  });
+  afterEach(stopEverything);
+
+  for (const [path, steps] of Object.entries({
+    'README.md': 'manual',
+    'docs/teams/a guide.md': 'manual',
+    'docs/teams/kubernetes.md': 'manual kubernetes',
+    'python/surfstore/a.py': 'manual robustness-mutexes applications',
+    'chaos/grade/a.ts': 'manual grader-tests grade-matrix',
+    'src/backup/a.ts': 'manual backup-tests robustness-follow robustness-full kubernetes capacity',
+    'test/raft/a.test.ts': 'full-size mutations newer-nodes object-store',
+  }))
+    it(`selects ${steps} for ${path}, before and after its commit`, () => {
+      write(path);
+      expect(selected('--since', 'HEAD')).to.have.members(steps.split(' '));
+      commit();
+      expect(selected('--since=HEAD~')).to.have.members(steps.split(' '));
+      expect(selected('--since', 'HEAD')).to.deep.equal(['nothing']);
+    });
+
+  it('selects every step for an unknown path, also if its file has moved into a known folder', () => {
+    git('mv', 'src/raft/core.ts', 'docs/core.md');
+    expect(nightly('--list', '--since', 'HEAD').stdout)
+      .to.include('src/raft/core.ts has changed')
+      .and.include('left out: nothing');
+  });
+
+  it('refuses wrong arguments before it installs anything', () => {
+    for (const args of [
+      ['--since', 'nowhere'],
+      ['--since'],
+      ['--only', 'manual,typo'],
+      ['--only', 'soak', '--since', 'HEAD'],
+      ['1', '2'],
+    ])
+      expect(nightly(...args), args.join(' ')).to.include({ status: 2, stdout: '' });
+  });
+
+  it('runs the chosen steps with the seed, and ends with what it left out, the times and the counts', () => {
+    const { status, stdout } = nightly('--only', 'simulator,etcd-tooz,etcd-vault,soak', '7');
+    expect(stdout).to.include('sim -- --seeds 300 --seed 7\n').and.not.include('npm run --silent bench');
+    expect(stdout).to.match(/clean work tree\n[^]*left out: .* benchmark\n[^]*\d:\d\d {2}simulator\n/);
+    expect(stdout).to.match(/FAILED: etcd-tooz\nFAILED: soak\n1 skipped\n2 passed, 2 failed\n$/);
+    expect(status).to.equal(1);
+  });
+
+  it('fails if mocha ends without a summary', () => {
+    write('node_modules/.bin/mocha', '#!/bin/sh\n');
+    expect(nightly('--only', 'manual').stdout).to.match(
+      /manual ended with status 0 and without a summary\n1 passed, 1 failed\n$/,
+    );
+  });
+});
