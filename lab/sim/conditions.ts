@@ -458,12 +458,14 @@ export function transferMs({ network, itemChars, clients, syncMs = [] }: Plan): 
 /**
  * How much longer than usual a server that has missed everything may take to get it: in a snapshot, and once more in
  * the log, where each append is stored before the next one comes. Appends are at least half full.
+ *
+ * @param repeats the clients' retries after an unknown outcome, each of which can add another copy to the log
  */
-export function catchUpMs(plan: Plan): number {
+export function catchUpMs(plan: Plan, repeats = 0): number {
   const { network, itemChars, clients, syncMs = [] } = plan;
   const { bytesPerSecond } = network;
   if (bytesPerSecond === undefined) return transferMs(plan);
-  const written = clients.reduce((sum, { operations }) => sum + operations * itemChars, 0);
+  const written = itemChars * clients.reduce((sum, { operations }) => sum + operations, repeats);
   const appends = (2 * written) / defaultRaftConfig.appendBytesMax;
   return transferMs(plan) + (2 * written * 1000) / bytesPerSecond + appends * Math.max(0, ...syncMs);
 }

@@ -219,7 +219,7 @@ export class Run {
   }
 
   private async recovery(): Promise<void> {
-    const quietAt = this.time.nowMs + QUIET_WITHIN_MS + catchUpMs(this.plan);
+    const quietAt = this.time.nowMs + QUIET_WITHIN_MS + catchUpMs(this.plan, this.clientCounts.repeats);
     const left = (): number => quietAt - this.time.nowMs;
     await this.until(
       LEADER_WITHIN_MS,

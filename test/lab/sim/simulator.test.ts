@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import { runPlan, type RunResult } from '../../../lab/sim/run.js';
+import type { Plan } from '../../../lab/sim/plan.js';
 
 const options = { checkHistory: checkClientHistory };
 
@@ -44,6 +45,54 @@ describe('the simulator', () => {
     const first = await runPlan(generatePlan(7), options);
     const second = await runPlan(generatePlan(8), options);
     expect(first.traceHash).not.to.equal(second.traceHash);
+  });
+
+  it('gives an emptied server the time to receive every copy of a large write that was retried', async () => {
+    const plan: Plan = {
+      seed: 182475859,
+      servers: 3,
+      chaosMs: 31000,
+      network: {
+        latencyMinMs: 0.5,
+        latencyMaxMs: 1,
+        tail: 0,
+        tailMs: 1000,
+        loss: 0,
+        duplication: 0,
+        bytesPerSecond: 1250000,
+      },
+      disk: { writeMinMs: 0.2, writeMaxMs: 2 },
+      clockSkew: 0,
+      files: 4,
+      snapshots: { entriesMax: Number.MAX_SAFE_INTEGER, chunkChars: 10000, tailEntriesMax: 20 },
+      waitingCallsMax: 10000,
+      keys: 2,
+      itemChars: 1250000,
+      sessionsMax: 5,
+      clients: [
+        {
+          operations: 4,
+          thinkMinMs: 0,
+          thinkMaxMs: 100,
+          patienceMs: null,
+          reads: 0.1,
+          wrongVersions: 0.05,
+          breaks: 0,
+          keyed: 1,
+          puts: 1,
+          routed: 1,
+          deletes: 0.05,
+          routedMs: 300,
+          isNumbered: true,
+          attemptMs: null,
+        },
+      ],
+      faults: [{ atMs: 27483, forMs: 2336, kind: 'wipe', targets: [2] }],
+      isLivenessJudged: true,
+    };
+    const result = await runPlan(plan, options);
+    expect(result.clientCounts.repeats).to.be.above(10);
+    expect(told(result)).to.equal('');
   });
 
   it('covers elections, faults of all kinds, and operations of every outcome', () => {
