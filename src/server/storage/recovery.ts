@@ -321,7 +321,9 @@ class Replay implements RecoveredLog {
   }
 
   private setLast({ term, index }: EntryId): void {
-    this.meta = { ...this.meta, last: { term, index } };
+    // This runs for every entry, and V8 is slow at spreading the result of an earlier spread.
+    const { hardState, identity, base, snapshot } = this.meta;
+    this.meta = { hardState, identity, base, last: { term, index }, snapshot };
   }
 }
 
