@@ -8,16 +8,31 @@ import {
   type Page,
 } from 'playwright-core';
 
-/** The Chromium of the system. */
-const EXECUTABLE = process.env['CHROMIUM'] ?? '/usr/bin/chromium';
+/** The Chromium of the system. Its headless shell takes far less CPU time than the whole browser. */
+export const chromiumPath = [
+  process.env['CHROMIUM'] ?? '',
+  '/usr/bin/chromium-headless-shell',
+  '/usr/bin/chromium',
+  '/usr/bin/chromium-browser',
+  '/usr/bin/google-chrome',
+].find(existsSync);
+export const NO_CHROMIUM = 'there is no Chromium on this machine; CHROMIUM may name its program';
 
 let browser: Browser | undefined;
 
 /** Skips the tests where there is no browser, and says so. */
 export function requireBrowser(tests: Context): void {
-  if (existsSync(EXECUTABLE)) return;
-  console.log(`      skipped: there is no ${EXECUTABLE}; CHROMIUM may name another one`);
+  if (chromiumPath !== undefined) return;
+  console.log(`      skipped: ${NO_CHROMIUM}`);
   tests.skip();
+}
+
+export function launchBrowser(): Promise<Browser> {
+  if (chromiumPath === undefined) throw new Error(NO_CHROMIUM);
+  return chromium.launch({
+    executablePath: chromiumPath,
+    args: ['--no-sandbox', '--disable-gpu', '--disable-background-networking', '--disable-component-update'],
+  });
 }
 
 /** A page of a browser that {@link closeBrowser} ends. */
@@ -27,10 +42,7 @@ export async function openPage(): Promise<Page> {
 
 /** Pages of one profile share their connections, as the windows of one user do. */
 export async function openProfile(options: BrowserContextOptions = {}): Promise<BrowserContext> {
-  browser ??= await chromium.launch({
-    executablePath: EXECUTABLE,
-    args: ['--no-sandbox', '--disable-gpu', '--disable-background-networking', '--disable-component-update'],
-  });
+  browser ??= await launchBrowser();
   return browser.newContext({ viewport: { width: 1360, height: 900 }, ...options });
 }
 

@@ -1,9 +1,10 @@
 import { build } from 'esbuild';
 import fc from 'fast-check';
 import { fileURLToPath } from 'node:url';
-import { chromium, type Page } from 'playwright-core';
+import type { Page } from 'playwright-core';
 import { EVENTS_MAX, placed, rawActions, setups } from './randomRuns.js';
 import { hashesOf, type PlayedRun } from './playedRuns.js';
+import { launchBrowser } from '../../support/browser.js';
 
 /** Runs that are sent to the browser at a time. */
 const BATCH = 10;
@@ -14,13 +15,12 @@ const playedRuns = fc
 
 /** Generates runs from the seed, and returns those that did not have the same state everywhere. */
 export async function differingRuns(
-  executablePath: string,
   seed: number,
   runs: number,
   progress: (done: number) => void = () => undefined,
 ): Promise<PlayedRun[]> {
   const generated = fc.sample(playedRuns, { seed, numRuns: runs });
-  const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] });
+  const browser = await launchBrowser();
   try {
     const page = await browser.newPage();
     await page.addScriptTag({ content: await bundledPlayer() });

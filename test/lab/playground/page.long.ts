@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import type { Page } from 'playwright-core';
 import { History } from '../../../lab/playground/model/history.js';
 import { readLink, type LinkedMoment } from '../../../lab/playground/model/permalink.js';
-import { translate } from '../../support/browser.js';
+import { translate, chromiumPath } from '../../support/browser.js';
 import { allConditions, type Condition } from '../../../lab/sim/conditions.js';
 import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
@@ -12,7 +12,7 @@ import { runPlan } from '../../../lab/sim/run.js';
 import { linkToRun } from '../../../lab/sim/runLink.js';
 import { differingRuns } from './chromiumRuns.js';
 import { simulateBug } from './failingRuns.js';
-import { axeProblems, behind, button, chromiumPath, RaftPage } from './raftPage.js';
+import { axeProblems, behind, button, RaftPage } from './raftPage.js';
 
 const GZIPPED_MAX = 250 * 1024;
 
@@ -306,7 +306,7 @@ describe('the Raft page', function () {
       if (chromiumPath === undefined) return this.skip();
       const seed = Math.floor(Math.random() * 2 ** 31);
       console.log(`      seed ${seed}`);
-      expect(await differingRuns(chromiumPath, seed, 20)).to.deep.equal([]);
+      expect(await differingRuns(seed, 20)).to.deep.equal([]);
     });
 
     it('passes the accessibility checks of axe, in light and dark mode', async () => {

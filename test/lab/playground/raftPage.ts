@@ -1,23 +1,16 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { chromium, type Browser, type BrowserContextOptions, type Locator, type Page } from 'playwright-core';
+import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core';
+import { chromiumPath, launchBrowser, NO_CHROMIUM } from '../../support/browser.js';
 
 const root = join(import.meta.dirname, '..', '..', '..');
 const axe = readFileSync(join(root, 'node_modules', 'axe-core', 'axe.min.js'), 'utf8');
 
 /** For a page that shares a busy machine; it usually takes a second. */
 const WAIT_MS = 120_000;
-
-/** The Chromium of the system; undefined where there is none. */
-export const chromiumPath = [
-  process.env['CHROMIUM'] ?? '',
-  '/usr/bin/chromium',
-  '/usr/bin/chromium-browser',
-  '/usr/bin/google-chrome',
-].find(existsSync);
 
 /**
  * Frames follow each other at once, and each says that a tenth of a second has passed. `filmMs` is then the time that a viewer
@@ -56,10 +49,10 @@ export class RaftPage {
   async begin(): Promise<boolean> {
     execFileSync(process.execPath, [join(root, 'scripts', 'bundle.mjs'), this.folder]);
     if (chromiumPath === undefined) {
-      console.log('      skipped: there is no Chromium on this machine');
+      console.log(`      skipped: ${NO_CHROMIUM}`);
       return false;
     }
-    this.browser = await chromium.launch({ executablePath: chromiumPath, args: ['--no-sandbox'] });
+    this.browser = await launchBrowser();
     return true;
   }
 
