@@ -75,6 +75,7 @@ fi
 all_steps=$(
   paired() { printf '%s ' "$1"; }
   alone() { paired "$1"; }
+  background() { paired "$1"; }
   steps
 )
 selected=all

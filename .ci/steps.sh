@@ -111,10 +111,12 @@ begin() {
   begun[step_count]="$! $1"
 }
 
-# conclude [COUNT]: waits until at most this many of the begun steps are running, by default none.
+# conclude [COUNT]: waits until at most this many of the begun steps are running, by default none. The steps whose
+# numbers are indexes of `uncounted` may go on.
+uncounted=()
 conclude() {
   local number pid name
-  while [ "${#begun[@]}" -gt "${1-0}" ]; do
+  while [ "$((${#begun[@]} - ${#uncounted[@]}))" -gt "${1-0}" ]; do
     sleep 0.2
     for number in "${!begun[@]}"; do
       pid=${begun[number]%% *} name=${begun[number]#* }
@@ -123,7 +125,7 @@ conclude() {
       cat "$results/$number.output"
       wait "$pid"
       tally "$number" "$name" $?
-      unset 'begun[number]'
+      unset 'begun[number]' 'uncounted[number]'
     done
   done
 }
@@ -146,7 +148,7 @@ install_system_packages() {
   command -v python3 >/dev/null || missing+=(python3)
   python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
   command -v xmlrpc >/dev/null || missing+=(libxmlrpc-core-c3-dev)
-  command -v chromium >/dev/null || missing+=(chromium)
+  command -v chromium-headless-shell >/dev/null || missing+=(chromium-headless-shell)
   [ "${#missing[@]}" -gt 0 ] || return 0
   printf '\n== system packages: %s\n' "${missing[*]}"
   local package
@@ -187,3 +189,6 @@ if ! timed 0 'npm ci' install_packages; then
   failure 'npm ci'
   finish
 fi
+
+# Node.js parses these certificates at every start. Only npm needs them, unless npm has a file of its own.
+[ "$(npm config get cafile)" = null ] || unset NODE_EXTRA_CA_CERTS

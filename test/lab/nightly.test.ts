@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'chai';
-import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { root } from '../../lab/cluster/program.js';
 
 describe('.ci/nightly', () => {
@@ -16,7 +16,7 @@ describe('.ci/nightly', () => {
       stdio: 'pipe',
     });
   const nightly = (...args: string[]) =>
-    spawnSync('bash', ['.ci/nightly', ...args], { cwd, env, encoding: 'utf8' });
+    spawnSync('bash', ['.ci/nightly', ...args], { cwd, env, encoding: 'utf8', timeout: LONG_TIMEOUT_MS });
   const selected = (...args: string[]) =>
     /^selected: (.*)/m.exec(nightly('--list', ...args).stdout)?.[1]?.split(' ');
 
@@ -87,6 +87,12 @@ describe('.ci/nightly', () => {
     expect(stdout).to.match(/clean work tree\n[^]*left out: .* benchmark\n[^]*\d:\d\d {2}simulator\n/);
     expect(stdout).to.match(/FAILED: etcd-tooz\nFAILED: soak\n1 skipped\n2 passed, 2 failed\n$/);
     expect(status).to.equal(1);
+  });
+
+  it('runs a simulator beside a step that otherwise runs alone, and waits for its result', () => {
+    const simulator = 'until [ -e .git/soaked ]; do sleep 0.05; done; exit 1';
+    write('bin/npm', `#!/bin/sh\ncase "$*" in *soak*) touch .git/soaked ;; *sim*) ${simulator} ;; esac\n`);
+    expect(nightly('--only', 'simulator,soak').stdout).to.match(/FAILED: simulator\n2 passed, 1 failed\n$/);
   });
 
   it('fails if mocha ends without a summary', () => {
