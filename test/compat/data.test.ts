@@ -119,16 +119,11 @@ async function hasAll(cluster: Cluster, reading: Reading): Promise<void> {
   const { files, keys, missingKeys, blocks, present, past } = reading;
   const leader = await cluster.leader(20_000);
   expect(await filesOn(cluster, leader)).to.deep.equal(files);
-  for (const [key, value] of keys)
-    expect(await ask(cluster, leader, { type: 'get', payload: { key } }), key).to.deep.equal({
-      code: 'success',
-      payload: { key, value },
-    });
-  for (const key of missingKeys)
-    expect(await ask(cluster, leader, { type: 'get', payload: { key } }), key).to.have.property(
-      'code',
-      'fail',
-    );
+  const get = (key: string) => ask(cluster, leader, { type: 'get', payload: { key } });
+  expect(await Promise.all(keys.map(([key]) => get(key)))).to.deep.equal(
+    keys.map(([key, value]) => ({ code: 'success', payload: { key, value } })),
+  );
+  for (const key of missingKeys) expect(await get(key), key).to.have.property('code', 'fail');
   for (const [hash, text] of Object.entries(blocks))
     expect(await cluster.call(leader, 'getblock', [hash]), hash).to.deep.equal(Buffer.from(text));
   await expectAnswers(cluster, leader, present);

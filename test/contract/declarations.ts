@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import ts from 'typescript';
 import { root } from '../../lab/cluster/program.js';
 import { TypeLines } from './typeLines.js';
+import { compile } from '../support/compiler.js';
 
 interface PackageJson {
   readonly exports: Readonly<Record<string, string | { readonly types: string }>>;
@@ -38,7 +39,7 @@ export function declaredLines(): DeclaredLines {
   const modules = Object.entries(exports).flatMap(([path, target]) =>
     typeof target === 'string' ? [] : [{ name: `surfstore${path.slice(1)}`, file: target.types }],
   );
-  const { checker, exportsOf } = compile([...modules, ...results].map(({ file }) => file));
+  const { checker, exportsOf } = typesOf([...modules, ...results].map(({ file }) => file));
   return {
     exports: [
       ...Object.keys(exports).map((path) => `import 'surfstore${path.slice(1)}'`),
@@ -55,18 +56,15 @@ export function declaredLines(): DeclaredLines {
   };
 }
 
-function compile(files: readonly string[]): {
+function typesOf(files: readonly string[]): {
   readonly checker: ts.TypeChecker;
   readonly exportsOf: (file: string) => readonly ts.Symbol[];
 } {
   const { config } = ts.readConfigFile(join(root, 'tsconfig.json'), (path) => ts.sys.readFile(path)) as {
     readonly config: { readonly compilerOptions: object };
   };
-  const { options } = ts.convertCompilerOptionsFromJson({ ...config.compilerOptions, types: ['node'] }, root);
-  const program = ts.createProgram(
-    files.map((file) => join(root, file)),
-    options,
-  );
+  const paths = files.map((file) => join(root, file));
+  const program = compile(paths, { ...config.compilerOptions, types: ['node'] }, root);
   const checker = program.getTypeChecker();
   return {
     checker,

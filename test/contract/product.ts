@@ -30,6 +30,10 @@ export async function contractOfProduct(): Promise<Contract> {
 
 async function commandLines(): Promise<string[]> {
   const program = join(import.meta.dirname, 'commandsMain.ts');
-  const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', program], { cwd: root });
+  const { stdout } = await promisify(execFile)(
+    process.execPath,
+    ['--import', './test/support/loader.mjs', program],
+    { cwd: root },
+  );
   return JSON.parse(stdout) as string[];
 }

@@ -10,7 +10,7 @@ import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { FakeS3 } from '../support/fakeS3.js';
 import { HistoryServer } from './historyServer.js';
-import { runScript } from './shell.js';
+import { runScript, runScriptInProcess } from './shell.js';
 
 describe('a command that is printed as advice', function () {
   this.timeout(180_000);
@@ -153,7 +153,7 @@ describe('the monitoring of a cluster', function () {
     const flags = ['--etcd', '--tokens', temporaryFile('tokens', `peer ${peer}\nmonitor ${monitor}\n`)];
     const cluster = await Cluster.start(1, { flags, inProcess: true });
     const origin = `http://localhost:${cluster.port(0)}`;
-    const { status, stdout, stderr } = await runScript(
+    const { status, stdout, stderr } = await runScriptInProcess(
       `SURFSTORE_TOKEN=${peer} surfstore kv set hidden hidden && surfstore health --wait 60s --json && surfstore status --json`,
       { env: { SURFSTORE_CLUSTER: origin, SURFSTORE_TOKEN: monitor } },
     );
@@ -191,7 +191,7 @@ describe('the monitoring of a cluster', function () {
       });
     const warning = 'another cluster uses the same prefix';
     const warns = async ({ configFile }: Cluster, command: string): Promise<boolean> => {
-      const { status, stdout, stderr } = await runScript(`surfstore ${command}`, {
+      const { status, stdout, stderr } = await runScriptInProcess(`surfstore ${command}`, {
         env: { SURFSTORE_CLUSTER: configFile },
       });
       expect(status, stdout + stderr).to.equal(0);
@@ -235,13 +235,13 @@ describe('a revert on a full block store', function () {
       inProcess: true,
     });
     const options = { cwd: temporaryFolder(), env: { SURFSTORE_CLUSTER: cluster.configFile } };
-    await runScript(
+    await runScriptInProcess(
       'umask 022; for f in a b secret; do echo $f >$f; done; chmod 600 secret; surfstore sync . --tree; rm secret; surfstore sync . --tree',
       options,
     );
     for (let bytes = 1_024; bytes >= 1; bytes /= 2)
       await cluster.call(0, 'putblock', [Buffer.alloc(bytes)]).catch(() => undefined);
-    const { status, stderr } = await runScript('surfstore undelete secret', options);
+    const { status, stderr } = await runScriptInProcess('surfstore undelete secret', options);
     expect(stderr).to.include('its permissions could not be stored');
     expect([status, await cluster.version(0, 'secret')]).to.deep.equal([1, 2]);
   });

@@ -12,7 +12,7 @@ import { MetadataClient } from '../../src/client/index.js';
 import { stepOnKey } from '../../src/protocol/binaryNames.js';
 import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { clientErrorOf } from '../client/cluster.js';
-import { runScript } from './shell.js';
+import { runScriptInProcess } from './shell.js';
 
 describe('keys with binary names', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
@@ -22,7 +22,7 @@ describe('keys with binary names', function () {
 
   before(async () => {
     const flags = [...slowElections, '--snapshot-entries', '10'];
-    cluster = await Cluster.start(3, { flags, durable: true, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, { flags, durable: true, inProcess: true });
     client = new MetadataClient(cluster.addresses, { deadlineMs: LONG_TIMEOUT_MS });
     await client.transact(names.slice(0, 3).map((name) => ({ ...stepOnKey(name), value: 1 })));
     for (let value = 0; value < 30; value += 1) await client.transact([{ key: 'filler', value }]);
@@ -33,7 +33,7 @@ describe('keys with binary names', function () {
       ['value', '1'],
     ]);
     await cluster.call(follower, 'transact', [new Map([['steps', [step]]])]);
-    await cluster.stop(...cluster.ids);
+    await cluster.takeDown(...cluster.ids);
     await cluster.restart(...cluster.ids);
   });
   after(async () => {
@@ -56,7 +56,7 @@ describe('keys with binary names', function () {
   }
 
   async function output(script: string): Promise<string> {
-    const { status, stdout, stderr } = await runScript(script, {
+    const { status, stdout, stderr } = await runScriptInProcess(script, {
       env: { SURFSTORE_CLUSTER: cluster.configFile },
     });
     expect(status, stderr).to.equal(0);

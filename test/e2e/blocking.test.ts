@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ParsedValue } from '../../src/wire/xmlrpc/index.js';
-import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, type ClusterOptions, stopEverything } from '../../lab/cluster/cluster.js';
 import { OpenCall, timed, until } from '../../lab/cluster/waiting.js';
 
 /** The contract: still blocked after ten seconds. */
@@ -17,8 +17,8 @@ class BlockedCluster {
     readonly crashed: readonly number[],
   ) {}
 
-  static async start(flags: readonly string[] = []): Promise<BlockedCluster> {
-    const { cluster, leader } = await Cluster.startWithLeader(3, { flags });
+  static async start(options: ClusterOptions = {}): Promise<BlockedCluster> {
+    const { cluster, leader } = await Cluster.startWithLeader(3, options);
     expect(await cluster.update(leader, 'before', 1, ['b'])).to.equal(true);
     const crashed = cluster.others(leader);
     await cluster.crash(...crashed);
@@ -102,7 +102,7 @@ describe('calls on a leader without a majority', () => {
   });
 
   it('release their slot when their client disconnects', async () => {
-    const blocked = await BlockedCluster.start();
+    const blocked = await BlockedCluster.start({ inProcess: true });
     const clients = Array.from({ length: 20 }, () => new AbortController());
     const calls = clients.map(({ signal }, number) =>
       number % 2 === 0
@@ -118,7 +118,7 @@ describe('calls on a leader without a majority', () => {
   });
 
   it('beyond --waiting-calls-max are refused as overloaded, those that wait are answered', async () => {
-    const blocked = await BlockedCluster.start(['--waiting-calls-max', '5']);
+    const blocked = await BlockedCluster.start({ flags: ['--waiting-calls-max', '5'], inProcess: true });
     const calls = [1, 2, 3, 4, 5].map((version) => blocked.open('updatefile', ['o', version, []]));
     await blocked.waiting(5);
     for (const [method, params] of [
@@ -136,7 +136,7 @@ describe('calls on a leader without a majority', () => {
   });
 
   it('do not stop other calls: the leader keeps leading and answers what needs no majority', async () => {
-    const blocked = await BlockedCluster.start();
+    const blocked = await BlockedCluster.start({ inProcess: true });
     const call = blocked.open('updatefile', ['quiet', 1, []]);
     await blocked.waiting(1);
     const { cluster, leader } = blocked;

@@ -10,7 +10,7 @@ import { SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { messageOf } from '../../src/util/errors.js';
-import { runScript } from './shell.js';
+import { runScript, runScriptInProcess } from './shell.js';
 
 describe('put, cat and rm, with the address of one server as the default cluster', function () {
   this.timeout(60_000);
@@ -31,12 +31,10 @@ describe('put, cat and rm, with the address of one server as the default cluster
     await stopEverything();
   });
 
-  const run = (script: string, { onTerminal = false } = {}) =>
-    runScript(
-      script,
-      { cwd: folder, env: { SURFSTORE_CLUSTER: `localhost:${cluster.port(1)}` } },
-      onTerminal,
-    );
+  const run = (script: string, { onTerminal = false } = {}) => {
+    const options = { cwd: folder, env: { SURFSTORE_CLUSTER: `localhost:${cluster.port(1)}` } };
+    return onTerminal ? runScript(script, options, true) : runScriptInProcess(script, options);
+  };
 
   async function withContents<Result>(action: (contents: FileContents) => Promise<Result>) {
     const contents = new FileContents(session, 30_000);

@@ -116,8 +116,10 @@ describe('a token that is limited to app-a/', function () {
       for (const [call, requestsFor] of Object.entries(callsWithName))
         it(`reaches nothing else through ${call}`, async () => {
           expect(requestsFor('x'), call).not.to.be.empty;
-          for (const name of INSIDE) await expectAll(requestsFor(`${name}-${role}-${call.length}`), false);
-          for (const name of OUTSIDE) await expectAll(requestsFor(name), true);
+          await Promise.all([
+            ...INSIDE.map((name) => expectAll(requestsFor(`${name}-${role}-${call.length}`), false)),
+            ...OUTSIDE.map((name) => expectAll(requestsFor(name), true)),
+          ]);
         });
 
       it('reaches nothing else through any other method, request or message', async () => {

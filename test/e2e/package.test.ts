@@ -12,6 +12,7 @@ import { blocksOf, readPages } from '../docs/markdown.js';
 import { Tree } from '../support/sourceTree.js';
 import { compile } from '../support/compiler.js';
 import { pack } from './packing.js';
+import { itWorksAsLibrary } from './packedLibrary.js';
 
 describe('the package', () => {
   let paths: readonly string[] = [];
@@ -196,5 +197,9 @@ describe('the package', () => {
       String(new vm.Script(source, { cachedData }).cachedDataRejected)`;
     const rejected = execFileSync(process.execPath, ['--print', program], { cwd: folder, encoding: 'utf8' });
     expect(rejected).to.equal('false\n');
+  });
+
+  describe('as a library, on a cluster with TLS and tokens whose first server has crashed', () => {
+    itWorksAsLibrary((folder) => unpackInto(folder));
   });
 });

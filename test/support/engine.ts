@@ -2,6 +2,12 @@
 // the CPU time on optimizing functions that soon fall out of use. Servers with a process of their own are not affected.
 import { setFlagsFromString } from 'node:v8';
 
-// Later versions have a cheap optimizing compiler for such functions, and lack this flag.
-if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=1000000');
-setFlagsFromString('--no-flush-bytecode');
+export const ENGINE_FLAGS = [
+  '--no-flush-bytecode',
+  // Later versions have a cheap optimizing compiler for such functions, and lack this flag.
+  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : []),
+];
+for (const flag of ENGINE_FLAGS) setFlagsFromString(flag);
+
+// Node.js parses these certificates at every start. Only npm needs them, unless npm has a file of its own.
+if (process.env['npm_config_cafile'] !== undefined) delete process.env['NODE_EXTRA_CA_CERTS'];

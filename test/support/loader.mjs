@@ -6,6 +6,9 @@ import { fileURLToPath } from 'node:url';
 import { transform } from 'esbuild';
 
 const HOOKS = '?hooks';
+const REQUIRE_COMPILER =
+  "import { createRequire } from 'node:module'; export default createRequire(import.meta.url)('./typescript.js');";
+
 if (!import.meta.url.endsWith(HOOKS)) {
   process.setSourceMapsEnabled(true);
   register(import.meta.url + HOOKS);
@@ -19,6 +22,9 @@ export function resolve(specifier, context, next) {
 }
 
 export async function load(url, _context, next) {
+  // Node.js would search the compiler's 9 MB for named exports, and the tests use only the default export.
+  if (url.endsWith('/typescript/lib/typescript.js'))
+    return { format: 'module', source: REQUIRE_COMPILER, shortCircuit: true };
   if (!url.endsWith('.ts')) return next(url);
   const sourcefile = fileURLToPath(url);
   const { code } = await transform(readFileSync(sourcefile), {

@@ -135,8 +135,8 @@ function call(
     } as const;
     const at = gaveUp ? null : invokedAt + Math.min(waits, prng.between(5, 400));
     return {
-      ...who,
       attempts,
+      ...who,
       kind: 'update',
       file,
       version: version + 1,
@@ -148,7 +148,7 @@ function call(
   if (prng.chance(waits > 0 ? 0.3 : 0.004)) {
     const reason = prng.pick(['not the leader', 'server is crashed', 'overloaded']);
     const outcome = { status: 'failed', reason } as const;
-    return { ...who, attempts, kind: 'readFile', file, returnedAt: invokedAt + quick, outcome };
+    return { attempts, ...who, kind: 'readFile', file, returnedAt: invokedAt + quick, outcome };
   }
   switch (kind) {
     case 'update': {
@@ -156,8 +156,8 @@ function call(
       if (applied) versions.set(file, version + 1);
       const outcome = { status: 'ok', applied } as const;
       return {
-        ...who,
         attempts,
+        ...who,
         kind,
         file,
         version: version + 1,
@@ -168,19 +168,19 @@ function call(
     }
     case 'readFile':
       return {
-        ...who,
         attempts,
+        ...who,
         kind,
         file,
         returnedAt,
         outcome: { status: 'ok', version, content: version === 0 ? null : `["h${version}"]` },
       };
     case 'readVersion':
-      return { ...who, attempts, kind, file, returnedAt, outcome: { status: 'ok', version } };
+      return { attempts, ...who, kind, file, returnedAt, outcome: { status: 'ok', version } };
     case 'readMap':
       return {
-        ...who,
         attempts,
+        ...who,
         kind,
         returnedAt,
         outcome: {

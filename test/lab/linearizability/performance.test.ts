@@ -26,10 +26,10 @@ function fileLoad({ operations, files, clients }: Load): FileOperation[] {
     const file = `file${random.between(1, files)}.txt`;
     const state = stored[file];
     const roll = random.next();
-    if (roll < 0.1) return { ...timed, kind: 'readMap', outcome: { status: 'ok', files: { ...stored } } };
+    if (roll < 0.1) return { kind: 'readMap', ...timed, outcome: { status: 'ok', files: { ...stored } } };
     if (roll < 0.4) {
       const seen = { version: state?.version ?? 0, content: state?.content ?? null };
-      return { ...timed, kind: 'readFile', file, outcome: { status: 'ok', ...seen } };
+      return { kind: 'readFile', ...timed, file, outcome: { status: 'ok', ...seen } };
     }
     const version = (state?.version ?? 0) + (random.chance(0.3) ? random.between(0, 2) : 1);
     const applied = version === (state?.version ?? 0) + 1;
@@ -37,7 +37,7 @@ function fileLoad({ operations, files, clients }: Load): FileOperation[] {
     const isOpen = random.chance(0.05);
     if (applied && (!isOpen || random.chance(0.5))) stored[file] = { version, content };
     const outcome = isOpen ? ({ status: 'unknown' } as const) : ({ status: 'ok', applied } as const);
-    return { ...timed, kind: 'update', file, version, content, outcome };
+    return { kind: 'update', ...timed, file, version, content, outcome };
   });
 }
 
@@ -51,15 +51,15 @@ function keyLoad({ operations, files: keys, clients }: Load): KeyOperation[] {
     if (random.chance(0.5)) {
       const value = stored[key];
       return {
-        ...timed,
         kind: 'kvGet',
+        ...timed,
         outcome: value === undefined ? { status: 'ok' } : { status: 'ok', value },
       };
     }
     const isOpen = random.chance(0.02);
     const value = `v${index}`;
     if (!isOpen || random.chance(0.5)) stored[key] = value;
-    return { ...timed, kind: 'kvPut', value, outcome: { status: isOpen ? 'unknown' : 'ok' } };
+    return { kind: 'kvPut', ...timed, value, outcome: { status: isOpen ? 'unknown' : 'ok' } };
   });
 }
 

@@ -11,7 +11,13 @@ import { scenarios, type Scenario } from '../../../lab/robustness/scenarios.js';
 import { workloads } from '../../../lab/robustness/workloads/index.js';
 
 async function robustness(...args: readonly string[]): Promise<string> {
-  const program = new Program([process.execPath, '--import', 'tsx', 'lab/robustness/main.ts', ...args]);
+  const program = new Program([
+    process.execPath,
+    '--import',
+    './test/support/loader.mjs',
+    'lab/robustness/main.ts',
+    ...args,
+  ]);
   return `${await program.closed} ${program.stdout}${program.stderr}`;
 }
 

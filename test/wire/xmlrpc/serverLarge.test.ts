@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { expect } from 'chai';
@@ -40,7 +41,7 @@ describe('XML-RPC server: large answers', () => {
       const { headers, text } = await exchangeRaw(port, closingCall);
       expect(headers).to.include(`content-length: ${Buffer.byteLength(text)}`);
       expect(text).to.equal(serializeMethodResponse(map));
-      expect(parseMethodResponse(text)).to.deep.equal({ value: map });
+      assert.deepEqual(parseMethodResponse(text), { value: map });
     });
 
     it('of 10,000 files does not hold the event loop for more than 20 ms, for five clients at a time', async () => {

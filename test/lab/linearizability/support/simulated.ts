@@ -71,13 +71,13 @@ export function simulateFiles(steps: readonly FileStep[], areContentsUnique = fa
         const applied = step.offset === 0;
         if (applied && (fate === 'answered' || fate === 'late')) files[file] = { version, content };
         const outcome = miss === undefined ? ({ status: 'ok', applied } as const) : { status: miss };
-        return { ...timed, kind, file, version, content, outcome };
+        return { kind, ...timed, file, version, content, outcome };
       }
       case 'readFile': {
         const seen = { version: stored?.version ?? 0, content: stored?.content ?? null };
         return {
-          ...timed,
           kind,
+          ...timed,
           file,
           outcome: miss === undefined ? { status: 'ok', ...seen } : { status: miss },
         };
@@ -85,16 +85,16 @@ export function simulateFiles(steps: readonly FileStep[], areContentsUnique = fa
       case 'readVersion': {
         const version = stored?.version ?? 0;
         return {
-          ...timed,
           kind,
+          ...timed,
           file,
           outcome: miss === undefined ? { status: 'ok', version } : { status: miss },
         };
       }
       case 'readMap':
         return {
-          ...timed,
           kind,
+          ...timed,
           outcome: miss === undefined ? { status: 'ok', files: { ...files } } : { status: miss },
         };
     }
@@ -277,20 +277,20 @@ export function simulateKeys(steps: readonly KeyStep[]): KeyOperation[] {
       case 'kvPut': {
         const value = [`p${item}`];
         if (isEffective) values[key] = value;
-        return { ...timed, kind, value, outcome: { status: miss ?? 'ok' } };
+        return { kind, ...timed, value, outcome: { status: miss ?? 'ok' } };
       }
       case 'kvAppend': {
         const value = `a${item}`;
         if (isEffective) values[key] = [...(list as RecordedValue[]), value];
-        return { ...timed, kind, value, outcome: { status: miss ?? 'ok' } };
+        return { kind, ...timed, value, outcome: { status: miss ?? 'ok' } };
       }
       case 'kvDelete': {
         const existed = values[key] !== undefined;
         if (isEffective) values[key] = undefined;
         const lied = lie < 0 ? existed : !existed;
         return {
-          ...timed,
           kind,
+          ...timed,
           outcome: miss === undefined ? { status: 'ok', existed: lied } : { status: miss },
         };
       }
@@ -298,7 +298,7 @@ export function simulateKeys(steps: readonly KeyStep[]): KeyOperation[] {
         const truth = values[key];
         const value = lie < 0 ? truth : lie === 0 ? undefined : [`p${lie - 1}`];
         const answer = value === undefined ? ({ status: 'ok' } as const) : ({ status: 'ok', value } as const);
-        return { ...timed, kind, outcome: miss === undefined ? answer : { status: miss } };
+        return { kind, ...timed, outcome: miss === undefined ? answer : { status: miss } };
       }
     }
   });

@@ -15,7 +15,6 @@ import { freePorts } from '../../lab/cluster/ports.js';
 import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
 import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { pack } from './packing.js';
 
 /** What `jest.useFakeTimers()` does to the globals. Node's own modules keep the real `nextTick` there, as they do here. */
 const FAKE_TIMERS = `
@@ -24,7 +23,8 @@ const FAKE_TIMERS = `
   globalThis.performance = { now: () => 0 };
   globalThis.process = Object.create(process, { nextTick: { value: never } });`;
 
-describe('the packed library, on a cluster with TLS and tokens whose first server has crashed', () => {
+/** Declares tests within those of the package, because packing takes seconds. */
+export function itWorksAsLibrary(unpackInto: (folder: string) => void): void {
   const token = newToken();
   let project: string;
   let ca: string;
@@ -35,7 +35,7 @@ describe('the packed library, on a cluster with TLS and tokens whose first serve
     project = temporaryFolder();
     const installed = join(project, 'node_modules', 'surfstore');
     mkdirSync(installed, { recursive: true });
-    pack().unpackInto(installed);
+    unpackInto(installed);
 
     const cluster = await Cluster.prepare(3, [], { inProcess: true });
     const secrets = new ClusterSecrets(cluster);
@@ -137,4 +137,4 @@ print(client.call("records", keys=["py"])["keys"][0]["value"])`;
     for (const folder of [one, other]) await run([...surfstoreCommand, 'sync', urls[0], folder]);
     expect(readFileSync(join(other, 'a.txt'), 'utf8')).to.equal('kelp');
   });
-});
+}
