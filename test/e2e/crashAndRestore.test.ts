@@ -20,8 +20,7 @@ function hooksOf({ durable }: { readonly durable: boolean }): void {
   const follower = (): number => cluster.others(leader)[0] ?? -1;
 
   before(async () => {
-    // The assignment's servers, which have no data directories, run as processes.
-    cluster = await Cluster.start(5, { durable, inProcess: durable });
+    cluster = await Cluster.start(5, { durable });
     // The entries that date the history would move the indexes that these tests compare.
     if (durable)
       await cluster.call(await cluster.leader(), 'keephistory', [

@@ -10,7 +10,7 @@ describe('updatefile and the map', () => {
   let leader: number;
 
   before(async () => {
-    ({ cluster, leader } = await Cluster.startWithLeader(5, { inProcess: true }));
+    ({ cluster, leader } = await Cluster.startWithLeader(5));
   });
   after(stopEverything);
   endProgramsWithTheirTest();
@@ -93,8 +93,6 @@ describe('updatefile and the map', () => {
   });
 
   it('a map of 3,000 files is complete, and reading it does not cost the leader its leadership', async () => {
-    // Servers inside one process would all stall with the leader, and so could not notice its stall.
-    const { cluster, leader } = await Cluster.startWithLeader(3);
     const clients = Array.from(
       { length: 100 },
       () => new XmlRpcClient({ host: '127.0.0.1', port: cluster.port(leader) }),
