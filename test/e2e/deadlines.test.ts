@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { atEnd, Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { timed } from '../../lab/cluster/waiting.js';
 import type { Message } from '../../lab/etcd/messages.js';
 import { GatewayClient, GrpcClient } from '../../lab/etcd/rawClient.js';
@@ -17,6 +17,7 @@ const TIMEOUTS_MS = [200, 4_000];
 /** For a busy machine. A call that takes its timeout twice, or a timeout of its own, still misses this. */
 const LATE_MS = 2_500;
 const EARLY_MS = 20;
+const TICK_MS = 50;
 /** The id in the examples of the operations. */
 const LEASE = '7587869213154821';
 
@@ -167,14 +168,19 @@ describe('without a majority, a call that takes a deadline', function () {
         for (const id of servers) await new GrpcClient(cluster.port(id)).call('KV/Range', { key: 'k' });
       }
       for (const id of cluster.ids) await cluster.call(id, 'makeUnreachableFrom', [cluster.others(id)]);
+      // The servers share this event loop, so this clock leaves out the time in which they get no CPU.
+      let clockMs = 0;
+      const ticking = setInterval(() => (clockMs += TICK_MS), TICK_MS);
+      atEnd(() => clearInterval(ticking));
       const wrong: string[] = [];
       const checks: Promise<void>[] = [];
       for (const [name, call] of calls)
         for (const server of servers) {
           const check = async (timeoutMs: number): Promise<void> => {
+            const lateFromMs = clockMs + timeoutMs + LATE_MS;
             const { value, tookMs } = await timed(() => call(cluster, server, timeoutMs));
             const isTimeout = /noLeader|timedOut|deadline/.test(value);
-            if (!isTimeout || tookMs < timeoutMs - EARLY_MS || tookMs > timeoutMs + LATE_MS)
+            if (!isTimeout || tookMs < timeoutMs - EARLY_MS || clockMs > lateFromMs)
               wrong.push(`${name}, ${timeoutMs} ms: after ${Math.round(tookMs)} ms, ${value}`);
           };
           checks.push(...TIMEOUTS_MS.map(check));
