@@ -108,8 +108,8 @@ export class EventLog {
     const core = status?.core;
     const isRunning = status?.lifecycle === 'running';
     return {
-      id,
       ...this.stateOf(server),
+      id,
       condition: conditionOf(process),
       role: isRunning && core !== undefined ? core.role : 'follower',
       leader: isRunning ? (core?.leader ?? null) : null,
