@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -28,7 +29,11 @@ export async function twoFolders() {
     a,
     b,
     write,
-    equal: () => until('the trees are equal', areEqual, LONG_TIMEOUT_MS),
+    equal: () =>
+      until('the trees are equal', areEqual, LONG_TIMEOUT_MS).catch((error: unknown) => {
+        assert.deepEqual(describeTree(a), describeTree(b));
+        throw error;
+      }),
     sync: (folder: string, flags: readonly string[] = [], command = surfstoreCommand) =>
       new Program([...command, 'sync', cluster.configFile, folder, '--tree', ...flags], { env }),
   };
