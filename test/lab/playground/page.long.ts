@@ -13,6 +13,7 @@ import { linkToRun } from '../../../lab/sim/runLink.js';
 import { differingRuns } from './chromiumRuns.js';
 import { simulateBug } from './failingRuns.js';
 import { axeProblems, behind, button, RaftPage } from './raftPage.js';
+import { SEED } from '../../support/seed.js';
 
 const GZIPPED_MAX = 250 * 1024;
 
@@ -304,9 +305,8 @@ describe('the Raft page', function () {
 
     it('comes to the same states in Chromium and in Node.js, forwards and scrubbed', async function () {
       if (chromiumPath === undefined) return this.skip();
-      const seed = Math.floor(Math.random() * 2 ** 31);
-      console.log(`      seed ${seed}`);
-      expect(await differingRuns(seed, 20)).to.deep.equal([]);
+      console.log(`      SURFSTORE_SEED=${SEED}`);
+      expect(await differingRuns(SEED, 20)).to.deep.equal([]);
     });
 
     it('passes the accessibility checks of axe, in light and dark mode', async () => {
