@@ -40,10 +40,9 @@ export function describeTree(folder: string): string[] {
     (path) => !isOutside(path, 'tree'),
   );
   return paths.sort().map((path) => {
-    const stat = statSync(join(folder, path));
-    const content = stat.isFile()
-      ? ` ${Math.floor(stat.mtimeMs)} ${keyOf(readFileSync(join(folder, path)))}`
-      : '';
+    // As a floating-point number, a time just below a whole millisecond would be rounded up.
+    const stat = statSync(join(folder, path), { bigint: true });
+    const content = stat.isFile() ? ` ${stat.mtimeMs} ${keyOf(readFileSync(join(folder, path)))}` : '';
     return `${path} ${stat.mode.toString(8)}${content}`;
   });
 }

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -17,6 +18,8 @@ export async function twoFolders() {
     writeFileSync(join(a, name), text);
   };
   for (let file = 0; file < 220; file += 1) write(`d${file % 10}/sub/${file}`);
+  // Only whole milliseconds are synced, and this time is easily rounded the wrong way.
+  execFileSync('touch', ['-d', '2024-01-01T00:00:00.000999999Z', join(a, 'd9/sub/9')]);
   const areEqual = () => {
     try {
       return isDeepStrictEqual(describeTree(a), describeTree(b));

@@ -27,9 +27,9 @@ async function attributesIn(folder: SyncedFolder): Promise<Record<string, string
   for (const entry of entries) {
     const path = join(entry.parentPath, entry.name).slice(folder.path.length + 1);
     if (path.startsWith('.surfstore')) continue;
-    const { mode, mtimeMs } = await lstat(join(folder.path, path));
-    const time = entry.isDirectory() ? 'folder' : new Date(Math.floor(mtimeMs)).toISOString();
-    found.push([path, `${(mode & 0o7777).toString(8)} ${time}`]);
+    const { mode, mtimeMs } = await lstat(join(folder.path, path), { bigint: true });
+    const time = entry.isDirectory() ? 'folder' : new Date(Number(mtimeMs)).toISOString();
+    found.push([path, `${(mode & 0o7777n).toString(8)} ${time}`]);
   }
   return Object.fromEntries(found.sort(([x], [y]) => (x < y ? -1 : 1)));
 }
