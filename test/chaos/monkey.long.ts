@@ -43,8 +43,7 @@ function checkResultOf(outcome: Outcome, name: string): string | undefined {
   return resultOf(outcome).checks.find((check) => check.name === name)?.verdict;
 }
 
-describe('chaos: the monkey', function () {
-  this.timeout(60_000);
+describe('chaos: the monkey', () => {
   after(stopEverything);
 
   it('passes a managed cluster whose leader is crashed, and writes all result files', async () => {

@@ -33,9 +33,7 @@ function inShell(line: string, command: readonly string[], options?: ProgramOpti
   return new Program(['bash', '-c', line, 'bash', ...command], options);
 }
 
-describe('a process in a faulty environment', function () {
-  this.timeout(60_000);
-
+describe('a process in a faulty environment', () => {
   after(stopEverything);
 
   it('says what to raise when it may open too few files', async () => {

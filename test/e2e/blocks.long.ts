@@ -21,9 +21,7 @@ interface StoredAnswer {
   readonly stored: readonly string[];
 }
 
-describe('blocks on real servers', function () {
-  this.timeout(60_000);
-
+describe('blocks on real servers', () => {
   let api: DescribedApi;
   let cluster: Cluster;
   let generated = 0;

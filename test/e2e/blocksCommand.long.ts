@@ -17,9 +17,7 @@ interface CommandResult {
   readonly stderr: string;
 }
 
-describe('surfstore blocks', function () {
-  this.timeout(60_000);
-
+describe('surfstore blocks', () => {
   let api: DescribedApi;
   let cluster: Cluster;
   let leader: number;

@@ -12,9 +12,7 @@ import { within, until } from '../../lab/cluster/waiting.js';
 /** A hundred of these make several segments of the log, and a snapshot. */
 const CONTENT_BYTES = 50_000;
 
-describe('a server whose disk breaks', function () {
-  this.timeout(60_000);
-
+describe('a server whose disk breaks', () => {
   let whyNot: string | undefined;
 
   before(() => {

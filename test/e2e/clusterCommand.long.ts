@@ -7,9 +7,7 @@ import { endProgramsWithTheirTest, surfstore, type Program } from '../../lab/clu
 import { until, within } from '../../lab/cluster/waiting.js';
 import { apartFromDelays, apartFromLeaders } from '../support/logLines.js';
 
-describe('surfstore cluster', function () {
-  this.timeout(30_000);
-
+describe('surfstore cluster', () => {
   let ports: number[];
   let program: Program;
 

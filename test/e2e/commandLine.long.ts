@@ -13,9 +13,7 @@ import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
 const ESCAPE = '\u001b';
 
-describe('the command line', function () {
-  this.timeout(30_000);
-
+describe('the command line', () => {
   let cluster: Cluster;
 
   before(async () => {

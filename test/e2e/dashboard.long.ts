@@ -8,9 +8,7 @@ import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../l
 import { until } from '../../lab/cluster/waiting.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
-describe('the dashboard in a browser', function () {
-  this.timeout(60_000);
-
+describe('the dashboard in a browser', () => {
   let cluster: Cluster;
   let page: Page;
   /** The requests of the page, and its errors. */
@@ -259,8 +257,7 @@ describe('the dashboard in a browser', function () {
   });
 });
 
-describe('the dashboard with ten viewers', function () {
-  this.timeout(60_000);
+describe('the dashboard with ten viewers', () => {
   after(stopEverything);
   endProgramsWithTheirTest();
 

@@ -15,9 +15,7 @@ import { freePorts } from '../../lab/cluster/ports.js';
 import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
 
-describe('a server with --data-dir', function () {
-  this.timeout(40_000);
-
+describe('a server with --data-dir', () => {
   after(stopEverything);
   endProgramsWithTheirTest();
 

@@ -6,9 +6,7 @@ import { AckedUpdates } from '../support/ackedUpdates.js';
 /** Enough that the leader has met the answer of the moment, also where each attempt ends in a timeout. */
 const REQUESTS = 2;
 
-describe('a peer that sends invalid responses is treated as unavailable', function () {
-  this.timeout(30_000);
-
+describe('a peer that sends invalid responses is treated as unavailable', () => {
   let cluster: Cluster;
   let faulty: FaultyPeer;
   let acked: AckedUpdates;

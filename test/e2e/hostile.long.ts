@@ -9,9 +9,7 @@ import { Cluster, slowElections, stopEverything } from '../../lab/cluster/cluste
 import { OpenCall } from '../../lab/cluster/waiting.js';
 import { AckedUpdates } from '../support/ackedUpdates.js';
 
-describe('nothing that comes over the network ends a server or loses an update', function () {
-  this.timeout(40_000);
-
+describe('nothing that comes over the network ends a server or loses an update', () => {
   let running: Target | undefined;
   /** Takes ten seconds, while the other tests run. */
   let slowHead: OpenCall<number>;

@@ -8,9 +8,7 @@ const WINDOW_MS = 3_500;
 /** The assignment: "a single node should be able to handle up to O(10) RPC calls per second". */
 const PER_SECOND_MAX = 10;
 
-describe('requests that an idle server receives from its peers, counted at the socket', function () {
-  this.timeout(40_000);
-
+describe('requests that an idle server receives from its peers, counted at the socket', () => {
   const runs = new Map<number, OpenCall<Rates>>();
 
   interface Rates {

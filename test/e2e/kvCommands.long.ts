@@ -13,9 +13,7 @@ interface Result {
   readonly stderr: string;
 }
 
-describe('the command line: surfstore kv', function () {
-  this.timeout(30_000);
-
+describe('the command line: surfstore kv', () => {
   let cluster: Cluster;
 
   before(async () => {

@@ -2,8 +2,7 @@ import { expect } from 'chai';
 import { KeyValueClient } from '../../src/client/index.js';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 
-describe('a client that outlives a cluster without data directories', function () {
-  this.timeout(60_000);
+describe('a client that outlives a cluster without data directories', () => {
   const clients: KeyValueClient[] = [];
 
   after(async () => {

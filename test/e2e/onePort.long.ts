@@ -19,8 +19,7 @@ const garbage: readonly (string | Buffer)[] = [
   Buffer.from('16030100c8010000c40303', 'hex'),
 ];
 
-describe('one port for all', function () {
-  this.timeout(60_000);
+describe('one port for all', () => {
   after(stopEverything);
 
   it('lines, HTTP and Python over XML-RPC work at the same time, whatever garbage comes in between', async () => {

@@ -22,8 +22,7 @@ async function proxies(ports: readonly number[]): Promise<PeerRoute> {
 const ANOTHER_LIST = 'was started with another list of servers';
 const options = { routes: proxies, isNamed: false, flags: quickElections };
 
-describe('servers that know each other by other addresses', function () {
-  this.timeout(60_000);
+describe('servers that know each other by other addresses', () => {
   afterEach(stopEverything);
 
   it('are one cluster, also those that start later or again while another one is down', async () => {

@@ -7,9 +7,7 @@ import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
 import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
-describe('surfstore recover', function () {
-  this.timeout(60_000);
-
+describe('surfstore recover', () => {
   after(stopEverything);
   endProgramsWithTheirTest();
 

@@ -2,9 +2,7 @@ import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { python } from '../support/python.js';
 import { OpenCall } from '../../lab/cluster/waiting.js';
 
-describe('the steps of the sister assignments, from Python', function () {
-  this.timeout(60_000);
-
+describe('the steps of the sister assignments, from Python', () => {
   // They spend their time waiting, so they run side by side, each with servers of its own.
   let keyValueService: OpenCall<string>;
   let jsonMessages: OpenCall<string>;

@@ -6,9 +6,7 @@ import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
 const STOPS = 2;
 
-describe('a leader that is paused (SIGSTOP) for longer than an election, under load', function () {
-  this.timeout(40_000);
-
+describe('a leader that is paused (SIGSTOP) for longer than an election, under load', () => {
   after(stopEverything);
   endProgramsWithTheirTest();
 

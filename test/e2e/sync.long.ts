@@ -27,9 +27,7 @@ interface CommandResult {
   readonly stderr: string;
 }
 
-describe('surfstore sync', function () {
-  this.timeout(60_000);
-
+describe('surfstore sync', () => {
   let cluster: Cluster;
   let root: string;
   let client: SurfStoreClient;

@@ -29,9 +29,7 @@ interface CommandResult {
   readonly tookMs: number;
 }
 
-describe('surfstore sync, slowed down and interrupted', function () {
-  this.timeout(60_000);
-
+describe('surfstore sync, slowed down and interrupted', () => {
   let address: string;
   let root: string;
   let folders = 0;

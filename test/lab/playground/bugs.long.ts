@@ -13,8 +13,7 @@ describe('bugs that are planted in the servers', () => {
   });
 
   for (const { id, property } of bugs) {
-    it(`${id}: its demo violates "${property}", and is harmless to servers without the bug`, function () {
-      this.timeout(20_000);
+    it(`${id}: its demo violates "${property}", and is harmless to servers without the bug`, () => {
       const { history: broken, film, start } = filmOf(id, true);
       // The film of figure 8 also has a caption that sets the scene.
       const stops = id === 'commits-old-terms' ? 3 : 2;

@@ -23,9 +23,7 @@ async function soundRun(): Promise<Recording> {
   return recordRun({ plan: generatePlan(7, { servers: 3, chaosMs: 3_000 }) }, goesOn);
 }
 
-describe('a run of the simulator that is recorded', function () {
-  this.timeout(60_000);
-
+describe('a run of the simulator that is recorded', () => {
   for (const [bug, light] of noticed) {
     it(`shows the violation of a failing seed by its link: ${bug}`, async () => {
       const played = await failingRun(bug);

@@ -149,8 +149,7 @@ describe('the stories', () => {
   }
 
   for (const told of [tour, firstTour, ...stories]) {
-    it(`“${told.title}” can be shown step by step to its end, as the page does it`, function () {
-      this.timeout(20_000);
+    it(`“${told.title}” can be shown step by step to its end, as the page does it`, () => {
       const history = new History(told.setup);
       told.open?.(new Script(history));
       const run = new StoryRun(told);

@@ -224,8 +224,7 @@ function operationsOf({ clients }: Plan): number {
   return clients.reduce((sum, { operations }) => sum + operations, 0);
 }
 
-describe('a planted fault', function () {
-  this.timeout(20_000);
+describe('a planted fault', () => {
   for (const { fault, noticedAs, options } of plants) {
     it(`is found, shrunk and replayed: ${fault}`, async () => {
       const found = await find(options);

@@ -4,9 +4,7 @@ import { allScenarios, playScenario, scenariosUnder } from '../../../lab/sim/sce
 
 const scenarios = scenariosUnder(defaultConditions);
 
-describe('scenarios on the simulator', function () {
-  this.timeout(60_000);
-
+describe('scenarios on the simulator', () => {
   it('have unique names', () => {
     expect(new Set(allScenarios.map(({ name }) => name)).size).to.equal(allScenarios.length);
   });
