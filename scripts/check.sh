@@ -10,28 +10,28 @@ PATH=$PWD/node_modules/.bin:$PATH
 # Name | whether it runs the build or only the sources | command | purpose
 checks='
 scenarios    | build   | node dist/lab/sim/scenariosMain.js                 | scripted scenarios on the simulator, under many seeds
-mutations    | sources | tsx lab/mutations/main.ts                          | reintroduces known bugs: the tests must detect each one
-robustness   | build   | tsx lab/robustness/main.ts                         | workloads on real servers under faults: scenarios, and any combination
-kills        | build   | tsx lab/system/main.ts kills                       | kills real servers under load, and checks the client history
-field        | build   | tsx lab/system/main.ts                             | system tests: real servers with cut or slow links, slow or lost disks
-locks        | build   | tsx lab/system/main.ts locks                       | `surfstore lock` from four shells under faults: no two commands overlap
-etcd         | build   | tsx lab/etcd/main.ts                               | the etcd API: compared with etcd, and used by real programs
-http2        | sources | tsx --max-old-space-size=128 lab/http2/main.ts     | fuzzes the parsers of HTTP/2 and HPACK
-applications | build   | tsx lab/applications/main.ts                       | `chaos --run` fails wrong programs, and passes correct ones
-kubernetes   | build   | tsx lab/kubernetes/main.ts                         | the manifests: validated by kube-apiserver, and run in network namespaces
-soak         | build   | tsx lab/bench/soak.ts                              | memory over a million updates, restarts, a replaced disk
-large-writes | build   | tsx lab/bench/largeWrites.ts                       | how the largest writes disturb a cluster
+mutations    | sources | node lab/mutations/main.ts                         | reintroduces known bugs: the tests must detect each one
+robustness   | build   | node lab/robustness/main.ts                        | workloads on real servers under faults: scenarios, and any combination
+kills        | build   | node lab/system/main.ts kills                      | kills real servers under load, and checks the client history
+field        | build   | node lab/system/main.ts                            | system tests: real servers with cut or slow links, slow or lost disks
+locks        | build   | node lab/system/main.ts locks                      | `surfstore lock` from four shells under faults: no two commands overlap
+etcd         | build   | node lab/etcd/main.ts                              | the etcd API: compared with etcd, and used by real programs
+http2        | sources | node --max-old-space-size=128 lab/http2/main.ts    | fuzzes the parsers of HTTP/2 and HPACK
+applications | build   | node lab/applications/main.ts                      | `chaos --run` fails wrong programs, and passes correct ones
+kubernetes   | build   | node lab/kubernetes/main.ts                        | the manifests: validated by kube-apiserver, and run in network namespaces
+soak         | build   | node lab/bench/soak.ts                             | memory over a million updates, restarts, a replaced disk
+large-writes | build   | node lab/bench/largeWrites.ts                      | how the largest writes disturb a cluster
 large-ranges | build   | mocha test/e2e/largeDeletions.ts                   | the largest deletions and reads, under 100 watchers and in a small heap
-large-store  | build   | tsx lab/bench/largeStore.ts                        | restart, listing and the cost of one change with many files
-capacity     | build   | tsx lab/bench/capacity/main.ts                     | memory, disk and pauses of a large store under maintenance; also of etcd
-sync-plans   | sources | tsx lab/sim/sync/plansMain.ts                      | the plans of the sync client for random directory trees
-sync-sim     | sources | tsx lab/sim/sync/main.ts                           | folders, clients, cluster and blocks on the simulator
-sync-folders | build   | tsx lab/system/foldersMain.ts                      | two real folders, with killed clients and crashed servers
+large-store  | build   | node lab/bench/largeStore.ts                       | restart, listing and the cost of one change with many files
+capacity     | build   | node lab/bench/capacity/main.ts                    | memory, disk and pauses of a large store under maintenance; also of etcd
+sync-plans   | sources | node lab/sim/sync/plansMain.ts                     | the plans of the sync client for random directory trees
+sync-sim     | sources | node lab/sim/sync/main.ts                          | folders, clients, cluster and blocks on the simulator
+sync-folders | build   | node lab/system/foldersMain.ts                     | two real folders, with killed clients and crashed servers
 sync-speed   | build   | bash scripts/radosgw.sh tsx lab/bench/syncSpeed.ts | the time of a sync, beside rclone and rsync
-follow-cost  | build   | tsx lab/bench/followCost.ts                        | the cost of a continuous backup, and the time of its restore
-watch-cost   | build   | tsx lab/bench/watchCost.ts                         | the cost of one change in a watched folder, beside Syncthing
-grade-matrix | build   | tsx test/chaos/grade/matrixMain.ts                 | grades right and broken servers, and checks the grades
-browser-runs | sources | tsx test/lab/playground/chromiumRunsMain.ts        | the Raft page gives the same runs in Chromium and Node.js
+follow-cost  | build   | node lab/bench/followCost.ts                       | the cost of a continuous backup, and the time of its restore
+watch-cost   | build   | node lab/bench/watchCost.ts                        | the cost of one change in a watched folder, beside Syncthing
+grade-matrix | build   | node test/chaos/grade/matrixMain.ts                | grades right and broken servers, and checks the grades
+browser-runs | sources | node test/lab/playground/chromiumRunsMain.ts       | the Raft page gives the same runs in Chromium and Node.js
 '
 
 list() {
@@ -61,5 +61,7 @@ fi
 
 shift
 [ "${needs// /}" = sources ] || bash scripts/build.sh
+# The loader of the tests runs TypeScript with less CPU time than tsx.
+[[ $found != ' node '*.ts* ]] || found=${found/node/node --import ./test/support/loader.mjs}
 # Unquoted: the words of the command.
 exec $found "$@"

@@ -1,5 +1,5 @@
-// Lets mocha import TypeScript: `node --import ./test/support/loader.mjs`. tsx does the same for the lab's commands, but
-// it also redefines the name of every closure at run time, and rewrites the packages, which makes the tests slower.
+// Lets mocha and the checks import TypeScript: `node --import ./test/support/loader.mjs`. tsx does the same, but it also
+// redefines the name of every closure at run time, and rewrites the packages, which makes the tests slower.
 import { existsSync, readFileSync } from 'node:fs';
 import { register } from 'node:module';
 import { fileURLToPath } from 'node:url';
