@@ -74,6 +74,7 @@ fi
 
 all_steps=$(
   paired() { printf '%s ' "$1"; }
+  light() { paired "$1"; }
   alone() { paired "$1"; }
   background() { paired "$1"; }
   steps

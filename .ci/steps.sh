@@ -57,12 +57,10 @@ failure() {
   failures+=("$*")
 }
 
-# timed NUMBER NAME COMMAND...: runs a step, and records its time.
+# timed NUMBER NAME COMMAND...: runs a step, and records its time and its use of the CPU.
 timed() {
-  local counts=$results/$1.counts started=$SECONDS status=0
-  "${@:3}" || status=$?
-  echo "$((SECONDS - started)) $2" >>"$results/step-times"
-  return "$status"
+  local counts=$results/$1.counts TIMEFORMAT="%0R $2 (%P%% of a core)"
+  { time { "${@:3}"; } 2>&3 3>&-; } 3>&2 2>>"$results/step-times"
 }
 
 # tally NUMBER NAME STATUS: counts a step that has ended as one check, or its tests one by one.
@@ -111,12 +109,12 @@ begin() {
   begun[step_count]="$! $1"
 }
 
-# conclude [COUNT]: waits until at most this many of the begun steps are running, by default none. The steps whose
-# numbers are indexes of `uncounted` may go on.
-uncounted=()
+# conclude [WEIGHT]: waits until all begun steps have ended, or until the weights of the remaining steps add up to at
+# most WEIGHT. The indexes of `weights` are the numbers of steps.
+weights=()
 conclude() {
   local number pid name
-  while [ "$((${#begun[@]} - ${#uncounted[@]}))" -gt "${1-0}" ]; do
+  while [ "${#begun[@]}" -gt 0 ] && [ "$((${weights[*]/%/ +} 0))" -gt "${1--1}" ]; do
     sleep 0.2
     for number in "${!begun[@]}"; do
       pid=${begun[number]%% *} name=${begun[number]#* }
@@ -125,7 +123,7 @@ conclude() {
       cat "$results/$number.output"
       wait "$pid"
       tally "$number" "$name" $?
-      unset 'begun[number]' 'uncounted[number]'
+      unset 'begun[number]' 'weights[number]'
     done
   done
 }

@@ -19,6 +19,8 @@ redirectWarnings(() => undefined);
 interface Flags extends Partial<Plan> {
   readonly seed: number;
   readonly all?: boolean;
+  readonly short?: boolean;
+  readonly long?: boolean;
   readonly except?: readonly string[];
   readonly turns: number;
   readonly matrix?: boolean;
@@ -92,8 +94,10 @@ const command = new Command('robustness')
   .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, Date.now() % 2 ** 30)
   .optionsGroup('Many runs:')
   .option('--all', 'every scenario')
-  .addOption(listOf('--except', 'with --all, leave these out', Object.keys(scenarios)))
-  .option('--turns <n>', 'with --all, only one in n long scenarios, which the seed selects', positive, 1)
+  .option('--short', 'every short scenario')
+  .option('--long', 'every long scenario')
+  .addOption(listOf('--except', 'of those, leave these out', Object.keys(scenarios)))
+  .option('--turns <n>', 'of the long scenarios, run only one in n, which the seed selects', positive, 1)
   .option('--matrix', 'every fault under every workload')
   .option('--random <minutes>', 'start random combinations for this long', positive)
   .option('--jobs <n>', 'runs at the same time', positive, 1)
@@ -106,6 +110,8 @@ const command = new Command('robustness')
 
 const {
   all = false,
+  short: includesShort = all,
+  long: includesLong = all,
   except = [],
   turns,
   matrix: isMatrix = false,
@@ -114,9 +120,10 @@ const {
   ...changes
 } = command.opts<Flags>();
 const long = rows.filter(([, { isLong }]) => isLong);
-const resting = long.filter((_row, at) => (at + changes.seed) % turns !== 0);
+const hasTurn = (row: [string, Scenario]): boolean =>
+  long.includes(row) ? includesLong && (long.indexOf(row) + changes.seed) % turns === 0 : includesShort;
 const chosen = rows.filter(
-  (row) => command.args.includes(row[0]) || (all && !resting.includes(row) && !except.includes(row[0])),
+  (row) => command.args.includes(row[0]) || (hasTurn(row) && !except.includes(row[0])),
 );
 const runs = [...chosen.map(([, { run }]) => run), ...(isMatrix ? matrix() : [])];
 const [first = {}] = runs;

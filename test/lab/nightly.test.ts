@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'chai';
 import { LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
@@ -84,8 +84,8 @@ describe('.ci/nightly', () => {
   it('runs the chosen steps with the seed, and ends with what it left out, the times and the counts', () => {
     const { status, stdout } = nightly('--only', 'simulator,etcd-tooz,etcd-vault,soak', '7');
     expect(stdout).to.include('sim -- --seeds 300 --seed 7\n').and.not.include('npm run --silent bench');
-    expect(stdout).to.match(/clean work tree\n[^]*left out: .* benchmark\n[^]*\d:\d\d {2}simulator\n/);
-    expect(stdout).to.match(/FAILED: etcd-tooz\nFAILED: soak\n1 skipped\n2 passed, 2 failed\n$/);
+    expect(stdout).to.match(/clean work tree\n[^]*left out: .* benchmark [^]*\d:\d\d {2}simulator \(/);
+    expect(stdout).to.match(/FAILED: soak\nFAILED: etcd-tooz\n1 skipped\n2 passed, 2 failed\n$/);
     expect(status).to.equal(1);
   });
 
@@ -93,6 +93,19 @@ describe('.ci/nightly', () => {
     const simulator = 'until [ -e .git/soaked ]; do sleep 0.05; done; exit 1';
     write('bin/npm', `#!/bin/sh\ncase "$*" in *soak*) touch .git/soaked ;; *sim*) ${simulator} ;; esac\n`);
     expect(nightly('--only', 'simulator,soak').stdout).to.match(/FAILED: simulator\n2 passed, 1 failed\n$/);
+  });
+
+  it('runs a light step beside a pair, and the next step only after one of them has ended', () => {
+    const script = [
+      '#!/bin/sh',
+      '[ "$1" = run ] || exit 0',
+      'echo begins >>.git/steps',
+      'until [ "$(grep -c begins .git/steps)" -ge 3 ]; do sleep 0.05; done',
+      'echo ends >>.git/steps',
+    ];
+    write('bin/npm', script.join('\n'));
+    expect(nightly('--only', 'robustness,robustness-random,kubernetes,capacity').status).to.equal(0);
+    expect(readFileSync(join(cwd, '.git/steps'), 'utf8')).to.match(/^(begins\n){3}ends\n/);
   });
 
   it('fails if mocha ends without a summary', () => {
