@@ -1,5 +1,6 @@
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { mock } from 'node:test';
 import { expect } from 'chai';
 import { until } from '../../lab/cluster/waiting.js';
 import { Prng } from '../../lab/kit/prng.js';
@@ -242,11 +243,10 @@ describe('a continuous backup', function () {
     it('prunes only what no kept moment needs', async () => {
       const [one = 0, , two = 0] = written;
       const secondBase = store.recording.periods[0]?.bases[1];
-      const keepWithin = Date.now() - Date.parse(secondBase?.time ?? '') + 20;
-      expect(await pruneBackups(store.directory, { keepWithin, dryRun: true })).to.deep.include({
-        files: [],
-        blocks: 0,
-      });
+      // The oldest moment to keep is one millisecond before the second base.
+      const clock = mock.method(Date, 'now', () => Date.parse(secondBase?.time ?? '') + 59_999);
+      const dryRun = pruneBackups(store.directory, { keepWithin: 60_000, dryRun: true });
+      expect(await dryRun.finally(() => clock.mock.restore())).to.deep.include({ files: [], blocks: 0 });
       expect(await pruneBackups(store.directory, { keepLast: 2 })).to.deep.include({ kept: 2, blocks: 1 });
       expect([await store.contentsAt(two), await problems()]).to.deep.equal([store.states.get(two), []]);
       expect(await failureOf(store.read(one))).to.include(
