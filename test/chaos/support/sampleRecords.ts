@@ -184,16 +184,21 @@ export function largeRecord(operations: number): RunRecord {
   const many = Array.from({ length: operations }, (_, id): RunOperation => {
     const invokedAt = prng.next() * 60_000;
     const latency = Math.exp(prng.next() * prng.next() * 7);
-    const who = { id, client: `client ${id % 64}`, server: id % 5, attempts: 1, file: `file ${id % 100}` };
-    if (prng.chance(0.02)) {
-      return { ...who, kind: 'readVersion', invokedAt, returnedAt: null, outcome: { status: 'unknown' } };
-    }
+    const isUnknown = prng.chance(0.02);
     return {
-      ...who,
+      id,
+      client: `client ${id % 64}`,
+      server: id % 5,
+      attempts: 1,
+      file: `file ${id % 100}`,
       kind: 'readVersion',
       invokedAt,
-      returnedAt: invokedAt + latency,
-      outcome: prng.chance(0.03) ? { status: 'failed', reason: 'overloaded' } : { status: 'ok', version: 3 },
+      returnedAt: isUnknown ? null : invokedAt + latency,
+      outcome: isUnknown
+        ? { status: 'unknown' }
+        : prng.chance(0.03)
+          ? { status: 'failed', reason: 'overloaded' }
+          : { status: 'ok', version: 3 },
     };
   });
   return { ...base, operations: many };
