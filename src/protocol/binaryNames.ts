@@ -6,13 +6,15 @@ import type { KeyStep } from './records.js';
 /** Bytes as a string of Latin-1 characters. Such strings compare in the order of their bytes. */
 export type ByteString = string;
 
-const ESCAPE_OFFSET = 0xdc00;
+const FIRST_BEYOND_ASCII = 0x80;
+const FIRST_ESCAPE = 0xdc80;
 const BEYOND_ASCII = /[^\0-\x7f]/;
 const CHARACTERS = /[^\0-\x7f\p{Cs}]+/gu;
-const ESCAPES = /[\udc80-\udcff]/g;
+/** A function call takes only a limited number of arguments. */
+const UNITS_PER_CALL = 8_192;
 /** The well-formed sequences of the Unicode Standard, table 3-7. */
-const UTF8_OR_BYTE =
-  /((?:(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|(?:[\xe1-\xec\xee\xef]|\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf])+)|[\x80-\xff]/g;
+const UTF8 =
+  /((?:(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|(?:[\xe1-\xec\xee\xef]|\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf])+)/;
 
 export function isBinaryName(name: string): boolean {
   return !name.isWellFormed() && bytesOfName(name).isWellFormed();
@@ -26,7 +28,7 @@ export function bytesOfName(name: string): ByteString {
   if (!BEYOND_ASCII.test(name)) return name;
   const encoded = name.replace(CHARACTERS, (characters) => unescape(encodeURIComponent(characters)));
   if (encoded.isWellFormed()) return encoded;
-  const bytes = encoded.replace(ESCAPES, (unit) => String.fromCharCode(unit.charCodeAt(0) - ESCAPE_OFFSET));
+  const bytes = shifted(encoded, FIRST_ESCAPE, FIRST_BEYOND_ASCII);
   return nameOfBytes(bytes) === name ? bytes : encoded;
 }
 
@@ -37,11 +39,26 @@ export function narrowed(bytes: ByteString): ByteString {
 
 export function nameOfBytes(bytes: ByteString): string {
   if (!BEYOND_ASCII.test(bytes)) return bytes;
-  return bytes.replace(UTF8_OR_BYTE, (byte, utf8: string | undefined) =>
-    utf8 === undefined
-      ? String.fromCharCode(byte.charCodeAt(0) + ESCAPE_OFFSET)
-      : decodeURIComponent(escape(utf8)),
-  );
+  return bytes
+    .split(UTF8)
+    .map((part, at) =>
+      at % 2 === 1 ? decodeURIComponent(escape(part)) : shifted(part, FIRST_BEYOND_ASCII, FIRST_ESCAPE),
+    )
+    .join('');
+}
+
+/** Replaces the 128 code units that begin at `from` with those that begin at `to`. */
+function shifted(text: string, from: number, to: number): string {
+  let result = '';
+  for (let start = 0; start < text.length; start += UNITS_PER_CALL) {
+    const units = new Array<number>(Math.min(UNITS_PER_CALL, text.length - start));
+    for (let at = 0; at < units.length; at += 1) {
+      const unit = text.charCodeAt(start + at);
+      units[at] = unit >= from && unit < from + 128 ? unit - from + to : unit;
+    }
+    result += String.fromCharCode(...units);
+  }
+  return result;
 }
 
 /** For display: a binary name with `\xNN` for each invalid byte and control character. Other names are unchanged. */

@@ -142,6 +142,12 @@ describe('binary names', () => {
     );
   });
 
+  it('are converted at any length', () => {
+    const [bytes, name] = ['a\x80\xff'.repeat(100_000), 'a\udc80\udcff'.repeat(100_000)];
+    expect(nameOfBytes(`${bytes}\xc3\xa9`)).to.equal(`${name}é`);
+    expect(bytesOfName(`${name}é`)).to.equal(`${bytes}\xc3\xa9`);
+  });
+
   it('are sorted and counted among the other names by their bytes, in both directions', () => {
     const all = [...new Set(fc.sample(byteStrings, 5_000))];
     const keys = new SortedKeys();
