@@ -72,7 +72,8 @@ describe('a server with a small heap', function () {
       const text = `€${'x'.repeat(100_000)}`;
       for (let count = 0; count < 1_500; count += 1) await untilAccepted(0, `k${count % 100}`, text);
       expect(await metric(0, 'history_retention_at_risk')).to.be.at.least(1);
-      expect(await metric(0, 'memory_history_bytes')).to.be.within(MIB, 90 * MIB);
+      // The capacity leaves 85 MiB beside the state, and about 6 MiB more once the server has measured its heap.
+      expect(await metric(0, 'memory_history_bytes')).to.be.within(MIB, 96 * MIB);
       const { text: report } = await health(cluster.configFile);
       expect(report).to.include('give the servers a larger heap').and.not.include('raise its budget');
     });
