@@ -12,6 +12,7 @@ is_selected() {
 select_only() {
   local name names
   IFS=$',\n' read -d '' -ra names <<<"$1"
+  [ "${#names[@]}" -gt 0 ] || refuse '--only needs a value'
   for name in "${names[@]}"; do
     [[ " $all_steps" == *" $name "* ]] || refuse "there is no step \"$name\"; the steps are $all_steps"
   done

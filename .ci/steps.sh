@@ -21,9 +21,20 @@ skipped=0
 failures=()
 results=$(mktemp -d)
 trap 'rm -rf "$results"' EXIT
-for signal in INT TERM HUP; do trap "stop_descendants $$; exit $((128 + $(kill -l "$signal")))" "$signal"; done
+begun=()
+for signal in INT TERM HUP; do trap "interrupt $signal" "$signal"; done
 export TEST_FILE_TIMES=$results/file-times
 : >"$results/step-times"
+
+interrupt() {
+  local number
+  stop_descendants $$
+  for number in "${!begun[@]}"; do
+    printf '\n== %s (interrupted)\n' "${begun[number]#* }"
+    cat "$results/$number.output"
+  done
+  exit $((128 + $(kill -l "$1")))
+}
 
 # A signal to this script, or to its process group, would not reach every step.
 stop_descendants() {
@@ -102,7 +113,6 @@ check() {
 }
 
 # begin NAME COMMAND...: runs a step beside others. `conclude` shows its output.
-begun=()
 begin() {
   step_count=$((step_count + 1))
   timed "$step_count" "$@" >"$results/$step_count.output" 2>&1 &

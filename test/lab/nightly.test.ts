@@ -1,9 +1,11 @@
-import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
 import { expect } from 'chai';
 import { LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { root } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('.ci/nightly', () => {
   let cwd: string;
@@ -74,6 +76,7 @@ describe('.ci/nightly', () => {
     for (const args of [
       ['--since', 'nowhere'],
       ['--since'],
+      ['--only', '\n'],
       ['--only', 'manual,typo'],
       ['--only', 'soak', '--since', 'HEAD'],
       ['1', '2'],
@@ -90,9 +93,11 @@ describe('.ci/nightly', () => {
   });
 
   it('runs a simulator beside a step that otherwise runs alone, and waits for its result', () => {
-    const simulator = 'until [ -e .git/soaked ]; do sleep 0.05; done; exit 1';
-    write('bin/npm', `#!/bin/sh\ncase "$*" in *soak*) touch .git/soaked ;; *sim*) ${simulator} ;; esac\n`);
-    expect(nightly('--only', 'simulator,soak').stdout).to.match(/FAILED: simulator\n2 passed, 1 failed\n$/);
+    const simulator = 'until [ -e .git/ran ]; do sleep 0.05; done; exit 1';
+    write('bin/npm', `#!/bin/sh\ncase "$*" in *ranges*) touch .git/ran ;; *sim*) ${simulator} ;; esac\n`);
+    expect(nightly('--only', 'simulator,large-ranges').stdout).to.match(
+      /FAILED: simulator\n2 passed, 1 failed\n$/,
+    );
   });
 
   it('runs a light step beside a pair, and the next step only after one of them has ended', () => {
@@ -107,6 +112,21 @@ describe('.ci/nightly', () => {
     expect(nightly('--only', 'robustness,robustness-random,kubernetes,capacity').status).to.equal(0);
     expect(readFileSync(join(cwd, '.git/steps'), 'utf8')).to.match(/^(begins\n){3}ends\n/);
   });
+
+  for (const signal of ['SIGTERM', 'SIGHUP'])
+    it(`stops a simulator and shows its output after ${signal} to the process group`, async () => {
+      const simulator = 'trap "touch .git/stopped" TERM; echo progress; touch .git/began; sleep 300 & wait';
+      write('bin/npm', `#!/bin/sh\ncase "$*" in *sim*) ${simulator} ;; esac\n`);
+      const { pid, stdout } = spawn('bash', ['.ci/nightly', '--only', 'simulator'], {
+        cwd,
+        env,
+        detached: true,
+      });
+      await until('the simulator runs', () => existsSync(join(cwd, '.git/began')));
+      process.kill(-Number(pid), signal);
+      expect(await readText(stdout)).to.include('== simulator (interrupted)\nprogress\n');
+      await until('the simulator has stopped', () => existsSync(join(cwd, '.git/stopped')));
+    });
 
   it('fails if mocha ends without a summary', () => {
     write('node_modules/.bin/mocha', '#!/bin/sh\n');
