@@ -6,7 +6,8 @@ import { basename, join } from 'node:path';
 
 const files = readdirSync('test', { recursive: true })
   // Editors keep their lock files under hidden names.
-  .filter((path) => path.endsWith('.test.ts') && !basename(path).startsWith('.'))
+  .filter((path) => path.endsWith('.test.ts') && !/(^|\/)\./.test(path))
   .sort()
   .sort((one, other) => basename(one).localeCompare(basename(other), 'en'));
-console.log(files.map((path) => join('test', path)).join('\n'));
+// The shell would split a name at a space, so the name becomes a pattern.
+console.log(files.map((path) => join('test', path).replace(/\s/g, '?')).join('\n'));
