@@ -128,8 +128,10 @@ const chosen = rows.filter(
 const runs = [...chosen.map(([, { run }]) => run), ...(isMatrix ? matrix() : [])];
 const [first = {}] = runs;
 
-if (runs.length + random === 0 && (changes.workloads ?? changes.faults ?? changes.full) === undefined)
+if (runs.length + random === 0 && (changes.workloads ?? changes.faults ?? changes.full) === undefined) {
+  if (includesShort || includesLong) command.error('error: --except and --turns leave no scenario to run');
   command.help({ error: true });
+}
 console.log(`seed ${changes.seed}`);
 if (runs.length > 1 || random > 0 || typeof first === 'string')
   process.exitCode = await runBatch(commands(), jobs);
