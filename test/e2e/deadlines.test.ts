@@ -146,6 +146,18 @@ library(KeyValueClient, (client, options) => client.put('k', 1, options));
 library(MetadataClient, (client, options) => client.renewLease(LEASE, options));
 library(MetadataClient, (client, options) => client.revokeLease(LEASE, options));
 
+/** The servers share this event loop. The clock leaves out the time in which they get no CPU, but not a blocked loop. */
+function startClock(): () => number {
+  let [clockMs, usage] = [0, process.cpuUsage()];
+  const computedMs = () => process.cpuUsage(usage).user / 1_000;
+  const ticking = setInterval(() => {
+    clockMs += Math.max(TICK_MS, computedMs());
+    usage = process.cpuUsage();
+  }, TICK_MS);
+  atEnd(() => clearInterval(ticking));
+  return () => clockMs + computedMs();
+}
+
 describe('without a majority, a call that takes a deadline', function () {
   this.timeout(LONG_TIMEOUT_MS);
   afterEach(stopEverything);
@@ -168,19 +180,16 @@ describe('without a majority, a call that takes a deadline', function () {
         for (const id of servers) await new GrpcClient(cluster.port(id)).call('KV/Range', { key: 'k' });
       }
       for (const id of cluster.ids) await cluster.call(id, 'makeUnreachableFrom', [cluster.others(id)]);
-      // The servers share this event loop, so this clock leaves out the time in which they get no CPU.
-      let clockMs = 0;
-      const ticking = setInterval(() => (clockMs += TICK_MS), TICK_MS);
-      atEnd(() => clearInterval(ticking));
+      const readClock = startClock();
       const wrong: string[] = [];
       const checks: Promise<void>[] = [];
       for (const [name, call] of calls)
         for (const server of servers) {
           const check = async (timeoutMs: number): Promise<void> => {
-            const lateFromMs = clockMs + timeoutMs + LATE_MS;
+            const lateFromMs = readClock() + timeoutMs + LATE_MS;
             const { value, tookMs } = await timed(() => call(cluster, server, timeoutMs));
             const isTimeout = /noLeader|timedOut|deadline/.test(value);
-            if (!isTimeout || tookMs < timeoutMs - EARLY_MS || clockMs > lateFromMs)
+            if (!isTimeout || tookMs < timeoutMs - EARLY_MS || readClock() > lateFromMs)
               wrong.push(`${name}, ${timeoutMs} ms: after ${Math.round(tookMs)} ms, ${value}`);
           };
           checks.push(...TIMEOUTS_MS.map(check));
