@@ -1,11 +1,20 @@
 // Lets mocha and the checks import TypeScript: `node --import ./test/support/loader.mjs`. tsx does the same, but it also
 // redefines the name of every closure at run time, and rewrites the packages, which makes the tests slower.
-import { existsSync, readFileSync } from 'node:fs';
+import { createHash, randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { register } from 'node:module';
 import { fileURLToPath } from 'node:url';
-import { transform } from 'esbuild';
 
 const HOOKS = '?hooks';
+/** Shared by the workers of mocha and the runs of a check. `npm ci` empties it, so it belongs to one version of esbuild. */
+const CACHE = new URL('../../node_modules/.cache/loader/', import.meta.url);
+const OPTIONS = {
+  loader: 'ts',
+  target: 'node20',
+  sourcemap: 'inline',
+  sourcesContent: false,
+  tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
+};
 const REQUIRE_COMPILER =
   "import { createRequire } from 'node:module'; export default createRequire(import.meta.url)('./typescript.js');";
 
@@ -26,14 +35,24 @@ export async function load(url, _context, next) {
   if (url.endsWith('/typescript/lib/typescript.js'))
     return { format: 'module', source: REQUIRE_COMPILER, shortCircuit: true };
   if (!url.endsWith('.ts')) return next(url);
-  const sourcefile = fileURLToPath(url);
-  const { code } = await transform(readFileSync(sourcefile), {
-    sourcefile,
-    loader: 'ts',
-    target: 'node20',
-    sourcemap: 'inline',
-    sourcesContent: false,
-    tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
-  });
-  return { format: 'module', source: code, shortCircuit: true };
+  return { format: 'module', source: await compile(fileURLToPath(url)), shortCircuit: true };
+}
+
+async function compile(sourcefile) {
+  const [source, options] = [readFileSync(sourcefile), { ...OPTIONS, sourcefile }];
+  const cached = new URL(
+    createHash('sha256').update(JSON.stringify(options)).update(source).digest('hex'),
+    CACHE,
+  );
+  if (existsSync(cached)) return readFileSync(cached);
+  const { code } = await (await import('esbuild')).transform(source, options);
+  try {
+    const unfinished = new URL(randomUUID(), CACHE);
+    mkdirSync(CACHE, { recursive: true });
+    writeFileSync(unfinished, code);
+    renameSync(unfinished, cached);
+  } catch {
+    // On a full or read-only disk, the file is compiled again next time.
+  }
+  return code;
 }
