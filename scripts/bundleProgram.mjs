@@ -64,3 +64,5 @@ const { runProgram, compiledCode } = await import(pathToFileURL(program).href);
 process.argv.splice(2, Infinity, '--version');
 await runProgram();
 await writeFile(bundle.replace(/js$/, 'cache'), compiledCode());
+// Only this version of Node.js can use the cache.
+await writeFile(join(folder, '.node-version'), process.version);

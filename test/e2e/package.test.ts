@@ -188,7 +188,8 @@ describe('the package', () => {
     }
   });
 
-  it('holds the program as V8 compiled it at the build, which V8 takes', () => {
+  it('holds the program as V8 compiled it at the build, which V8 takes', function () {
+    if (readFileSync(join(root, 'dist', '.node-version'), 'utf8') !== process.version) this.skip();
     const folder = join(root, 'dist', 'src', 'cli');
     // In a process of its own: V8 refuses the cache where an earlier test has set one of its flags.
     const program = `
