@@ -75,7 +75,6 @@ fi
 
 all_steps=$(
   paired() { printf '%s ' "$1"; }
-  light() { paired "$1"; }
   alone() { paired "$1"; }
   background() { paired "$1"; }
   steps

@@ -100,17 +100,17 @@ describe('.ci/nightly', () => {
     );
   });
 
-  it('runs a light step beside a pair, and the next step only after one of them has ended', () => {
+  it('runs two steps at a time, and the next step only after one of them has ended', () => {
     const script = [
       '#!/bin/sh',
       '[ "$1" = run ] || exit 0',
       'echo begins >>.git/steps',
-      'until [ "$(grep -c begins .git/steps)" -ge 3 ]; do sleep 0.05; done',
+      'until [ "$(grep -c begins .git/steps)" -ge 2 ]; do sleep 0.05; done',
       'echo ends >>.git/steps',
     ];
     write('bin/npm', script.join('\n'));
     expect(nightly('--only', 'robustness,robustness-random,kubernetes,capacity').status).to.equal(0);
-    expect(readFileSync(join(cwd, '.git/steps'), 'utf8')).to.match(/^(begins\n){3}ends\n/);
+    expect(readFileSync(join(cwd, '.git/steps'), 'utf8')).to.match(/^(begins\n){2}ends\n/);
   });
 
   for (const signal of ['SIGTERM', 'SIGHUP'])
