@@ -44,7 +44,9 @@ async function compile(sourcefile) {
     createHash('sha256').update(JSON.stringify(options)).update(source).digest('hex'),
     CACHE,
   );
-  if (existsSync(cached)) return readFileSync(cached);
+  const compiled = existsSync(cached) ? readFileSync(cached) : '';
+  // A power failure can leave an empty file, which would load as a test file without tests.
+  if (compiled.length > 0) return compiled;
   const { code } = await (await import('esbuild')).transform(source, options);
   try {
     const unfinished = new URL(randomUUID(), CACHE);
