@@ -15,7 +15,8 @@ correct() {
 }
 
 until printf 'version("counter") = "0"\n\nput counter 0\n\n\n' | ctl txn >/dev/null; do sleep 0.1; done
-for ((count = 0; SECONDS < $2; count++)); do
+# On a slow machine, the time alone may be too short for an answer to be lost.
+for ((count = 0; SECONDS < $2 || count < 30; count++)); do
   "$1"
   sleep 0.1
 done

@@ -131,8 +131,10 @@ async function undoneDeletion(): Promise<void> {
   for (const name of 'ab') await api.create('configmaps', name);
   const watcher = api.watch('configmaps', await api.expect(200, 'GET', 'configmaps'));
   await api.expect(200, 'DELETE', 'configmaps');
-  const log = await store.surfstore('kv', 'log', '/registry/', '--prefix');
-  const [, before = '', prefix = ''] = /(\d+) .* 2 keys deleted under (\S+)/.exec(log) ?? assert.fail(log);
+  // Under a shorter prefix, the deletion shares its line with what kube-apiserver is still writing after its start.
+  const prefix = '/registry/configmaps/default/';
+  const log = await store.surfstore('kv', 'log', prefix, '--prefix');
+  const [, before = ''] = /(\d+) .* 2 keys deleted under /.exec(log) ?? assert.fail(log);
   assert.match(log, /2 keys deleted under .* certificate kube /);
   // Each compaction goes up to the revision of the previous one, so the second passes the deletion.
   await whileRunning(watcher, 'two compactions', async () => {

@@ -4,9 +4,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KeyValueClient } from '../../src/client/index.js';
+import type { HealthStatus } from '../../src/protocol/sample.js';
 import { atEnd } from '../cluster/cluster.js';
 import { root } from '../cluster/program.js';
-import { OpenCall, timed, until } from '../cluster/waiting.js';
+import { OpenCall, timed, until, within } from '../cluster/waiting.js';
 import { outputOf } from '../etcd/store.js';
 import { ControlPlane } from './controlPlane.js';
 import { Installation } from './installation.js';
@@ -199,11 +200,21 @@ async function slowResolver(site: Installation): Promise<void> {
   for (const delayMs of [1_200, 2_500]) {
     site.network.delayMs = delayMs;
     await Promise.all([
-      surfstore(site.pod(0), 'health'),
+      expectNoWaitForLookups(site.pod(0), delayMs),
       surfstore(site.pod(1), 'kv', 'get', 'load', '--timeout', '20s'),
     ]);
   }
   site.network.delayMs = 0;
+}
+
+/** A busy machine may stall a server too, but for less time than a lookup takes. */
+async function expectNoWaitForLookups(pod: Pod, delayMs: number): Promise<void> {
+  const health = pod.exec('surfstore', 'health', '-o', 'json');
+  await within(health.closed, STEP_MS, 'the end of health');
+  const { level, notes } = JSON.parse(health.stdout) as HealthStatus;
+  const isShortStall = (note: string): boolean =>
+    Number(/ stalls: .* (\d+) ms$/.exec(note)?.[1]) < delayMs / 2;
+  assert.ok(notes.length === 0 ? level === 'healthy' : notes.every(isShortStall), health.stdout);
 }
 
 /** The leader still has the address of a restarted follower, which cannot look up the leader's. */

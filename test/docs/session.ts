@@ -127,7 +127,8 @@ export class Workplace {
 
   private judge(program: Program, status: ExitStatus, expectations: readonly Expectation[]): void {
     if (status !== 0) {
-      throw new Error(`ended with ${status} in the block at ${this.read('progress')}:\n${program.stderr}`);
+      const output = `${program.stdout.slice(-1_000)}${program.stderr}`;
+      throw new Error(`ended with ${status} in the block at ${this.read('progress')}:\n${output}`);
     }
     for (const { block, command, expected, file } of expectations) {
       const actual = this.toDocumented(this.read(file));

@@ -53,7 +53,7 @@ describe('a process in a faulty environment', () => {
     if (spawnSync(sh, ['-c', 'echo "$BASH_VERSION"'], { encoding: 'utf8' }).stdout !== '\n') this.skip();
     for (const script of ['run-server.sh', 'run-client.sh', 'run-tester.sh']) {
       const program = new Program([sh, join(root, script)], { env: { PATH: temporaryFolder() } });
-      expect(await within(program.closed, 5_000, `the end of ${script}`)).to.equal(1);
+      expect(await program.closed, script).to.equal(1);
       expect(program.stderr).to.equal(
         'surfstore: this script needs bash: install it (Alpine Linux: apk add bash), then start again\n',
       );

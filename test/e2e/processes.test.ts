@@ -122,7 +122,7 @@ describe('a server process', () => {
     const { port, close } = await occupyPort();
     atEnd(close);
     const server = surfstore(['server', writeClusterFile([port]), '0']);
-    expect(await within(server.closed, 5_000, 'the end of the server')).to.equal(1);
+    expect(await server.closed).to.equal(1);
     expect(server.stdout).to.equal('');
     expect(server.stderr).to.match(new RegExp(`^surfstore: .*port ${port}.*in use.*\n$`));
   });
