@@ -119,6 +119,20 @@ groups:
         annotations:
           summary: The history of {{ $labels.instance }} is too small for its retention time. Run surfstore health.
 
+      # A server that was down has an older report than the others. The value is NaN without a continuous backup.
+      - alert: SurfStoreBackupStale
+        expr: min by (job) (surfstore_backup_age_seconds) > 300
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The continuous backup of {{ $labels.job }} is more than 5 minutes behind. Check backup follow.
+
+      - alert: SurfStoreClusterReplaced
+        expr: max by (job) (surfstore_backup_cluster_replaced) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.job }} is a new cluster in place of the one in the backup. Run surfstore backup check.'
+
       - alert: SurfStoreBlocksMissing
         expr: surfstore_blocks_missing > 0
         for: 1h

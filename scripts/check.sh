@@ -26,6 +26,7 @@ large-store  | build   | node lab/bench/largeStore.ts                       | re
 capacity     | build   | node lab/bench/capacity/main.ts                    | memory, disk and pauses of a large store under maintenance; also of etcd
 sync-plans   | sources | node lab/sim/sync/plansMain.ts                     | the plans of the sync client for random directory trees
 sync-sim     | sources | node lab/sim/sync/main.ts                          | folders, clients, cluster and blocks on the simulator
+backup-sim   | sources | node lab/sim/backup/main.ts                        | a directory of backups under prunes, copies, damage and wrong clocks
 sync-folders | build   | node lab/system/foldersMain.ts                     | two real folders, with killed clients and crashed servers
 sync-speed   | build   | bash scripts/radosgw.sh tsx lab/bench/syncSpeed.ts | the time of a sync, beside rclone and rsync
 follow-cost  | build   | node lab/bench/followCost.ts                       | the cost of a continuous backup, and the time of its restore

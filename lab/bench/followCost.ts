@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
 import { ChangeWriter } from '../../src/backup/changes/changeWriter.js';
-import { lastMomentOf, readRecording } from '../../src/backup/changes/periods.js';
+import { readCatalog } from '../../src/backup/catalog.js';
+import { lastMomentOf } from '../../src/backup/changes/periods.js';
 import { KeyValueClient, MetadataClient } from '../../src/client/index.js';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../cluster/cluster.js';
 import { type Program, surfstore } from '../cluster/program.js';
@@ -55,7 +56,7 @@ async function measureLoad(cluster: Cluster): Promise<void> {
     const { writes, micros } = await turn(cluster, client);
     const { revision } = await metadata.getHistory();
     const isRecorded = (): boolean =>
-      (lastMomentOf(readRecording(directory).periods)?.revision ?? 0) >= revision;
+      (lastMomentOf(readCatalog(directory).periods)?.revision ?? 0) >= revision;
     const { tookMs } = await timed(() => until('the last write is recorded', isRecorded));
     const folder = join(directory, 'changes');
     const bytes = readdirSync(folder).reduce((sum, name) => sum + statSync(join(folder, name)).size, 0);
@@ -65,7 +66,7 @@ async function measureLoad(cluster: Cluster): Promise<void> {
       `follower ${Math.round((cpuMicros(follower.pid) - before) / writes)} µs per write, at most ${Math.round(memoryMib(follower.pid, 'VmHWM'))} MiB`,
       `${Math.round(bytes / writes)} bytes per change`,
       `the last write recorded after ${Math.round(tookMs)} ms`,
-      `${readRecording(directory).periods.length - 1} gaps`,
+      `${readCatalog(directory).periods.length - 1} gaps`,
     ];
     console.log(`round ${round}: ${figures.join('; ')}`);
     await follower.kill();
@@ -76,12 +77,12 @@ async function measureLoad(cluster: Cluster): Promise<void> {
 async function measureRestore(cluster: Cluster, count: number): Promise<void> {
   const directory = temporaryFolder();
   await (await startFollower(cluster, directory)).kill();
-  const [period] = readRecording(directory).periods;
+  const [period] = readCatalog(directory).periods;
   if (period === undefined) throw new Error('the follower has recorded nothing');
   const [{ headers, end }, [base]] = [period, period.bases];
   let { through } = end;
   const [{ timeline }, author] = [end, { kind: 'token', name: 'app' }];
-  for (let [done, number] = [0, headers.length + 1]; done < count; number += 1) {
+  for (let [done, number] = [0, (headers.at(-1)?.number ?? 0) + 1]; done < count; number += 1) {
     const writer = await ChangeWriter.create(directory, { number, through, timeline, base, bytes: 0 });
     for (let page = 0; page < PAGES_PER_FILE && done < count; page += 1, done += CHANGES_PER_PAGE) {
       const records = Array.from({ length: CHANGES_PER_PAGE }, (_, at) => {

@@ -1,23 +1,33 @@
 // Reads the state at a moment from a backup file, a directory of backups, or a continuous backup.
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { GAPS, momentText } from '../protocol/allChanges.js';
 import { BackupError } from '../protocol/backupFormat.js';
 import type { Moment } from '../protocol/history.js';
-import { backupFileAt, savedAt } from './backupDirectory.js';
 import { type Backup, readBackup } from './backupFile.js';
+import { type Catalog, type Entry, isUsable, otherClusterWarnings, readCatalog } from './catalog.js';
 import { changeNumbersIn } from './changes/changeFile.js';
-import { findMoment, latestMoment, outsideError, requireLatestPeriod } from './changes/moments.js';
-import { boundsOf, lastMomentOf, readRecording } from './changes/periods.js';
-import { type RecordedBackup, replay, replayComplete } from './changes/replay.js';
+import {
+  findPeriod,
+  latestEntry,
+  outsideError,
+  refuseHiddenMoments,
+  revisionAtTime,
+} from './changes/moments.js';
+import { savedRanges } from './changes/periods.js';
+import { hasAllBlocks, type RecordedBackup, replay, replayComplete } from './changes/replay.js';
 
-export type FoundBackup = RecordedBackup | (Backup & { readonly file: string });
+export type FoundBackup =
+  | (RecordedBackup & { /** Whether a later period follows. */ readonly isFollowed: boolean })
+  | (Backup & { readonly file: string });
+
+type Warn = (text: string) => void;
 
 export function hasRecordedChanges(path: string): boolean {
   return changeNumbersIn(path).length > 0;
 }
 
 /**
- * Before the first and after the last recorded period, a time selects an ordinary backup, as it does in a directory
- * without changes.
- *
  * @param at undefined for the latest moment
  * @param needsBlocks false also accepts a moment whose blocks are not all saved
  * @throws BackupError
@@ -25,26 +35,94 @@ export function hasRecordedChanges(path: string): boolean {
 export async function readBackupAt(
   path: string,
   at: Moment | undefined,
-  { needsBlocks, warn }: { readonly needsBlocks: boolean; readonly warn: (text: string) => void },
+  { needsBlocks, warn }: { readonly needsBlocks: boolean; readonly warn: Warn },
 ): Promise<FoundBackup> {
-  const read = async (file: string): Promise<FoundBackup> => ({ ...(await readBackup(file)), file });
-  if (!hasRecordedChanges(path)) {
-    if (typeof at !== 'number') return read(await backupFileAt(path, at));
+  if (typeof at === 'number' && !hasRecordedChanges(path))
     throw new BackupError('usage', `${path} has no recorded changes, so the moment cannot be a revision`);
+  const read = async (file: string): Promise<FoundBackup> => ({ ...(await readBackup(file)), file });
+  if (!isDirectory(path)) return read(path);
+  const catalog = readCatalog(path);
+  const entry = at === undefined ? selectLatest(catalog, warn) : selectAt(catalog, at);
+  const { period, backup, cluster } = entry;
+  if (at === undefined || period === undefined)
+    for (const { text } of catalog.problems) warn(`warning: ${text}`);
+  for (const text of otherClusterWarnings(catalog, cluster)) warn(text);
+  if (period === undefined) return read(join(path, backup?.name ?? ''));
+  const revision = typeof at === 'string' ? revisionAtTime(period, at, warn) : (at ?? entry.revision);
+  const recorded = await (needsBlocks && at === undefined ? replayComplete : replay)(
+    { period, revision },
+    warn,
+  );
+  const isSaved = savedRanges(period).some(
+    ([from, to]) => from.revision <= revision && revision <= to.revision,
+  );
+  if (at !== undefined && needsBlocks && !isSaved && !(await hasAllBlocks(recorded))) {
+    const advice =
+      'its files lack blocks; to get it without them, give backup restore --allow-missing-blocks';
+    throw new BackupError('failed', outsideError(catalog, revision).message, advice);
   }
-  const recording = readRecording(path);
-  const selection = at === undefined ? undefined : findMoment(recording, at, needsBlocks);
-  if (selection !== undefined) return replay(selection, warn);
-  const file = typeof at === 'number' ? undefined : await backupFileAt(path, at).catch(() => undefined);
-  const [first] = recording.periods.flatMap((period) => boundsOf(period) ?? []);
-  const last = lastMomentOf(recording.periods);
-  const isEarly = first === undefined || (at !== undefined && at < first.time);
-  if (file !== undefined && (isEarly || (await savedAt(file)) > Date.parse(last?.time ?? ''))) {
-    // The backup may be the base of a damaged file, which hides later changes.
-    if (at === undefined && recording.problems.length > 0) requireLatestPeriod(recording);
-    for (const problem of recording.problems) warn(`warning: ${problem}`);
-    return read(file);
+  return { ...recorded, isFollowed: period !== catalog.periods.at(-1) };
+}
+
+function isDirectory(path: string): boolean {
+  try {
+    return statSync(path).isDirectory();
+  } catch {
+    // The reader reports why.
+    return false;
   }
-  if (at !== undefined) throw outsideError(recording, at);
-  return (needsBlocks ? replayComplete : replay)(latestMoment(recording, warn), warn);
+}
+
+/** Warns of everything that is later than the selected state. @throws BackupError */
+function selectLatest(catalog: Catalog, warn: Warn): Entry {
+  const { directory, entries, chains } = catalog;
+  refuseHiddenMoments(catalog);
+  const entry = latestEntry(catalog);
+  if (entry === undefined && chains.length === 0) throw noBackupError(catalog);
+  if (entry === undefined)
+    throw new BackupError('failed', 'backup follow has not finished its first base yet');
+  const at = entries.indexOf(entry);
+  for (const later of entries.slice(at + 1)) {
+    if (later.lineage === entry.lineage && later.revision === entry.revision) continue;
+    if (later.period !== undefined)
+      warn(
+        `warning: the changes up to ${momentText(later)} cannot be restored, for lack of a base; backup follow saves one while the cluster runs`,
+      );
+    else if (isUsable(later))
+      warn(
+        `warning: ${join(directory, later.backup?.name ?? '')} is newer, but was renamed; to use it, name that file`,
+      );
+  }
+  const earlier = entries.slice(0, at).findLast((each) => each.period !== undefined && isUsable(each));
+  if (entry.period?.headers[0]?.gap === 'cluster' && earlier !== undefined)
+    warn(`warning: ${GAPS.cluster} after ${momentText(earlier)}; for the earlier cluster, give that time`);
+  return entry;
+}
+
+/**
+ * Before the first and after the last period, a time selects an ordinary backup, as it does in a directory without
+ * changes.
+ *
+ * @throws BackupError
+ */
+function selectAt(catalog: Catalog, at: Moment): Entry {
+  const recorded = findPeriod(catalog, at);
+  if (recorded !== undefined) return recorded;
+  const entry = typeof at === 'string' ? latestEntry(catalog, at) : undefined;
+  if (entry === undefined)
+    throw catalog.chains.length === 0 ? noBackupError(catalog) : outsideError(catalog, at);
+  const periods = catalog.entries.filter((each) => each.period !== undefined && isUsable(each));
+  const isEarly = periods.every(({ period }) => String(at) < (period?.bases[0]?.time ?? ''));
+  if (isEarly || periods.every(({ time }) => time < entry.time)) return entry;
+  throw outsideError(catalog, at);
+}
+
+function noBackupError({ directory, backups }: Catalog): BackupError {
+  const oldest = backups.find(({ isRenamed }) => !isRenamed);
+  return new BackupError(
+    'usage',
+    oldest === undefined
+      ? `${directory} holds no backup that is named after its time; name the directory of backup save, or a .jsonl file`
+      : `${directory} holds no backup that is so old; the oldest is ${oldest.name}`,
+  );
 }

@@ -2,13 +2,12 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { link, open, readdir, rename, rm, stat } from 'node:fs/promises';
-import { basename, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { makeDirectory } from '../server/storage/directory.js';
 import { OWNER } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
 import { BackupError } from '../protocol/backupFormat.js';
 import { StorageError } from '../server/storage/storage.js';
-import { linesOf } from './backupFile.js';
 
 const UNFINISHED = /^unfinished-[0-9a-f]{12}(?:\.absent)?$/;
 /** An unfinished file of this age is assumed not to belong to a running save. */
@@ -49,35 +48,6 @@ export function isUnfinished(name: string): boolean {
 export function timeOf(name: string): number | undefined {
   const time = Date.parse(name.replace(/^(.{13})-(\d\d)-(\d\dZ)\.jsonl$/, '$1:$2:$3'));
   return !Number.isNaN(time) && nameAt(time) === name ? time : undefined;
-}
-
-/**
- * The newest backup in a directory, by the time in its name. Any other path is returned as it is.
- * @param notAfter a time in ISO 8601; later backups do not count
- * @throws BackupError if the directory has no such backup
- */
-export async function backupFileAt(path: string, notAfter?: string): Promise<string> {
-  if ((await stat(path).catch(() => undefined))?.isDirectory() !== true) return path;
-  const names = (await readdir(path)).filter((name) => timeOf(name) !== undefined);
-  for (const name of names.sort().toReversed())
-    if (notAfter === undefined || (await savedAt(join(path, name))) <= Date.parse(notAfter))
-      return join(path, name);
-  if (names[0] !== undefined)
-    throw new BackupError('usage', `${path} holds no backup that is so old; the oldest is ${names[0]}`);
-  throw new BackupError(
-    'usage',
-    `${path} holds no backup that is named after its time; name the directory of backup save, or a .jsonl file`,
-  );
-}
-
-/** The time of a backup's state. The time in its name is later, by as long as the transfer of its blocks has taken. */
-export async function savedAt(file: string): Promise<number> {
-  let timeMs = NaN;
-  for await (const header of linesOf(file)) {
-    timeMs = Date.parse(/"time":"([^"]+)"/.exec(header)?.[1] ?? '');
-    break;
-  }
-  return Number.isNaN(timeMs) ? (timeOf(basename(file)) ?? NaN) : timeMs;
 }
 
 function nameAt(time: number): string {

@@ -172,7 +172,7 @@ class BackupReader {
   }
 }
 
-function objectIn(line: string): Readonly<Record<string, unknown>> | undefined {
+export function objectIn(line: string): Readonly<Record<string, unknown>> | undefined {
   try {
     return line.startsWith('{') ? (JSON.parse(line) as Record<string, unknown>) : undefined;
   } catch {

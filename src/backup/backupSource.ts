@@ -7,6 +7,12 @@ import { isServerErrorStatus, isTransientStatus } from '../client/cluster/failur
 import type { Rotation } from '../client/cluster/rounds.js';
 import type { ServerInfo } from '../client/index.js';
 import { ALL_CHANGES, type AllChangesPage, type Checkpoint } from '../protocol/allChanges.js';
+import {
+  BACKUP_HEADER,
+  type BackupReport,
+  encodeBackupReport,
+  RETIRE_PATH,
+} from '../protocol/backupReport.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
 import { LEVEL } from '../protocol/levels.js';
 import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
@@ -23,6 +29,7 @@ const READ_MS = 2_000;
 const PAUSE_MS = 200;
 /** Short, because a change must be recorded within seconds even if the server that is asked first is cut off. */
 const POLL_READ_MS = 1_000;
+const POLL_OTHERS_MS = 5_000;
 const TOO_OLD = 'its version has no backups';
 
 type PageOrRefusal = AllChangesPage | { readonly kind: string | undefined; readonly refusal: string };
@@ -54,6 +61,7 @@ export class BackupSource {
   /** Aborted by {@link close}. */
   readonly signal = this.closing.signal;
   private pollSilenceMs = READ_MS;
+  private polledOthersAt = -Infinity;
 
   constructor(
     servers: readonly ServerInfo[],
@@ -67,13 +75,13 @@ export class BackupSource {
    * The next page of changes, or why the history does not continue from there.
    *
    * @param last undefined to begin at the current revision
+   * @param report reaches the server that answers, and all other servers every few seconds
    * @throws BackupError, of the kind `noLeader` if a later attempt may succeed
    */
-  async changes(last: Checkpoint | undefined): Promise<PageOrRefusal> {
+  async changes(last: Checkpoint | undefined, report?: BackupReport): Promise<PageOrRefusal> {
     const position = { after: last?.through.revision, timeline: last?.timeline };
     const outcome = await this.fromAny<PageOrRefusal>(async (server) => {
-      const request = questionTo(server, ALL_CHANGES.path, { ...position, timeout_ms: POLL_READ_MS });
-      const answer = await this.ask({ ...request, bodyBytesMax: () => Infinity }, this.pollSilenceMs);
+      const answer = await this.poll(server, position, report);
       if (answer instanceof HttpError) return failureOf(answer);
       if (answer.status === 404) return new Failure('its version is too old to be followed', false);
       if (answer.status === 410)
@@ -83,6 +91,7 @@ export class BackupSource {
     });
     // A server may need longer for a page with a very large revision.
     this.pollSilenceMs = Array.isArray(outcome) ? Math.min(SILENCE_MS, 2 * this.pollSilenceMs) : READ_MS;
+    if ('records' in outcome && report !== undefined) this.pollOthers(outcome, report);
     if (!Array.isArray(outcome)) return outcome;
     this.connection.members.suspect();
     const kind = outcome.some(({ isTransient }) => isTransient) ? 'noLeader' : 'failed';
@@ -135,6 +144,36 @@ export class BackupSource {
   close(): void {
     this.closing.abort();
     this.connection.close();
+  }
+
+  /** Has every server forget its record of the continuous backup. Returns the reasons of the servers that have not. */
+  async retire(): Promise<string[]> {
+    const reasons = this.connection.servers.map(async (server) => {
+      const answer = await this.ask(questionTo(server, RETIRE_PATH, {}), 2 * READ_MS);
+      // A server of release 0.7 has no such record.
+      const isDone = !(answer instanceof HttpError) && [200, 404].includes(answer.status);
+      return isDone ? [] : [`server ${server.id}: ${failureOf(answer).reason}`];
+    });
+    return (await Promise.all(reasons)).flat();
+  }
+
+  private poll(
+    server: ServerInfo,
+    position: object,
+    report: BackupReport | undefined,
+  ): Promise<HttpResponse | HttpError> {
+    const request = questionTo(server, ALL_CHANGES.path, { ...position, timeout_ms: POLL_READ_MS });
+    const headers = { ...request.headers, ...(report && { [BACKUP_HEADER]: encodeBackupReport(report) }) };
+    return this.ask({ ...request, headers, bodyBytesMax: () => Infinity }, this.pollSilenceMs);
+  }
+
+  /** Any server may be the next to answer the follower or a monitor, so all must know the report, and keep the changes. */
+  private pollOthers({ revision: after, timeline }: AllChangesPage, report: BackupReport): void {
+    if (performance.now() - this.polledOthersAt < POLL_OTHERS_MS) return;
+    this.polledOthersAt = performance.now();
+    for (const server of this.connection.servers)
+      if (server.id !== this.rotation.preferred?.id)
+        this.poll(server, { after, timeline }, report).catch(() => undefined);
   }
 
   private async download(server: ServerInfo, path: string): Promise<BackupSummary | Failure> {

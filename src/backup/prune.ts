@@ -1,27 +1,27 @@
-import { existsSync } from 'node:fs';
-import { lstat, readdir, realpath, rm, stat } from 'node:fs/promises';
+import { lstat, readdir, realpath, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, join, relative } from 'node:path';
 import { isSystemName } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
 import { codeOf } from '../util/errors.js';
-import { isUnfinished, refuseDataDirectory, removeAbandoned, timeOf } from './backupDirectory.js';
+import { isUnfinished, refuseDataDirectory, removeAbandoned } from './backupDirectory.js';
 import { summarizeBackup } from './backupSummary.js';
 import { BackupError } from '../protocol/backupFormat.js';
-import { ChangeFile, CHANGES_FOLDER, isChangeFile, blocksOfChange } from './changes/changeFile.js';
-import { readRecording } from './changes/periods.js';
-import { expiredWithChanges } from './changes/retention.js';
+import { type Catalog, readCatalog } from './catalog.js';
+import {
+  ChangeFile,
+  changePathIn,
+  CHANGES_FOLDER,
+  endMarkIn,
+  isChangeFile,
+  blocksOfChange,
+} from './changes/changeFile.js';
+import { giveToFollower } from './ownership.js';
 import { hasBackupName, kindOfFile } from './packedBackups.js';
 import { PruneFence } from './pruneFence.js';
+import { findExpired, type RetentionRules, type SparedBackup } from './retention.js';
 import { ifMissing, SavedBlocks } from './savedBlocks.js';
 
-/** A backup dated further ahead than this was saved with a wrong clock, and must not displace the latest ones. */
-const CLOCK_SKEW_MS = 24 * 60 * 60 * 1000;
-
-/** A backup is kept if either rule keeps it. The latest backup is always kept. */
-interface PruneOptions {
-  readonly keepLast?: number;
-  /** An age in milliseconds. */
-  readonly keepWithin?: number;
+interface PruneOptions extends RetentionRules {
   readonly dryRun?: boolean;
 }
 
@@ -39,6 +39,7 @@ interface PruneResult {
   readonly unreadable: readonly string[];
   /** Names a damaged or missing file of a continuous backup, which also keeps all blocks. */
   readonly damage?: string;
+  readonly spared: readonly SparedBackup[];
 }
 
 /**
@@ -48,31 +49,26 @@ interface PruneResult {
  */
 export async function pruneBackups(directory: string, options: PruneOptions): Promise<PruneResult> {
   refuseDataDirectory(directory);
-  const names = ((await readdir(directory).catch(ifMissing)) ?? []).filter(
-    (name) => timeOf(name) !== undefined,
-  );
-  if (names.length === 0)
+  const catalog = readCatalog(directory);
+  const count = catalog.backups.filter(({ isRenamed }) => !isRenamed).length;
+  if (count === 0)
     throw new BackupError(
       'usage',
       `${directory} holds no backups; name the directory that backup save wrote`,
     );
-  // A link to a missing file can expire, but must not displace a backup.
-  const present = new Set(names.filter((name) => existsSync(join(directory, name))));
-  const dispensable = new Set(expiredAmong([...present], options));
-  const old = expiredAmong(names, options).filter((name) => dispensable.has(name) || !present.has(name));
-  const { periods, problems } = readRecording(directory);
-  const [expired, changes] = expiredWithChanges(directory, periods, old, options.keepWithin ?? 0);
+  const { backups: expired, changes: numbers, spared } = findExpired(catalog, options);
   const files = expired.map((name) => join(directory, name));
-  const result = { files, changes: changes.length, kept: names.length - files.length };
+  const [changes, deleted] = [numbers.map((number) => changePathIn(directory, number)), new Set(numbers)];
+  const result = { files, changes: changes.length, kept: count - files.length, spared };
   if (options.dryRun !== true) await removeAbandoned(directory);
-  const references = new BlockReferences(directory, problems[0]);
+  const damage = catalog.problems.find(({ number }) => !deleted.has(number));
+  const references = new BlockReferences(directory, damage?.text);
   await references.update([...expired, ...changes.map((path) => relative(directory, path))]);
   const saved = new SavedBlocks(directory);
   const unused = references.isIncomplete
     ? new Map<string, number>()
     : await saved.sizesExcept(references.hashes);
-  if (options.dryRun !== true) for (const file of [...files, ...changes]) await rm(file, { force: true });
-  if (options.dryRun !== true && changes.length > 0) await syncDirectory(join(directory, CHANGES_FOLDER));
+  if (options.dryRun !== true) await deleteFiles(catalog, files, deleted);
   const sizes =
     options.dryRun === true ? [...unused.values()] : await deleteBlocks(saved, unused, references);
   return {
@@ -83,14 +79,27 @@ export async function pruneBackups(directory: string, options: PruneOptions): Pr
   };
 }
 
-function expiredAmong(names: readonly string[], { keepLast = 1, keepWithin = 0 }: PruneOptions): string[] {
-  const now = Date.now();
-  const ageOf = (name: string): number => now - (timeOf(name) ?? now);
-  return names
-    .filter((name) => ageOf(name) > -CLOCK_SKEW_MS)
-    .sort()
-    .slice(0, -keepLast)
-    .filter((name) => keepWithin === 0 || ageOf(name) > keepWithin);
+async function deleteFiles(
+  { directory, chains }: Catalog,
+  backups: readonly string[],
+  changes: ReadonlySet<number>,
+): Promise<void> {
+  const syncChanges = (): Promise<void> | undefined =>
+    changes.size > 0 ? syncDirectory(join(directory, CHANGES_FOLDER)) : undefined;
+  const numbers = chains.flat().map(({ number }) => number);
+  for (const [at, number] of numbers.entries())
+    if (!changes.has(number) && changes.has(numbers[at + 1] ?? 0))
+      await writeFile(endMarkIn(directory, number), '', { flag: 'wx' }).catch(ifExists);
+  await syncChanges();
+  for (const file of backups) await rm(file, { force: true });
+  for (const number of changes)
+    for (const path of [changePathIn(directory, number), endMarkIn(directory, number)])
+      await rm(path, { force: true });
+  await syncChanges();
+}
+
+function ifExists(error: unknown): void {
+  if (codeOf(error) !== 'EEXIST') throw error;
 }
 
 /** Deletes those of the blocks that no save has begun to use. @returns their sizes */
@@ -103,6 +112,7 @@ async function deleteBlocks(
   while (unused.size > 0) {
     const fence = await PruneFence.create(saved.folder);
     try {
+      await giveToFollower(references.directory, fence.path);
       await references.update();
       if (references.isIncomplete) break;
       // After a power failure, a deleted backup must not reappear without its blocks.

@@ -19,7 +19,7 @@ const NAME = /^pruning-[0-9a-f]{12}$/;
  * waits for the other, so a killed process blocks nobody.
  */
 export class PruneFence {
-  private constructor(private readonly path: string) {}
+  private constructor(readonly path: string) {}
 
   /** @param folder the folder of the blocks, which may be a file system of its own */
   static async create(folder: string): Promise<PruneFence> {

@@ -12,6 +12,7 @@ import { LAST_LINE, linesOf } from './backupFile.js';
 import type { BackupSource } from './backupSource.js';
 import type { BackupSummary } from './backupSummary.js';
 import { type AbsentLine, BackupError, Seal } from '../protocol/backupFormat.js';
+import { giveToFollower } from './ownership.js';
 import { PruneFence } from './pruneFence.js';
 import { BLOCKS_AT_ONCE, SavedBlocks } from './savedBlocks.js';
 
@@ -42,12 +43,12 @@ export async function saveBackup(
 ): Promise<SavedBackup> {
   await makeBackupDirectory(directory);
   const saved = new SavedBlocks(directory, progress);
-  const store = await DirectoryBlockStore.open(saved.folder, { isShared: true });
-  const copier = new BlockCopier(source, saved, store);
+  const copier = new BlockCopier(source, saved, await openBlockStore(directory));
   await removeAbandoned(directory);
   try {
     const { hashes, ...backup } = await copyState(source, copier, unfinished);
     if (backup.absent.size > 0) await addAbsent(unfinished, backup.absent);
+    await giveToFollower(directory, unfinished);
     await touchBlocks(saved, hashes);
     await syncBlocks(saved, hashes);
     const file = await publish(unfinished, directory);
@@ -55,6 +56,12 @@ export async function saveBackup(
   } finally {
     for (const path of [unfinished, `${unfinished}.absent`]) await rm(path, { force: true });
   }
+}
+
+/** The store that writes the blocks of a directory of backups. */
+export function openBlockStore(directory: string): Promise<DirectoryBlockStore> {
+  const onCreated = (path: string): Promise<void> => giveToFollower(directory, path);
+  return DirectoryBlockStore.open(new SavedBlocks(directory).folder, { isShared: true, onCreated });
 }
 
 /**
@@ -150,7 +157,7 @@ async function syncBlocks(saved: SavedBlocks, hashes: readonly string[]): Promis
   await forEachOf([...folders, saved.folder, dirname(saved.folder)], BLOCKS_AT_ONCE, syncDirectory);
 }
 
-function* partsOf(hashes: readonly string[]): Iterable<string[]> {
+export function* partsOf(hashes: readonly string[]): Iterable<string[]> {
   for (let from = 0; from < hashes.length; from += HASHES_MAX) yield hashes.slice(from, from + HASHES_MAX);
 }
 

@@ -1,6 +1,6 @@
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { referencedBlocks } from '../server/blocks/referencedBlocks.js';
+import { blocksOf, referencedBlocks } from '../server/blocks/referencedBlocks.js';
 import { forEachOf, tracked, type Progress } from '../util/concurrency.js';
 import { isKey, keyOf } from '../protocol/blocks.js';
 import type { FileView } from '../server/stateMachine/fileMetadata.js';
@@ -53,6 +53,20 @@ export class SavedBlocks {
       if (LOST.has(codeOf(error))) return undefined;
       throw error;
     }
+  }
+
+  /** Returns a function that tells which of some blocks are missing or corrupt, and that reads each block only once. */
+  verifier(signal?: AbortSignal): (hashes: readonly string[]) => Promise<ReadonlySet<string>> {
+    const isIntact = new Map<string, boolean>();
+    return async (hashes) => {
+      const unread = hashes.filter((hash) => !isIntact.has(hash));
+      signal?.throwIfAborted();
+      await this.forEach(unread, async (hash) => {
+        signal?.throwIfAborted();
+        isIntact.set(hash, (await this.read(hash)) !== undefined);
+      });
+      return new Set(hashes.filter((hash) => isIntact.get(hash) === false));
+    };
   }
 
   /** The sizes of all other blocks in the folder, by hash. */
@@ -110,14 +124,19 @@ const NAMES_SHOWN_MAX = 3;
 
 /** For a message, such as `2 blocks of "a.txt", "b.txt"`. */
 export async function blocksText(files: BackupFiles, hashes: ReadonlySet<string>): Promise<string> {
-  const shown: string[] = [];
-  let others = 0;
+  const names: string[] = [];
   for await (const part of files)
-    for (const file of part) {
-      if (![...(await referencedBlocks([file]))].some((hash) => hashes.has(hash))) continue;
-      if (shown.length < NAMES_SHOWN_MAX) shown.push(JSON.stringify(file[0]));
-      else others += 1;
-    }
-  const more = others > 0 ? ` and ${counted(others, 'more file')}` : '';
-  return `${counted(hashes.size, 'block')} of ${shown.join(', ') || 'its files'}${more}`;
+    for (const [name, { hashList }] of part)
+      if (blocksOf(hashList).some((hash) => hashes.has(hash))) names.push(name);
+  return `${counted(hashes.size, 'block')} of ${namesText(names) || 'its files'}`;
+}
+
+/** For a message, such as `"a", "b", "c" and 2 more files`. */
+export function namesText(names: Iterable<string>): string {
+  const all = [...new Set(names)];
+  const shown = all.slice(0, NAMES_SHOWN_MAX).map((name) => JSON.stringify(name));
+  return (
+    shown.join(', ') +
+    (all.length > shown.length ? ` and ${counted(all.length - shown.length, 'more file')}` : '')
+  );
 }

@@ -4,7 +4,7 @@ import { shellWord } from '../util/shellWord.js';
 /** Quoted text is the user's, and may look like a command. */
 const QUOTED = /"(?:[^"\\]|\\.)*"|(?<=[\s$])(?:'[^']*'|\\')+/;
 const COMMAND =
-  /(?<!\S)surfstore (health|status|init(?! is)|rm|history (?:keep|compact)|blocks (?:verify|gc)|member (?:list|add|remove|move))(?=[.,;:)]?(?:\s|$))/;
+  /(?<!\S)surfstore (health|status|init(?! is)|rm|backup retire|history (?:keep|compact)|blocks (?:verify|gc)|member (?:list|add|remove|move))(?=[.,;:)]?(?:\s|$))/;
 const QUOTED_OR_COMMAND = new RegExp(`${QUOTED.source}|${COMMAND.source}`, 'g');
 const HAS_TIMEOUT = /^(?:rm|history|member|blocks verify)/;
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u;

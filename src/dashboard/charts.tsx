@@ -2,7 +2,8 @@ import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
 import type { Point } from '../protocol/sample.js';
-import { clockTime, duration, rate, whole } from './format.js';
+import { clockTime, rate, whole } from './format.js';
+import { duration } from '../util/format.js';
 import { leader, points, sample, servers } from './store.js';
 
 const HEIGHT = 170;

@@ -10,20 +10,6 @@ export function rate(value: number | null | undefined): string {
   return value < 9.95 ? value.toFixed(1) : whole(value);
 }
 
-/** A time in the unit that people would use: `0.8 ms`, `250 ms`, `3.2 s`, `4 min`, `3 h`, `5 d`. */
-export function duration(ms: number | null | undefined): string {
-  if (ms === null || ms === undefined) return '–';
-  if (ms < 9.95) return `${ms.toFixed(1)} ms`;
-  if (ms < 999.5) return `${Math.round(ms)} ms`;
-  const seconds = ms / 1000;
-  if (seconds < 9.95) return `${seconds.toFixed(1)} s`;
-  if (seconds < 119.5) return `${Math.round(seconds)} s`;
-  const minutes = seconds / 60;
-  if (minutes < 119.5) return `${Math.round(minutes)} min`;
-  const hours = minutes / 60;
-  return hours < 47.5 ? `${Math.round(hours)} h` : `${Math.round(hours / 24)} d`;
-}
-
 /** `14:03:27`, in the reader's time zone and locale. */
 export function clockTime(atMs: number): string {
   return new Date(atMs).toLocaleTimeString([], { hour: '2-digit', minute: '2-digit', second: '2-digit' });

@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { ClusterLogs, ServerView } from '../protocol/sample.js';
-import { duration } from './format.js';
+import { duration } from '../util/format.js';
 import { startFrom } from './fromCluster.js';
 import { linkToStart } from '../protocol/pageLinks.js';
 import { Crown, RoleShape } from './roleShape.js';

@@ -1,7 +1,8 @@
 import type { ComponentChildren, JSX } from 'preact';
+import { STALE_BACKUP_MS } from '../protocol/backupReport.js';
 import { type HealthStatus, PEER_RPC_BUDGET, type ServerView } from '../protocol/sample.js';
-import { duration, rate, whole } from './format.js';
-import { bytes } from '../util/format.js';
+import { rate, whole } from './format.js';
+import { bytes, duration } from '../util/format.js';
 import { Prose } from './prose.js';
 import { RoleShape } from './roleShape.js';
 import { ServerButtons } from './faults.js';
@@ -164,7 +165,7 @@ const marks: Readonly<Record<HealthStatus['level'], string>> = {
 
 /** The first line of the page: the cluster's health status, and what to do next. */
 export function HealthBanner(): JSX.Element {
-  const { level, headline, next, notes, warnings } = health.value;
+  const { level, headline, next, notes, warnings, backupAgeMs } = health.value;
   return (
     <section class={`verdict ${level}`} aria-label="Cluster health">
       <div class="verdict-head">
@@ -183,6 +184,9 @@ export function HealthBanner(): JSX.Element {
               </strong>{' '}
               <Prose text={`${next}.`} />
             </p>
+          )}
+          {backupAgeMs !== undefined && backupAgeMs <= STALE_BACKUP_MS && (
+            <p class="backup-age">The continuous backup is {Math.round(backupAgeMs / 1000)} s behind.</p>
           )}
           {stream.value.kind === 'lost' && <OtherServers />}
         </div>

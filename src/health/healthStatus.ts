@@ -1,4 +1,5 @@
 import { SLOW_LEARNER_FIX } from '../node/peerProblems.js';
+import { latestReport } from './backupNotes.js';
 import {
   summarize,
   hasLost,
@@ -38,7 +39,15 @@ export function healthOfCluster({ servers, elections, leaderlessMs }: Evidence):
   const next = mayNotStart ? `${summary.next}; if a server does not start, its log says why` : summary.next;
   const memory = cluster.up.flatMap(({ id, memory: own }) => (own === undefined ? [] : { id, ...own }));
   const warnings = warningsOf(cluster, elections);
-  return { ...summary, next, notes, warnings, ...(memory.length > 0 && { memory }) };
+  const backup = latestReport(cluster.up.map(({ concerns }) => concerns?.backup));
+  return {
+    ...summary,
+    next,
+    notes,
+    warnings,
+    ...(backup && { backupAgeMs: backup.ageMs }),
+    ...(memory.length > 0 && { memory }),
+  };
 }
 
 /** The health status of one server. While the cluster has a leader, problems of other servers are ignored. */

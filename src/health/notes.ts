@@ -1,4 +1,5 @@
 import { slowDiskText } from '../node/peerProblems.js';
+import { backupWarnings, latestReport } from './backupNotes.js';
 import {
   hasLost,
   hearEachOther,
@@ -255,6 +256,7 @@ export function warningsOf(
     warnings.push(
       `${unplanned} leaders were lost within ${RECENT_MINUTES} minutes: surfstore status --trace ${(leader ?? up[0])?.id ?? 0} says why`,
     );
+  warnings.push(...backupWarnings(latestReport(up.map(({ concerns }) => concerns?.backup))));
   const sharing = new Set(up.flatMap(({ concerns }) => concerns?.otherClusters ?? []));
   if (sharing.size > 0) warnings.push(sharedPrefixWarning([...sharing]));
   const versions = [...new Set(up.map(({ version }) => version))];

@@ -25,10 +25,16 @@ export interface Timestamp {
   readonly time: string;
 }
 
+/** A timestamp of the history. */
+export interface ChangesTimestamp extends Timestamp {
+  /** The changes since the previous timestamp were made after this time. Absent if that is about a second before `time`. */
+  readonly after?: string;
+}
+
 /** A page of the changes of files and keys, in the order of their revisions. A page never divides a revision. */
 export interface AllChangesPage {
   readonly records: readonly ChangeRecord[];
-  readonly timestamps: readonly Timestamp[];
+  readonly timestamps: readonly ChangesTimestamp[];
   /** Pass these two as `after` and `timeline` to get the next page. */
   readonly revision: number;
   readonly timeline: string;
@@ -49,12 +55,17 @@ export const GAPS = {
   damage: 'the last file of changes was damaged',
 } as const;
 
+/** The first and the last of consecutive moments. */
+export type MomentRange = readonly [first: Timestamp, last: Timestamp];
+
 /** A line that makes the lines before it count. The header of a file is its first checkpoint. */
 export interface Checkpoint {
   /** All changes up to this revision are recorded. The store was still in that state at about this time. */
   readonly through: Timestamp;
   /** The same for the changes and their blocks, if blocks are still being fetched. */
   readonly complete?: Timestamp | undefined;
+  /** The newest moments after `complete` that have their blocks, because the files that lack blocks were replaced. */
+  readonly recent?: MomentRange | undefined;
   readonly timeline: string;
   /** Present on the last line of a file, once the next file exists. */
   readonly closed?: true;

@@ -95,3 +95,11 @@ export function isLeaseId(id: unknown): id is string {
     typeof id === 'string' && /^[1-9]\d{0,18}$/.test(id) && (id.length < 19 || id <= '9223372036854775807')
   );
 }
+
+/** The warning for a change whose timestamp leaves in doubt on which side of a time it lies. */
+export function doubtfulTimeText(revision: number, time: string): string {
+  return (
+    `the timestamps do not show whether the change of revision ${revision} was made before or after ${time}; ` +
+    'to be exact, give a revision instead of a time'
+  );
+}

@@ -1,4 +1,5 @@
 import type { ClusterMember } from './members.js';
+import type { BackupReport } from './backupReport.js';
 import type { Entry, Role } from '../raft/types.js';
 
 /*
@@ -120,6 +121,8 @@ export interface AlertConditions {
   readonly isRetentionUnmet?: boolean;
   /** The histories whose budget, memory or disk space does not cover their retention time, or will not at the recent rate of changes. */
   readonly retentionAtRisk?: readonly ('files' | 'keys')[];
+  /** Absent if no continuous backup has reported to this server, or if that was retired. */
+  readonly backup?: BackupReport;
 }
 
 /** The newest configuration in a server's log. */
@@ -305,6 +308,8 @@ export interface HealthStatus {
   readonly notes: readonly string[];
   /** Findings that need attention but do not make the cluster unhealthy. */
   readonly warnings: readonly string[];
+  /** The age of the last complete moment of the continuous backup; absent if the cluster has none. */
+  readonly backupAgeMs?: number;
   /** The memory account of each running server; absent if none reports one. */
   readonly memory?: readonly (MemorySample & { readonly id: number })[];
 }

@@ -9,7 +9,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { backupFileAt } from '../../src/backup/backupDirectory.js';
+import { readBackupAt } from '../../src/backup/backupAt.js';
 import { readBackup } from '../../src/backup/backupFile.js';
 import { extractBackup } from '../../src/backup/extract.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
@@ -80,6 +80,8 @@ describe('extracting a backup', () => {
   });
 
   it('takes the newest backup of a directory', async () => {
+    const backupFileAt = async (path: string): Promise<string> =>
+      (await readBackupAt(path, undefined, { needsBlocks: true, warn: (text) => expect.fail(text) })).file;
     writeFileSync(join(root, 'notes.jsonl'), '');
     expect(await rejection(backupFileAt(root))).to.include({ kind: 'usage' });
     const [older, newer] = [await server.save(root), await server.save(root)];

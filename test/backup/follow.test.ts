@@ -161,7 +161,10 @@ describe('a continuous backup', function () {
     store.server.name('opaque', [hashOf('nowhere')]);
     await store.recorded();
     expect([...(await store.read()).absent]).to.deep.equal([hashOf('nowhere')]);
-    expect([gaps(), await problems(), store.warnings]).to.deep.equal([['start'], [], []]);
+    expect([gaps(), await problems()]).to.deep.equal([['start'], []]);
+    expect(store.warnings.map((text) => text.split(',')[0])).to.deep.equal([
+      'warning: the backup lacks blocks of "opaque"',
+    ]);
   });
 
   for (const [gap, cause] of Object.entries({

@@ -3,7 +3,8 @@ import { until } from '../../lab/cluster/waiting.js';
 import { readBackupAt } from '../../src/backup/backupAt.js';
 import { changeNumbersIn, changePathIn } from '../../src/backup/changes/changeFile.js';
 import { follow } from '../../src/backup/changes/follower.js';
-import { lastMomentOf, readRecording } from '../../src/backup/changes/periods.js';
+import { readCatalog } from '../../src/backup/catalog.js';
+import { lastMomentOf } from '../../src/backup/changes/periods.js';
 import type { Moment } from '../../src/protocol/history.js';
 import { LEVEL } from '../../src/protocol/levels.js';
 import { recordOf } from '../../src/server/stateMachine/changeFeed.js';
@@ -46,8 +47,8 @@ export class FollowedServer {
     return this.server.state.revisions.current;
   }
 
-  get recording(): ReturnType<typeof readRecording> {
-    return readRecording(this.directory);
+  get recording(): ReturnType<typeof readCatalog> {
+    return readCatalog(this.directory);
   }
 
   get lastFile(): string {

@@ -68,6 +68,7 @@ describe('pruning backups', () => {
         kept: 4 - deleted,
         unreadable: [],
         changes: 0,
+        spared: [],
         blocks: deleted,
         bytes: 6 * deleted,
       });

@@ -12,7 +12,8 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Library from '../../src/client/index.js';
-import { lastMomentOf, readRecording } from '../../src/backup/changes/periods.js';
+import { readCatalog } from '../../src/backup/catalog.js';
+import { lastMomentOf } from '../../src/backup/changes/periods.js';
 import { LEVEL_OF } from '../../src/protocol/levels.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import {
@@ -449,7 +450,7 @@ async function startFollower(cluster: Cluster): Promise<() => Promise<string>> {
     const { revision } = (await post(cluster, await cluster.leader(), '/history', {})) as {
       revision: number;
     };
-    const isRecorded = () => (lastMomentOf(readRecording(directory).periods)?.revision ?? 0) >= revision;
+    const isRecorded = () => (lastMomentOf(readCatalog(directory).periods)?.revision ?? 0) >= revision;
     await until('the present is recorded', isRecorded, LONG_TIMEOUT_MS);
     follower.signal('SIGTERM');
     await follower.output();

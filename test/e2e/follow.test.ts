@@ -11,7 +11,9 @@ import {
 import { type Program, root, surfstore } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { lastMomentOf, readRecording } from '../../src/backup/changes/periods.js';
+import { readCatalog } from '../../src/backup/catalog.js';
+import { changeNumbersIn, changePathIn } from '../../src/backup/changes/changeFile.js';
+import { lastMomentOf } from '../../src/backup/changes/periods.js';
 import { connect, MetadataClient } from '../../src/client/index.js';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 import { runScriptInProcess } from './shell.js';
@@ -59,8 +61,7 @@ describe('backup follow', function () {
   /** Waits until the backup has the present, which the history then discards. Returns its revision. */
   async function onlyInBackup(): Promise<number> {
     const { revision } = await admin.getHistory();
-    const isRecorded = (): boolean =>
-      (lastMomentOf(readRecording(backups).periods)?.revision ?? 0) >= revision;
+    const isRecorded = (): boolean => (lastMomentOf(readCatalog(backups).periods)?.revision ?? 0) >= revision;
     await until('the present is recorded', isRecorded, LONG_TIMEOUT_MS);
     await admin.compactHistory({});
     return revision;
@@ -170,6 +171,8 @@ describe('backup follow', function () {
     await output(`rm backups/2*.jsonl; node '${release}' backup save backups`);
     expect(await output(`node '${release}' backup prune backups --keep-last 1`)).to.include(' and 0 blocks');
     expect(readdirSync(join(backups, 'blocks'))).to.have.length(2);
-    expect(readFileSync(join(backups, 'changes/0000000001.jsonl'), 'utf8')).to.match(/^\{"format":/);
+    expect(readFileSync(changePathIn(backups, changeNumbersIn(backups)[0] ?? 0), 'utf8')).to.match(
+      /^\{"format":/,
+    );
   });
 });

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { readBackupAt } from '../../../src/backup/backupAt.js';
-import { findMoment } from '../../../src/backup/changes/moments.js';
-import { readRecording } from '../../../src/backup/changes/periods.js';
+import { readCatalog } from '../../../src/backup/catalog.js';
+import { savedRanges } from '../../../src/backup/changes/periods.js';
 import { extractBackup } from '../../../src/backup/extract.js';
 import { SavedBlocks } from '../../../src/backup/savedBlocks.js';
 import { Client } from '../../../src/client/api/connect.js';
@@ -140,7 +140,7 @@ class Backup {
     const hasCaughtUp = async (): Promise<boolean> => {
       if (this.restorable().at(-1) === reads.at(-1)) return true;
       // After a gap, only the later revisions can be restored.
-      if (readRecording(this.directory).periods.length > 1 || hasOlderRelease(bed))
+      if (readCatalog(this.directory).periods.length > 1 || hasOlderRelease(bed))
         reads.push(await client.getRecords({ files: NAMES, keys: NAMES }));
       return this.restorable().length > 0 && this.mayHaveGaps;
     };
@@ -148,7 +148,7 @@ class Backup {
     await followers.at(-1)?.kill();
     const restorable = this.restorable();
     if (!this.mayHaveGaps) {
-      const { periods } = readRecording(this.directory);
+      const { periods } = readCatalog(this.directory);
       assert.equal(periods.length, 1, followers.map(({ stderr }) => stderr).join(''));
       const [oldest] = periods[0]?.bases ?? [];
       const isPruned =
@@ -186,8 +186,10 @@ class Backup {
   }
 
   private restorable(): Records[] {
-    const recording = readRecording(this.directory);
-    return this.reads.filter(({ revision }) => findMoment(recording, revision, true) !== undefined);
+    const ranges = readCatalog(this.directory).periods.flatMap(savedRanges);
+    return this.reads.filter(({ revision }) =>
+      ranges.some(([from, to]) => from.revision <= revision && revision <= to.revision),
+    );
   }
 
   private async restore({ revision, files, keys }: Records): Promise<void> {

@@ -1,13 +1,15 @@
 // Finds, reads and verifies the files of changes.
-import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import type { ChangeRecord, Timestamp, ChangesHeader, Checkpoint } from '../../protocol/allChanges.js';
+import type { ChangeRecord, ChangesHeader, ChangesTimestamp, Checkpoint } from '../../protocol/allChanges.js';
 import type { AbsentLine } from '../../protocol/backupFormat.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { blocksOf } from '../../server/blocks/referencedBlocks.js';
 import { decodeText } from '../../util/decodeText.js';
 import { codeOf, messageOf } from '../../util/errors.js';
+import { objectIn } from '../backupFile.js';
+import { readOuterLines } from '../outerLines.js';
 import { ifMissing } from '../savedBlocks.js';
 
 /**
@@ -19,8 +21,8 @@ export const CHANGES_FORMAT = { format: 'surfstore-changes', version: 1 } as con
 
 const NAME = /^\d{10}\.jsonl$/;
 const CHECKPOINT = '{"through":';
+const CHECKPOINT_START = /^\{"through":\{"revision":\d+,"time":"/;
 const CHECKSUM_CHARS = ',"crc":"00000000"}'.length;
-const HEADER_BYTES_MAX = 4_096;
 /** The longest text that Node.js can hold is a little longer. */
 const FILE_BYTES_MAX = 500 * 1024 * 1024;
 
@@ -32,6 +34,8 @@ export class ChangeFile {
   checkpointLine = '';
   /** Why the rest of the file cannot be read. Lines that merely lack their checkpoint are not damage. */
   damage: string | undefined;
+  /** With `isHeaderOnly`: the last line if it looks like a checkpoint. Its checksum has not been verified. */
+  unverifiedEnd: Checkpoint | undefined;
   private readonly lines: string[];
   private intact = 0;
 
@@ -49,8 +53,8 @@ export class ChangeFile {
     return this.parsed(of === undefined ? '{"of":' : JSON.stringify({ of, name: prefix }).slice(0, -2));
   }
 
-  timestamps(): Timestamp[] {
-    return [...this.parsed<Timestamp>('{"revision":')];
+  timestamps(): ChangesTimestamp[] {
+    return [...this.parsed<ChangesTimestamp>('{"revision":')];
   }
 
   /** The blocks that the cluster did not have. They may belong to the changes of an earlier file. */
@@ -69,10 +73,14 @@ export class ChangeFile {
   private read(isHeaderOnly: boolean): string[] {
     try {
       if (statSync(this.path).size > FILE_BYTES_MAX) this.damage = `is larger than ${FILE_BYTES_MAX} bytes`;
-      else {
-        const text = decodeText(isHeaderOnly ? beginningOf(this.path) : readFileSync(this.path));
+      else if (isHeaderOnly) {
+        const [first, last] = readOuterLines(this.path);
+        if (CHECKPOINT_START.test(last)) this.unverifiedEnd = objectIn(last) as Checkpoint | undefined;
+        return first === '' ? [] : [first];
+      } else {
+        const text = decodeText(readFileSync(this.path));
         const lines = text.split(text.includes('\r') ? /[\r\n]/ : '\n').map((line) => line.trim());
-        return lines.filter((line) => line !== '').slice(0, isHeaderOnly ? 1 : undefined);
+        return lines.filter((line) => line !== '');
       }
     } catch (error) {
       if (!['ENOENT', 'EISDIR', 'EIO'].includes(codeOf(error) ?? '')) throw error;
@@ -136,11 +144,19 @@ export function changeNumbersIn(directory: string): number[] {
   }
 }
 
-function beginningOf(path: string): Buffer {
-  const [file, bytes] = [openSync(path, 'r'), Buffer.alloc(HEADER_BYTES_MAX)];
-  try {
-    return bytes.subarray(0, readSync(file, bytes));
-  } finally {
-    closeSync(file);
-  }
+/** An empty file at this path says that a prune has deleted the files after that number, and has kept later ones. */
+export function endMarkIn(directory: string, number: number): string {
+  return changePathIn(directory, number).replace(/jsonl$/, 'end');
+}
+
+export function hasEndMark(directory: string, number: number): boolean {
+  return existsSync(endMarkIn(directory, number));
+}
+
+/**
+ * The number of the first file in an empty directory. It rises with the time, faster than a follower begins files, so
+ * that the files of a follower on a new disk do not replace the earlier ones in a copy.
+ */
+export function firstNumberAt(nowMs: number): number {
+  return Math.min(Math.max(1, Math.floor((nowMs - Date.UTC(2020, 0)) / 100)), 9_900_000_000);
 }

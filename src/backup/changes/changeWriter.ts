@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import type { ChangesHeader, Checkpoint } from '../../protocol/allChanges.js';
 import { BackupError } from '../../protocol/backupFormat.js';
 import { PRIVATE_FILE, syncDirectory } from '../../server/storage/fileSystem.js';
+import { giveToFollower } from '../ownership.js';
 import { type ChangeFile, changePathIn, CHANGES_FORMAT, checksumOf } from './changeFile.js';
 
 /** The file that a follower writes to. */
@@ -28,6 +29,7 @@ export class ChangeWriter {
     const line = text + checksumOf(text, '');
     refuseSuccessor(directory, header.number - 1);
     await writeFile(unfinished, `${line}\n`, { mode: PRIVATE_FILE, flush: true });
+    await giveToFollower(directory, unfinished);
     await rename(unfinished, path);
     await syncDirectory(dirname(path)).catch(async (error: unknown) => {
       await rm(path);
@@ -43,7 +45,8 @@ export class ChangeWriter {
     if (header === undefined || checkpoint === undefined) return undefined;
     const at = (await readFile(path)).lastIndexOf(`${line}\n`);
     const [bytes, isOpen] = [at + Buffer.byteLength(line) + 1, at >= 0 && !checkpoint.closed];
-    if (isOpen && damage !== undefined) await copyFile(path, `${path}.damaged`);
+    if (isOpen && damage !== undefined)
+      await copyFile(path, `${path}.damaged`).then(() => giveToFollower(directory, `${path}.damaged`));
     if (isOpen) await truncate(path, bytes);
     return new ChangeWriter(
       directory,
@@ -78,8 +81,9 @@ export class ChangeWriter {
 
   /** Called once the next file exists, so that a reader notices the loss of that file. A failure does no harm. */
   async close(): Promise<void> {
-    const { through, complete, timeline, closed } = this.checkpoint;
-    if (!closed) await this.append([], { through, complete, timeline, closed: true }).catch(() => undefined);
+    const { through, complete, recent, timeline, closed } = this.checkpoint;
+    if (!closed)
+      await this.append([], { through, complete, recent, timeline, closed: true }).catch(() => undefined);
   }
 }
 

@@ -10,22 +10,35 @@ import {
   completeOf,
   GAPS,
   momentText,
+  type Timestamp,
 } from '../../protocol/allChanges.js';
 import { BackupError } from '../../protocol/backupFormat.js';
 import { EMPTY_BLOCK } from '../../protocol/hashLists.js';
-import { BlockStoreFullError } from '../../server/blocks/blockStore.js';
-import { DirectoryBlockStore } from '../../server/blocks/directoryBlockStore.js';
+import type { BackupReport } from '../../protocol/backupReport.js';
+import type { BlockStore } from '../../server/blocks/blockStore.js';
 import { DirectoryLock } from '../../server/storage/directoryLock.js';
 import { makeDirectory } from '../../server/storage/directory.js';
 import { codeOf, errorOf, messageOf } from '../../util/errors.js';
 import { makeBackupDirectory } from '../backupDirectory.js';
 import type { BackupSource } from '../backupSource.js';
-import { saveBackup } from '../save.js';
-import { SavedBlocks } from '../savedBlocks.js';
-import { BlockFetcher, type BlockJob, jobsFor } from './blockFetcher.js';
-import { ChangeFile, changeNumbersIn, changePathIn, CHANGES_FOLDER } from './changeFile.js';
+import { readFiles } from '../backupSummary.js';
+import { type Catalog, otherClusterWarnings, readCatalog, replacementWarning } from '../catalog.js';
+import { openBlockStore, saveBackup } from '../save.js';
+import { blocksText, namesText, SavedBlocks } from '../savedBlocks.js';
+import { BlockFetcher } from './blockFetcher.js';
+import { ChangeFile, changePathIn, CHANGES_FOLDER, firstNumberAt } from './changeFile.js';
 import { ChangeWriter } from './changeWriter.js';
-import { isLastPeriodIntact } from './periods.js';
+import { absentWarning } from './check.js';
+import {
+  completeMoments,
+  markReplaced,
+  type PendingVersion,
+  pendingIn,
+  versionsIn,
+} from './pendingVersions.js';
+import { isIntactAfterBase, lastMomentOf } from './periods.js';
+import { type Damage, findDamage, refetch } from './repair.js';
+import { type Output, reporter, WARN_EVERY_MS } from './reporter.js';
 
 const POLL_MS = 250;
 /** How often the follower records that an idle store is unchanged. */
@@ -35,16 +48,15 @@ const FILE_BYTES = 16 * 1024 * 1024;
 const FILE_MS = 60 * 60 * 1000;
 /** Fewer changes are replayed within seconds, whereas a new base reads all blocks of the store. */
 const OUTWEIGHING_BYTES_MIN = 64 * 1024 * 1024;
+const REPAIR_PAUSE_MS = 10_000;
 const BASE_PAUSE_MS = { least: 1_000, most: 10 * 60 * 1000 };
 /** Always the same name, so that a killed follower leaves only one such file behind. */
 const UNFINISHED_BASE = 'unfinished-000000000000';
 const NO_RETENTION =
   'warning: files have no retention time, so blocks gc can remove blocks before they are saved, which leaves a gap; set one with: surfstore history keep --files-for 1d';
 
-interface FollowOptions {
+interface FollowOptions extends Output {
   readonly baseEveryMs: number;
-  readonly print: (line: string) => void;
-  readonly warn: (line: string) => void;
 }
 
 /**
@@ -68,10 +80,7 @@ export async function follow(source: BackupSource, directory: string, options: F
     throw new BackupError('usage', `cannot lock ${directory}: ${reason}; name a writable local directory`);
   });
   try {
-    const { folder } = new SavedBlocks(directory);
-    const store = await DirectoryBlockStore.open(folder, { isShared: true });
-    const report = reporter(`save blocks in ${directory}`, source, options);
-    await new Follower(source, directory, new BlockFetcher(source, { store, folder }, report), options).run();
+    await new Follower(source, directory, await openBlockStore(directory), options).run();
   } finally {
     lock.release();
   }
@@ -90,22 +99,33 @@ class Follower {
   private attempt: { base?: Base } | undefined;
   private saving: Promise<void> | undefined;
   private basePauseMs = BASE_PAUSE_MS.least;
+  /** The last complete moment of this cluster, or else the beginning of the recording. */
+  private last: Timestamp | undefined;
+  private replacement: string | undefined;
+  private warnedOfAbsentAt = -Infinity;
   private readonly reportBase;
+  private readonly saved: SavedBlocks;
+  private readonly fetcher: BlockFetcher;
 
   constructor(
     private readonly source: BackupSource,
     private readonly directory: string,
-    private readonly fetcher: BlockFetcher,
+    private readonly store: BlockStore,
     private readonly options: FollowOptions,
   ) {
-    this.reportBase = reporter(`save a base in ${directory}`, source, options);
+    const reportBlocks = reporter(`save blocks in ${directory}`, source.signal, options);
+    this.reportBase = reporter(`save a base in ${directory}`, source.signal, options);
+    this.saved = new SavedBlocks(directory);
+    this.fetcher = new BlockFetcher(source, { store, folder: this.saved.folder }, reportBlocks);
   }
 
   async run(): Promise<void> {
     const { signal } = this.source;
-    const report = reporter(`record changes in ${this.directory}`, this.source, this.options);
+    const report = reporter(`record changes in ${this.directory}`, signal, this.options);
+    let repairing: Promise<void> | undefined;
     try {
-      await this.resume();
+      await this.resume(readCatalog(this.directory));
+      repairing = this.repair();
       for (;;) {
         const outcome = await this.step().catch(errorOf);
         if (signal.aborted) return;
@@ -114,40 +134,65 @@ class Follower {
         if (outcome !== true) await sleep(POLL_MS);
       }
     } finally {
-      this.fetcher.jobs.clear();
+      this.fetcher.versions.clear();
       this.source.close();
-      await this.saving;
+      await Promise.all([this.saving, repairing]);
     }
   }
 
-  private async resume(): Promise<void> {
-    const { directory } = this;
-    this.number = changeNumbersIn(directory).at(-1) ?? 0;
-    const file = new ChangeFile(changePathIn(directory, this.number));
-    if (this.number > 0 && file.damage !== undefined) this.options.warn(`${file.path} ${file.damage}`);
-    this.writer = await ChangeWriter.reopen(directory, file);
-    if (this.writer === undefined) {
-      this.gap = this.number === 0 ? 'start' : 'damage';
+  private async resume({ chains, entries }: Catalog): Promise<void> {
+    const { directory, fetcher } = this;
+    const { number, period } = chains.at(-1)?.at(-1) ?? { number: 0 };
+    this.number = number || firstNumberAt(Date.now()) - 1;
+    const file = new ChangeFile(changePathIn(directory, number));
+    if (number > 0 && file.damage !== undefined) this.options.warn(`${file.path} ${file.damage}`);
+    this.writer = period && (await ChangeWriter.reopen(directory, file));
+    if (this.writer === undefined || period === undefined) {
+      this.gap = number === 0 ? 'start' : 'damage';
       return;
     }
     this.options.print(`resuming after revision ${this.writer.checkpoint.through.revision}`);
-    this.isBaseCutOff = !isLastPeriodIntact(directory);
-    const before = completeOf(this.writer.checkpoint);
-    for (let each = file; ; each = new ChangeFile(changePathIn(directory, each.header.number - 1))) {
-      const pending = [...each.changes('files')].filter(({ revision }) => revision > before.revision);
-      this.fetcher.add(jobsFor(pending, before));
-      if (each.header === undefined || each.header.through.revision <= before.revision) return;
-    }
+    this.isBaseCutOff = !isIntactAfterBase(period);
+    const { lineage } = entries.find((entry) => entry.period === period) ?? {};
+    const own = entries.flatMap((entry) => (entry.lineage === lineage ? (entry.period ?? []) : []));
+    this.last = lastMomentOf(own) ?? own[0]?.headers[0]?.through;
+    // The fetcher reports a failure when it looks for these blocks again.
+    fetcher.add(await pendingIn(period, (versions) => fetcher.skipSaved(versions).catch(() => undefined)));
+  }
+
+  /** Never fails, and tries again until it has succeeded. */
+  private async repair(): Promise<void> {
+    const { source, directory, saved, store, options } = this;
+    const report = reporter(`repair ${directory}`, source.signal, options);
+    let damage: Damage | undefined;
+    while (!source.signal.aborted)
+      try {
+        if (damage === undefined) {
+          damage = await findDamage(readCatalog(directory).periods, saved, source.signal);
+          this.isBaseCutOff ||= damage.bases.includes(this.writer?.header.base?.file ?? '');
+        }
+        await refetch(damage.lacks, source, { store, saved }, options);
+        report(undefined);
+        return;
+      } catch (error) {
+        report(error);
+        await sleep(REPAIR_PAUSE_MS, undefined, { signal: source.signal }).catch(() => undefined);
+      }
+  }
+
+  private get report(): BackupReport | undefined {
+    const { last, replacement } = this;
+    return last && { ageMs: Date.now() - Date.parse(last.time), isReplacement: replacement !== undefined };
   }
 
   /** Reads and records one page. Returns whether the next step should follow at once. */
   private async step(): Promise<boolean> {
     const { fetcher, gap } = this;
     const writer = gap === undefined ? this.writer : undefined;
-    // A page can confirm only what was known before it was read.
-    const finished = [...fetcher.jobs].filter(({ wanted }) => wanted.size === 0);
+    // An outcome is recorded only after a later page has shown that it concerns the same cluster.
+    const finished = [...fetcher.versions].filter(({ wanted }) => wanted.size === 0);
     const [base, askedAt] = [this.attempt?.base, new Date().toISOString()];
-    const page = await this.source.changes(writer?.checkpoint);
+    const page = await this.source.changes(writer?.checkpoint, writer && this.report);
     if ('refusal' in page) {
       if (writer === undefined) throw new BackupError('failed', page.refusal);
       this.gap = page.kind === 'compacted' ? 'history' : 'cluster';
@@ -155,9 +200,8 @@ class Follower {
     }
     if (page.files_for_ms === 0 && !this.hasWarnedOfRetention) this.options.warn(NO_RETENTION);
     this.hasWarnedOfRetention = page.files_for_ms === 0;
-    const absent = finished.flatMap((job) => [...job.absent]);
     if (writer === undefined) await this.beginAnew(page, askedAt);
-    else if (absent.some(([hash, revision]) => revision < page.collected && hash !== EMPTY_BLOCK))
+    else if (finished.some((version) => version.revision < page.collected && lacksContents(version)))
       this.gap = 'collection';
     else {
       const isFull = writer.bytes >= FILE_BYTES || performance.now() - writer.createdAt >= FILE_MS;
@@ -171,25 +215,37 @@ class Follower {
     return true;
   }
 
-  private async record(to: ChangeWriter, page: AllChangesPage, done: BlockJob[], now: string): Promise<void> {
+  private async record(
+    to: ChangeWriter,
+    page: AllChangesPage,
+    done: PendingVersion[],
+    now: string,
+  ): Promise<void> {
     const { records, timestamps, revision, timeline, more } = page;
     const [{ fetcher }, { through: before }, finished] = [this, to.checkpoint, new Set(done)];
-    const jobs = jobsFor(records, before);
-    const absent = done.flatMap((job) => [...job.absent.keys()]);
-    await to.append([...records, ...timestamps, ...(absent.length > 0 ? [{ absent }] : [])], {
-      through: { revision, time: more ? (timestamps.at(-1) ?? before).time : now },
-      complete: [...fetcher.jobs, ...jobs].find((job) => !finished.has(job))?.before,
-      timeline,
-    });
+    const through = { revision, time: more ? (timestamps.at(-1) ?? before).time : now };
+    const added = versionsIn(records, before);
+    const pending = [...fetcher.versions, ...added].filter((version) => !finished.has(version));
+    markReplaced(pending, records, through);
+    const absent = [...new Set(done.flatMap((version) => version.absent))];
+    const end = { through, ...completeMoments(pending, through), timeline };
+    await to.append([...records, ...timestamps, ...(absent.length > 0 ? [{ absent }] : [])], end);
     this.confirmedAt = performance.now();
-    for (const job of done) fetcher.jobs.delete(job);
-    fetcher.add(jobs);
+    if (to.header.base !== undefined && !this.isBaseCutOff)
+      this.last = lastMomentOf([{ bases: [to.header.base], end }]);
+    for (const version of done) fetcher.versions.delete(version);
+    fetcher.add(added);
+    const names = done.filter(lacksContents).map(({ name }) => name);
+    if (names.length === 0 || performance.now() - this.warnedOfAbsentAt < WARN_EVERY_MS) return;
+    this.warnedOfAbsentAt = performance.now();
+    this.options.warn(absentWarning(`blocks of ${namesText(names)}`));
   }
 
   private async beginAnew({ revision, timeline }: AllChangesPage, time: string): Promise<void> {
     const { writer, gap = 'start', options } = this;
     await this.open({ gap, through: { revision, time }, timeline, bytes: 0 });
-    this.fetcher.jobs.clear();
+    this.fetcher.versions.clear();
+    if (gap === 'cluster' || this.last === undefined) this.last = { revision, time };
     [this.gap, this.attempt] = [undefined, undefined];
     const after = writer === undefined ? '' : ` after ${momentText(completeOf(writer.checkpoint))}`;
     if (gap !== 'start')
@@ -198,9 +254,9 @@ class Follower {
   }
 
   private nextFile({ header, checkpoint, bytes }: ChangeWriter, base?: Base): Promise<ChangeWriter> {
-    const { through, complete, timeline } = checkpoint;
+    const { through, complete, recent, timeline } = checkpoint;
     const counted = base === undefined ? header.bytes + bytes : 0;
-    return this.open({ through, complete, timeline, base: base ?? header.base, bytes: counted });
+    return this.open({ through, complete, recent, timeline, base: base ?? header.base, bytes: counted });
   }
 
   private async open(header: Omit<ChangesHeader, 'number'>): Promise<ChangeWriter> {
@@ -208,13 +264,16 @@ class Follower {
     const writer = await ChangeWriter.create(this.directory, { number: this.number + 1, ...header });
     [this.writer, this.number] = [writer, this.number + 1];
     await previous?.close();
+    const replacement = replacementWarning(readCatalog(this.directory));
+    if (replacement !== undefined && this.replacement === undefined) this.options.warn(replacement);
+    this.replacement = replacement;
     return writer;
   }
 
   /** @param saved a base that was finished before this page was read */
   private async tendBase(writer: ChangeWriter, page: AllChangesPage, saved: Base | undefined): Promise<void> {
     const { header, checkpoint, bytes } = writer;
-    if (saved !== undefined && saved.revision <= completeOf(checkpoint).revision) {
+    if (saved !== undefined && saved.revision <= checkpoint.through.revision) {
       await this.nextFile(writer, saved);
       [this.attempt, this.isBaseCutOff] = [undefined, false];
       this.options.print(`${saved.file} is the base from revision ${saved.revision} on`);
@@ -246,6 +305,10 @@ class Follower {
       const [{ revisions, forgotten }, { time }, { size: bytes }] = [state, header, await stat(file)];
       if (!revisions.includes(timeline, revision)) throw new Error(`${file} is from another cluster`);
       attempt.base = { file: basename(file), revision: revisions.current, time, bytes, forgotten };
+      const absent = new Set([...state.absent].filter((hash) => hash !== EMPTY_BLOCK));
+      if (absent.size > 0) this.options.warn(absentWarning(await blocksText(readFiles(file), absent)));
+      for (const text of otherClusterWarnings(readCatalog(directory), header.cluster))
+        this.options.warn(text);
       this.basePauseMs = BASE_PAUSE_MS.least;
       this.reportBase(undefined);
     } catch (error) {
@@ -263,16 +326,7 @@ function isTransient(error: unknown): boolean {
   return ['ENOSPC', 'EDQUOT', 'EFBIG', 'EIO', 'EMFILE'].includes(codeOf(error) ?? '');
 }
 
-/** Prints a failure that keeps recurring once a minute, and its end. */
-function reporter(doing: string, { signal }: BackupSource, to: FollowOptions): (error: unknown) => void {
-  let [warnedAt, isFailing] = [-Infinity, false];
-  return (error) => {
-    if (signal.aborted) return;
-    if (error === undefined && isFailing) to.print(`able to ${doing} again`);
-    isFailing &&= error !== undefined;
-    if (error === undefined || performance.now() - warnedAt < 60_000) return;
-    [warnedAt, isFailing] = [performance.now(), true];
-    const reason = error instanceof BlockStoreFullError ? 'its disk is nearly full' : messageOf(error);
-    to.warn(`warning: cannot ${doing}, and will try again: ${reason}`);
-  };
+/** Clients do not always store the empty block. */
+function lacksContents({ absent }: PendingVersion): boolean {
+  return absent.some((hash) => hash !== EMPTY_BLOCK);
 }

@@ -1,9 +1,10 @@
-// Selects the moment that a reader of a directory with recorded changes has asked for.
-import { completeOf, GAPS, momentText, type Timestamp } from '../../protocol/allChanges.js';
+// Selects the moment that a reader of a directory of backups has asked for.
+import { completeOf, momentText, type Timestamp } from '../../protocol/allChanges.js';
 import { BackupError } from '../../protocol/backupFormat.js';
-import type { Moment } from '../../protocol/history.js';
-import { type DateMark, revisionAt } from '../../server/stateMachine/historyDates.js';
-import { boundsOf, damageError, filesOf, lastMomentOf, type Period, type Recording } from './periods.js';
+import { doubtfulTimeText, type Moment } from '../../protocol/history.js';
+import { type DateMark, doubtfulRanges, revisionAt } from '../../server/stateMachine/historyDates.js';
+import { type Catalog, type Entry, isUsable } from '../catalog.js';
+import { damageError, filesOf, lastMomentOf, type Period, savedRanges } from './periods.js';
 
 /** A file may have timestamps from before its own time by this much, because those are from the leader's clock. */
 const CLOCK_SKEW_MS = 60_000;
@@ -13,49 +14,46 @@ export interface Selection {
   readonly revision: number;
 }
 
-/** The last period that has a base. @throws BackupError if there is none, or if damage hides a later moment */
-export function requireLatestPeriod({ periods, problems }: Recording): Period {
-  const at = periods.findLastIndex((each) => boundsOf(each) !== undefined);
-  const [period, later] = [periods[at], periods.slice(Math.max(0, at))];
-  let problem = later.find((each) => each.damage !== undefined)?.damage;
-  if (period === undefined) problem ??= problems[0];
-  else if (later.some((each) => each.bases.length === 0 && each.headers.at(-1)?.base !== undefined))
-    problem ??= problems.at(-1);
+/**
+ * The period or backup with the latest state. A damaged backup counts, so that its reader fails instead of taking an
+ * older one. A renamed backup does not: the operator may have set it aside.
+ *
+ * @param notAfter a time in ISO 8601, for the latest backup that is not after it
+ */
+export function latestEntry({ entries }: Catalog, notAfter?: string): Entry | undefined {
+  return entries.findLast((entry) =>
+    entry.backup === undefined
+      ? notAfter === undefined && isUsable(entry)
+      : !entry.backup.isRenamed && (notAfter === undefined || distance(entry, notAfter) >= 0),
+  );
+}
+
+/** @throws BackupError if a damaged or missing file hides a later moment than that of the last period with a base */
+export function refuseHiddenMoments({ periods, problems }: Catalog): void {
+  const at = periods.findLastIndex(({ bases }) => bases.length > 0);
+  const later = periods.slice(Math.max(0, at));
+  let problem = later.find(({ damage }) => damage !== undefined)?.damage;
+  if (at < 0) problem ??= problems[0]?.text;
+  else if (later.some(({ bases, headers }) => bases.length === 0 && headers.at(-1)?.base !== undefined))
+    problem ??= problems.at(-1)?.text;
   if (problem !== undefined) throw damageError(problem, lastMomentOf(periods));
-  if (period === undefined)
-    throw new BackupError('failed', 'backup follow has not finished its first base yet');
-  return period;
 }
 
-/** Includes the changes whose blocks are still being fetched. @throws BackupError */
-export function latestMoment(recording: Recording, warn: (text: string) => void): Selection {
-  const [{ periods, problems }, period] = [recording, requireLatestPeriod(recording)];
-  for (const each of problems) warn(`warning: ${each}`);
-  if (period !== periods.at(-1))
-    warn('warning: the changes after the last gap cannot be restored, for lack of a base');
-  const earlier = lastMomentOf(periods.slice(0, periods.indexOf(period)));
-  if (period.headers[0]?.gap === 'cluster' && earlier !== undefined)
-    warn(`warning: ${GAPS.cluster} after ${momentText(earlier)}; for the earlier cluster, give that time`);
-  return { period, revision: period.end.through.revision };
-}
-
-/** Undefined if no period has the moment. @throws BackupError */
-export function findMoment({ periods }: Recording, at: Moment, needsBlocks: boolean): Selection | undefined {
-  const [period, other] = periods.filter((each) => {
-    const [first, last = each.end.through] = boundsOf(each) ?? [];
-    return first && distance(first, at) >= 0 && distance(needsBlocks ? last : each.end.through, at) <= 0;
+/** The period that has recorded the moment, whether or not its blocks are saved. @throws BackupError */
+export function findPeriod({ entries }: Catalog, at: Moment): Entry | undefined {
+  const found = entries.filter(({ period }) => {
+    const first = period?.bases[0];
+    return period && first && distance(first, at) >= 0 && distance(period.end.through, at) <= 0;
   });
-  if (other !== undefined)
-    throw new BackupError(
-      'usage',
-      `two periods of this backup have ${at}; for a revision, give a time instead`,
-    );
-  return period && { period, revision: typeof at === 'string' ? revisionAtTime(period, at) : at };
+  // Two followers of one cluster have recorded the same changes.
+  if (new Set(found.map(({ lineage }) => lineage)).size <= 1) return found.at(-1);
+  const advice = typeof at === 'number' ? 'give a time instead' : 'give a revision instead';
+  throw new BackupError('usage', `two periods of this backup have ${at}, from different clusters; ${advice}`);
 }
 
 /** The error for a moment that no period has. */
-export function outsideError({ periods, problems }: Recording, at: Moment): BackupError {
-  const bounds = periods.flatMap((period) => boundsOf(period) ?? []);
+export function outsideError({ periods, problems }: Catalog, at: Moment): BackupError {
+  const bounds = periods.flatMap(savedRanges).flat();
   bounds.sort((a, b) => distance(a, at) - distance(b, at));
   const before = bounds.find((each) => distance(each, at) > 0);
   const after = bounds.findLast((each) => distance(each, at) < 0);
@@ -63,8 +61,9 @@ export function outsideError({ periods, problems }: Recording, at: Moment): Back
     `${typeof at === 'number' ? `revision ${at}` : at} ${before && after ? 'lies in a gap' : 'is not recorded'}`,
     before && `the last moment before it is ${momentText(before)}`,
     after && `the first moment after it is ${momentText(after)}`,
+    ...problems.slice(0, 3).map(({ text }) => text),
   ];
-  return new BackupError('failed', [...parts.filter(Boolean), ...problems.slice(0, 3)].join('; '));
+  return new BackupError('failed', parts.filter(Boolean).join('; '));
 }
 
 /** How far a moment lies after a timestamp, in revisions or in milliseconds. */
@@ -72,14 +71,36 @@ function distance({ revision, time }: Timestamp, at: Moment): number {
   return typeof at === 'number' ? at - revision : Date.parse(at) - Date.parse(time);
 }
 
-/** As in the history, a time selects the changes that have been timestamped by then. */
-function revisionAtTime(period: Period, at: string): number {
+/** As in the history, a time selects the changes that have been timestamped by then, and a doubt causes a warning. */
+export function revisionAtTime(period: Period, at: string, warn: (text: string) => void): number {
   const { through } = period.end;
   const known = [...period.bases, completeOf(period.end), through].filter((each) => distance(each, at) >= 0);
   const [reached, marks]: [number, DateMark[]] = [Math.max(...known.map(({ revision }) => revision)), []];
+  let last = through;
   for (const file of reached === through.revision ? [] : filesOf(period, reached)) {
-    for (const { revision, time } of file.timestamps()) marks.push([revision, Date.parse(time)]);
+    last = file.checkpoint?.through ?? last;
+    for (const { revision, time, after } of file.timestamps())
+      marks.push(
+        after === undefined ? [revision, Date.parse(time)] : [revision, Date.parse(time), Date.parse(after)],
+      );
     if (file.checkpoint && -distance(file.checkpoint.through, at) >= (file.damage ? 0 : CLOCK_SKEW_MS)) break;
   }
+  // The cluster may have been lost before it timestamped its last changes.
+  const undated: DateMark[] =
+    last.revision < through.revision ? [] : [[through.revision, Date.parse(through.time), 0]];
+  const doubtful = doubtfulRanges([...marks, ...undated], Date.parse(at)).find(
+    ({ until }) => until > reached,
+  );
+  const change = doubtful && firstChangeIn(period, Math.max(reached, doubtful.after), doubtful.until);
+  if (change !== undefined) warn(`warning: ${doubtfulTimeText(change, at)}`);
   return Math.max(reached, revisionAt(marks, Date.parse(at)) ?? 0);
+}
+
+function firstChangeIn(period: Period, after: number, until: number): number | undefined {
+  for (const file of filesOf(period, after)) {
+    for (const { revision } of file.changes())
+      if (revision > after) return revision <= until ? revision : undefined;
+    if ((file.checkpoint?.through.revision ?? until) >= until) break;
+  }
+  return undefined;
 }

@@ -1,102 +1,165 @@
-// Finds the periods that a directory with recorded changes can restore.
+// Divides the files of changes into periods, by what the files themselves say.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   type Base,
   type ChangesHeader,
   type Checkpoint,
+  type MomentRange,
   type Timestamp,
   completeOf,
   momentText,
 } from '../../protocol/allChanges.js';
 import { BackupError } from '../../protocol/backupFormat.js';
-import { pushAll } from '../../util/arrays.js';
-import { ChangeFile, changeNumbersIn, changePathIn } from './changeFile.js';
+import type { ListedBackup } from '../listedBackups.js';
+import { ChangeFile, changeNumbersIn, changePathIn, hasEndMark } from './changeFile.js';
 
-/** Files of changes that continue each other. Every moment from the first base on can be restored. */
+/** Files of changes that continue each other. Every moment from the first base on is recorded. */
 export interface Period {
   readonly directory: string;
   readonly headers: ChangesHeader[];
   /** The last intact checkpoint. */
   end: Checkpoint;
-  /** The bases that exist, and from which these files continue; oldest first. */
+  /** The bases that exist, under their present names, and from which these files continue; oldest first. */
   readonly bases: Base[];
-  /** Whether a later period follows. */
-  isFollowed?: true;
   /** Names the damaged or missing file that ends the period. */
   damage?: string | undefined;
 }
 
-/** What a directory holds. */
-export interface Recording {
-  /** Oldest first. */
-  readonly periods: readonly Period[];
-  /** A sentence for each file that is damaged or missing. */
-  readonly problems: readonly string[];
+/** A file of changes. It belongs to no period if its header cannot be read. */
+export interface ListedFile {
+  readonly number: number;
+  readonly header?: ChangesHeader;
+  /** Its last intact checkpoint. */
+  readonly end?: Checkpoint;
+  readonly period?: Period;
+}
+
+/** The files that a follower has written without a gap. Damaged and missing files divide a chain into periods. */
+export type Chain = readonly ListedFile[];
+
+/** A file that is damaged or missing. */
+export interface Problem {
+  readonly text: string;
+  /** The file of changes that shows the problem. */
+  readonly number: number;
+}
+
+/** How a file ends, as far as the next file shows. */
+interface Ending {
+  readonly ends?: 'period' | 'chain';
+  /** Hides later moments of the period. */
+  readonly damage?: string | undefined;
+  readonly problem?: string | undefined;
 }
 
 /**
- * @param visit receives every file. Without it, only the headers and the last file of each period are read, so damage
- *   inside a period shows only when {@link filesOf} reaches it
+ * @param isThorough whether to verify every file. Otherwise only the outer lines of each file and the last file of each
+ *   period are read, so that other damage shows only when {@link filesOf} reaches it
+ * @returns all in the order of the files
  */
-export function readRecording(directory: string, visit?: (file: ChangeFile) => void): Recording {
-  const [periods, problems]: [Period[], string[]] = [[], []];
-  let last: { readonly number: number; readonly file: ChangeFile } | undefined;
-  let open: Period | undefined;
-  const report = (problem: string | undefined): void => {
-    if (problem === undefined) return;
-    problems.push(problem);
-    const period = periods.at(-1);
-    if (period !== undefined) period.damage ??= problem;
-  };
-  const endPeriod = (next?: ChangesHeader): void => {
-    if (open === undefined || last === undefined) return;
-    const { path, checkpoint, damage } = visit === undefined ? new ChangeFile(last.file.path) : last.file;
-    open.end = checkpoint ?? open.end;
-    report(damage === undefined ? next && `${path} is cut off` : `${path} ${damage}`);
-    open = undefined;
-  };
-  for (const number of changeNumbersIn(directory)) {
-    const file = new ChangeFile(changePathIn(directory, number), { isHeaderOnly: visit === undefined });
-    const header = file.header?.number === number ? file.header : undefined;
-    const follows = last?.number === number - 1;
-    if (!follows || header === undefined || header.gap !== undefined) endPeriod();
-    else if (visit !== undefined && !continues(header, last?.file)) endPeriod(header);
-    if (last !== undefined && !follows) report(`${changePathIn(directory, last.number + 1)} is missing`);
-    last = { number, file };
-    if (header === undefined) report(`${file.path} ${file.damage ?? 'has been renamed'}`);
-    else {
-      if (open === undefined) periods.push((open = { directory, headers: [], end: header, bases: [] }));
-      open.headers.push(header);
-      visit?.(file);
+export function readPeriods(
+  directory: string,
+  isThorough: boolean,
+): { readonly chains: Chain[]; readonly periods: Period[]; readonly problems: Problem[] } {
+  const [chains, periods, problems]: [ListedFile[][], Period[], Problem[]] = [[], [], []];
+  const outlines = changeNumbersIn(directory).map((number) => {
+    const file = new ChangeFile(changePathIn(directory, number), { isHeaderOnly: true });
+    return { number, file, header: file.header?.number === number ? file.header : undefined };
+  });
+  let ending: Ending = { ends: 'chain' };
+  for (const [at, { number, file: outline, header }] of outlines.entries()) {
+    const [chain, next] = [ending.ends === 'chain' ? [] : (chains.pop() ?? []), outlines[at + 1]];
+    chains.push(chain);
+    if (header === undefined) {
+      chain.push({ number });
+      const damage = `${outline.path} ${outline.damage ?? 'has been renamed'}`;
+      ending = { ends: next?.header?.gap === undefined ? 'period' : 'chain', damage };
+    } else {
+      const isLinked = !isThorough && continues(next?.header, outline.unverifiedEnd);
+      const file = isLinked ? undefined : new ChangeFile(outline.path);
+      const end = (isLinked ? outline.unverifiedEnd : file?.checkpoint) ?? header;
+      const open = ending.ends === undefined ? periods.pop() : undefined;
+      const period = Object.assign(open ?? { directory, headers: [], end, bases: [] }, { end });
+      periods.push(period);
+      period.headers.push(header);
+      chain.push({ number, header, end, period });
+      ending = endingOf(directory, number, end, file?.damage, next);
     }
+    const [text, period] = [ending.damage ?? ending.problem, periods.at(-1)];
+    if (text !== undefined) problems.push({ text, number });
+    if (period !== undefined) period.damage ??= ending.damage;
   }
-  const newest = open;
-  endPeriod();
-  // This is no damage of the period: a copy that is made while the follower begins a file can lack that file.
-  const next = changePathIn(directory, (last?.number ?? 0) + 1);
-  if (newest?.end.closed === true && !existsSync(next)) problems.push(`${next} is missing`);
-  for (const period of periods.slice(0, -1)) period.isFollowed = true;
-  for (const period of periods) pushAll(problems, findBases(period, period === periods[0]));
-  return { periods, problems };
+  return { chains, periods, problems };
 }
 
-function continues(header: ChangesHeader, previous: ChangeFile | undefined): boolean {
-  return previous?.checkpoint?.through.revision === header.through.revision;
+function endingOf(
+  directory: string,
+  number: number,
+  end: Checkpoint,
+  fault: string | undefined,
+  next: { readonly number: number; readonly header: ChangesHeader | undefined } | undefined,
+): Ending {
+  const [path, successor] = [changePathIn(directory, number), changePathIn(directory, number + 1)];
+  const [isAdjacent, header] = [next?.number === number + 1, next?.header];
+  if (isAdjacent && continues(header, end)) return {};
+  const damage = fault && `${path} ${fault}`;
+  if (!isAdjacent && hasEndMark(directory, number)) return { ends: 'chain', damage };
+  const isOlder = header?.gap === undefined && header !== undefined && isBefore(header.through, end.through);
+  if (isAdjacent && isOlder)
+    return {
+      ends: 'chain',
+      damage,
+      problem: `${successor} is from another follower than the file before it`,
+    };
+  if (next === undefined || isOlder || header?.gap === 'start') {
+    // This is no damage of the period: a copy that is made while the follower begins a file can lack that file.
+    const isMissing = end.closed === true && !existsSync(successor);
+    return { ends: 'chain', damage, problem: isMissing ? `${successor} is missing` : undefined };
+  }
+  const ends = header?.gap === undefined ? 'period' : 'chain';
+  if (!isAdjacent) return { ends, damage: damage ?? `${successor} is missing` };
+  return { ends, damage: damage ?? (header && ends === 'period' ? `${path} is cut off` : undefined) };
 }
 
-/** Returns the problems. */
-function findBases({ directory, headers, bases }: Period, isOldest: boolean): string[] {
-  const [first] = headers;
-  const named = new Map(headers.flatMap(({ base }) => (base === undefined ? [] : [[base.file, base]])));
-  return [...named.values()].flatMap((base) => {
-    const path = join(directory, base.file);
-    const isBefore = base.revision < (first?.through.revision ?? 0);
-    if (existsSync(path) && !isBefore) bases.push(base);
-    else if (existsSync(path))
-      return isOldest ? `${changePathIn(directory, (first?.number ?? 0) - 1)} is missing` : [];
+function continues(header: ChangesHeader | undefined, end: Checkpoint | undefined): boolean {
+  if (header === undefined || header.gap !== undefined) return false;
+  return header.through.revision === end?.through.revision && header.timeline === end.timeline;
+}
+
+function isBefore(one: Timestamp, other: Timestamp): boolean {
+  return one.revision < other.revision || one.time < other.time;
+}
+
+/** The backup that is this base. The time in its header identifies it, because its name may have changed or been reused. */
+export function backupOf({ file, time }: Base, backups: readonly ListedBackup[]): ListedBackup | undefined {
+  const copies = backups.filter((each) => each.time === time && each.hasBothEnds);
+  return copies.find(({ name }) => name === file) ?? copies[0];
+}
+
+/** The bases that these headers name, whether or not they exist, each with the first file that names it. */
+export function namedBases(headers: readonly ChangesHeader[]): (readonly [Base, number])[] {
+  return headers.flatMap(({ base, number }, at) =>
+    base === undefined || base.time === headers[at - 1]?.base?.time ? [] : [[base, number] as const],
+  );
+}
+
+/** Fills in the bases of a period, and returns the problems. @param beginsChain whether no earlier file belongs to it */
+export function findBases(period: Period, backups: readonly ListedBackup[], beginsChain: boolean): Problem[] {
+  const { directory, headers, bases } = period;
+  const [first, named] = [headers[0], namedBases(headers)];
+  return named.flatMap(([base, number]) => {
+    const [backup, isCutOff] = [backupOf(base, backups), base.revision < (first?.through.revision ?? 0)];
+    if (backup !== undefined && !isCutOff) bases.push({ ...base, file: backup.name });
+    // A renamed backup outlives its changes.
+    else if (backup !== undefined && beginsChain && !backup.isRenamed)
+      return { text: `${changePathIn(directory, number - 1)} is missing`, number };
     // The oldest file that a prune keeps still names the base before it.
-    else if (base !== first?.base || (named.size === 1 && !isBefore)) return `${path} is missing`;
+    else if (backup === undefined && (number !== first?.number || (named.length === 1 && !isCutOff))) {
+      const exists = backups.some(({ name }) => name === base.file);
+      const what = exists ? 'is cut off or unreadable, or another backup has replaced it' : 'is missing';
+      return { text: `${join(directory, base.file)} ${what}`, number };
+    }
     return [];
   });
 }
@@ -111,17 +174,16 @@ export function* filesOf({ directory, headers }: Period, after: number): Iterabl
   for (const [at, header] of [...headers.entries()].slice(from)) {
     const [file, next] = [new ChangeFile(changePathIn(directory, header.number)), headers[at + 1]];
     yield file;
-    if (next === undefined ? file.damage !== undefined : !continues(next, file))
+    if (next === undefined ? file.damage !== undefined : !continues(next, file.checkpoint))
       throw damageError(`${file.path} ${file.damage ?? 'is cut off'}`, completeOf(file.checkpoint ?? header));
   }
 }
 
-/** Whether the files of changes lead from the newest base to the end. Reads them all. */
-export function isLastPeriodIntact(directory: string): boolean {
-  const period = readRecording(directory).periods.at(-1);
-  const base = period?.bases.at(-1);
+/** Whether the newest base that the period names exists, and its files lead from there to the end. Reads those files. */
+export function isIntactAfterBase(period: Period): boolean {
+  const base = period.bases.at(-1);
   try {
-    if (period === undefined || base === undefined) return false;
+    if (base === undefined || base.time !== period.headers.at(-1)?.base?.time) return false;
     for (const file of filesOf(period, base.revision)) if (file.header === undefined) return false;
     return true;
   } catch (error) {
@@ -130,15 +192,19 @@ export function isLastPeriodIntact(directory: string): boolean {
   }
 }
 
-/** The first and the last moment of a period; undefined if the period has no base. */
-export function boundsOf({ bases: [first], end }: Period): readonly [Timestamp, Timestamp] | undefined {
-  const last = completeOf(end);
-  return first === undefined || first.revision > last.revision ? undefined : [first, last];
+/** The moments whose blocks the follower has saved; none if the period has no base. */
+export function savedRanges({ bases: [first], end }: Pick<Period, 'bases' | 'end'>): MomentRange[] {
+  if (first === undefined) return [];
+  const atLeastFirst = (moment: Timestamp): Timestamp => (moment.revision < first.revision ? first : moment);
+  const [from, to] = end.recent ?? [];
+  if (from === undefined || to === undefined) return [[first, atLeastFirst(completeOf(end))]];
+  const recent = [atLeastFirst(from), atLeastFirst(to)] as const;
+  return from.revision <= first.revision ? [recent] : [[first, atLeastFirst(completeOf(end))], recent];
 }
 
-/** The last moment of the newest among these periods that has a base. */
-export function lastMomentOf(periods: readonly Period[]): Timestamp | undefined {
-  return periods.map(boundsOf).findLast((bounds) => bounds !== undefined)?.[1];
+/** The last such moment of the last among these periods that has a base. */
+export function lastMomentOf(periods: readonly Pick<Period, 'bases' | 'end'>[]): Timestamp | undefined {
+  return periods.flatMap(savedRanges).at(-1)?.[1];
 }
 
 export function damageError(problem: string, last: Timestamp | undefined): BackupError {

@@ -5,8 +5,9 @@ import { attributionOf } from '../../protocol/authors.js';
 import type { Moment } from '../../protocol/history.js';
 import { liveRecord } from '../../protocol/records.js';
 import { type ActivityQuery, BurstFinder, type LinkedChange } from '../../server/revisions/bursts.js';
+import { type Catalog, type Entry, isUsable, otherClusterWarnings } from '../catalog.js';
 import { ChangeFile, changePathIn } from './changeFile.js';
-import { boundsOf, type Period, type Recording } from './periods.js';
+import type { Period } from './periods.js';
 
 /** A change with its timestamp, which the newest changes may lack. */
 type DatedChange = ChangeRecord & { time?: string };
@@ -14,17 +15,26 @@ type DatedChange = ChangeRecord & { time?: string };
 type Query = Pick<ActivityQuery, 'of' | 'prefix' | 'since'> & { readonly warn: (text: string) => void };
 
 /** The selected changes that can be undone, newest first, in a list for each file. An empty list separates the periods. */
-function* changesBackwards({ periods, problems }: Recording, query: Query): Iterable<DatedChange[]> {
-  for (const problem of problems) query.warn(`warning: ${problem}`);
-  let later: Timestamp | undefined;
-  for (const period of periods.toReversed()) {
-    const [first] = boundsOf(period) ?? [];
-    if (first === undefined) continue;
-    if (later !== undefined) yield [];
-    if (later !== undefined)
-      query.warn(`warning: there is a gap from ${momentText(period.end.through)} to ${momentText(later)}`);
-    yield* changesAfter(first.revision, period, query);
-    later = first;
+function* changesBackwards(catalog: Catalog, query: Query): Iterable<DatedChange[]> {
+  const entries = catalog.entries.filter((entry) => entry.period !== undefined && isUsable(entry)).reverse();
+  for (const { text } of catalog.problems) query.warn(`warning: ${text}`);
+  for (const text of otherClusterWarnings(catalog, entries[0]?.cluster)) query.warn(text);
+  /** The oldest moment that has been read. */
+  let later: (Timestamp & Pick<Entry, 'lineage'>) | undefined;
+  for (const { period, lineage, ...end } of entries) {
+    const first = period?.bases[0];
+    // The periods of two followers can overlap.
+    const until = lineage === later?.lineage ? later.revision : Infinity;
+    if (period === undefined || first === undefined || first.revision >= until) continue;
+    if (later !== undefined && end.revision < until) {
+      yield [];
+      query.warn(`warning: there is a gap from ${momentText(end)} to ${momentText(later)}`);
+    }
+    for (const changes of changesAfter(first.revision, period, query)) {
+      const unread = end.revision <= until ? changes : changes.filter(({ revision }) => revision <= until);
+      if (unread.length > 0) yield unread;
+    }
+    later = { ...first, lineage };
   }
 }
 
@@ -51,8 +61,8 @@ function isAfter({ revision, time }: DatedChange, since: Moment = 0): boolean {
 }
 
 /** The versions of the name `prefix`, newest first. They end with the first version that is not after `since`. */
-export function* recordedVersions(recording: Recording, query: Query): Iterable<DatedChange> {
-  for (const changes of changesBackwards(recording, query))
+export function* recordedVersions(catalog: Catalog, query: Query): Iterable<DatedChange> {
+  for (const changes of changesBackwards(catalog, query))
     for (const change of changes.filter(({ name }) => name === query.prefix)) {
       yield change;
       if (!isAfter(change, query.since)) return;
@@ -60,7 +70,7 @@ export function* recordedVersions(recording: Recording, query: Query): Iterable<
 }
 
 /** Reads only as many files as the query needs. The frequency of a name is judged within each file. */
-export function recordedActivity(recording: Recording, query: ActivityQuery & Query): Activity {
+export function recordedActivity(catalog: Catalog, query: ActivityQuery & Query): Activity {
   let times = new Map<number, number | undefined>();
   const finder = new BurstFinder(query, (revision) => (times.has(revision) ? times.get(revision) : 0));
   const add = ([link, change]: readonly [LinkedChange, DatedChange]): boolean => {
@@ -71,7 +81,7 @@ export function recordedActivity(recording: Recording, query: ActivityQuery & Qu
       liveRecord(change) ? after : 'deleted',
     ]);
   };
-  for (const changes of changesBackwards(recording, query)) {
+  for (const changes of changesBackwards(catalog, query)) {
     if (changes.length === 0) finder.endBursts();
     times = new Map(changes.map(({ revision, time }) => [revision, time ? Date.parse(time) : undefined]));
     if (!linked(changes).every(add)) break;

@@ -1,36 +1,27 @@
 // Builds the state at a revision from a base and the recorded changes after it.
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { type ChangeRecord, completeOf } from '../../protocol/allChanges.js';
 import { BackupError } from '../../protocol/backupFormat.js';
 import type { JsonValue } from '../../protocol/command.js';
-import { blocksOf } from '../../server/blocks/referencedBlocks.js';
+import { referencedBlocks } from '../../server/blocks/referencedBlocks.js';
 import type { ServiceState } from '../../server/stateMachine/serviceState.js';
 import { type Backup, readBackup } from '../backupFile.js';
-import { SavedBlocks } from '../savedBlocks.js';
+import { namesText, SavedBlocks } from '../savedBlocks.js';
+import { completeRanges, readContents } from './contents.js';
 import type { Selection } from './moments.js';
 import { filesOf, type Period } from './periods.js';
 
 /** For a lease whose time to live the cluster had forgotten by the time its key was recorded. */
 const UNKNOWN_LEASE_TTL_MS = 60_000;
 
-/** The revisions in which a version with missing blocks was current. */
-interface Span {
-  readonly from: number;
-  until: number;
-  readonly missing: readonly string[];
-}
-
 type Warn = (text: string) => void;
 
 /** A moment of a continuous backup. Its file and header are those of the base, with the moment's index and time. */
 export type RecordedBackup = Backup & Selection & { readonly file: string };
 
-/** Receives the names of the files in the base, and then those of each change. */
-type FileObserver = (names: Iterable<string>, backup: Backup) => void;
-
 /** @throws BackupError */
-export async function replay(at: Selection, warn: Warn, observe?: FileObserver): Promise<RecordedBackup> {
+export async function replay(at: Selection, warn: Warn): Promise<RecordedBackup> {
   const { period, revision } = at;
   const bases = period.bases.filter((base) => base.revision <= revision);
   const base = await readBase({ ...period, bases }, warn);
@@ -39,7 +30,6 @@ export async function replay(at: Selection, warn: Warn, observe?: FileObserver):
   const histories = [state.files, state.keys].map(({ history }) => ({ history, ...history.retention }));
   for (const { history } of histories) history.keep(start, 0);
   const leasesOfBase = new Set(state.leases.expiring.keys());
-  observe?.(state.files.names(), base);
   let time = revision === start ? header.time : undefined;
   for (const file of revision === start ? [] : filesOf(period, start)) {
     for (const hash of file.absent()) absent.add(hash);
@@ -48,7 +38,6 @@ export async function replay(at: Selection, warn: Warn, observe?: FileObserver):
       if (change.revision <= start) continue;
       if (!applyChange(state, change))
         throw new BackupError('damaged', `${file.path} does not fit its base; is it from another backup?`);
-      if (change.of === 'files') observe?.([change.name], base);
     }
     const { checkpoint, damage } = file;
     if (checkpoint === undefined || checkpoint.through.revision < revision) continue;
@@ -66,32 +55,36 @@ export async function replay(at: Selection, warn: Warn, observe?: FileObserver):
 
 /** Like {@link replay}, but goes back to the last moment whose blocks are all in the directory. */
 export async function replayComplete(at: Selection, warn: Warn): Promise<RecordedBackup> {
-  const saved = new SavedBlocks(at.period.directory);
-  const [spans, current] = [[] as Span[], new Map<string, Span>()];
-  let start = Infinity;
-  const backup = await replay(at, warn, (names, { state: { files, revisions }, absent }) => {
-    start = Math.min(start, revisions.current);
-    for (const name of names) {
-      const replaced = current.get(name);
-      if (replaced?.until === Infinity) replaced.until = revisions.current;
-      const hashes = blocksOf(files.recordOf(name)?.hashList ?? []);
-      const missing = hashes.filter((hash) => !absent.has(hash) && !existsSync(saved.pathOf(hash)));
-      const span = { from: revisions.current, until: Infinity, missing };
-      if (missing.length > 0) spans.push(span);
-      if (missing.length > 0) current.set(name, span);
-    }
-  });
-  let { revision } = at;
-  for (const { from, until, missing } of spans.reverse())
-    if (from <= revision && revision < until && missing.some((hash) => !backup.absent.has(hash)))
-      revision = from - 1;
+  const [backup, saved] = [await replay(at, warn), new SavedBlocks(at.period.directory)];
+  if (await hasAllBlocks(backup)) return backup;
+  const period = {
+    ...at.period,
+    bases: at.period.bases.filter(({ file }) => file === basename(backup.file)),
+  };
+  const contents = await readContents(period, (hashes) =>
+    Promise.resolve(new Set(hashes.filter((hash) => !existsSync(saved.pathOf(hash))))),
+  );
+  const last = completeRanges(contents).at(-1)?.[1];
   // If the base itself lacks a block, the reader reports that, because an earlier base would lose much more.
-  if (revision === at.revision || revision < start) return backup;
+  if (last === undefined || last.revision >= at.revision) return backup;
+  const names = contents.lacks.flatMap(({ name, revision, missing }) =>
+    revision > last.revision && missing.size > 0 ? name : [],
+  );
   warn(
-    `warning: revisions ${revision + 1} to ${at.revision} are recorded, but lack blocks in ${saved.folder}`,
+    `warning: revisions ${last.revision + 1} to ${at.revision} are recorded, but lack blocks of ${namesText(names)} in ${saved.folder}, ` +
+      `so the changes from ${last.time} to ${period.end.through.time} are left out; to get them without those blocks, ` +
+      `select revision ${at.revision}, and give backup restore --allow-missing-blocks`,
   );
   backup.state.drop();
-  return replay({ ...at, revision }, () => undefined);
+  return replay({ period, revision: last.revision }, warn);
+}
+
+/** Whether the directory has a file for every block of the moment that the cluster had. */
+export async function hasAllBlocks({ state, absent, period }: RecordedBackup): Promise<boolean> {
+  const saved = new SavedBlocks(period.directory);
+  return [...(await referencedBlocks(state.files.list()))].every(
+    (hash) => absent.has(hash) || existsSync(saved.pathOf(hash)),
+  );
 }
 
 /** The newest base that is intact. */

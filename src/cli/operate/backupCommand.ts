@@ -4,6 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { hasRecordedChanges } from '../../backup/backupAt.js';
 import { BackupSource } from '../../backup/backupSource.js';
 import { type BackupSummary, readFiles, summarizeBackup } from '../../backup/backupSummary.js';
+import { clusterText, otherClusterWarnings, readCatalog } from '../../backup/catalog.js';
 import { BackupError } from '../../protocol/backupFormat.js';
 import { extractBackup } from '../../backup/extract.js';
 import { FIRST_REVISION_MAX, describeTimeline } from '../../backup/newTimeline.js';
@@ -28,7 +29,7 @@ import { CLUSTER_HELP, findMembers, readCluster } from '../shared/clusterArgumen
 import { CommandError, EXIT, parseDuration, print, warn } from '../shared/command.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { withProgress } from '../shared/progress.js';
-import { checkDirectory, followCluster, foundText, readMoment } from './followCommand.js';
+import { checkDirectory, followCluster, foundText, readMoment, retireFollower } from './followCommand.js';
 
 interface SaveFlags {
   readonly timeout: number;
@@ -97,6 +98,11 @@ export function backupCommand(program: Command): void {
       explained(`cannot record in ${folder}`, () => followCluster(config, folder, flags)),
     );
   backup
+    .command('retire')
+    .description('tell the servers that backup follow has been stopped for good, which ends their warning')
+    .argument('<config>', CLUSTER_HELP)
+    .action((config: string) => retireFollower(config));
+  backup
     .command('check')
     .description('read a backup and all its blocks; exit code 1 when anything is missing or corrupt')
     .argument('<backup>', 'its .jsonl file, or the directory of backup follow')
@@ -118,7 +124,9 @@ export function backupCommand(program: Command): void {
     );
   backup
     .command('prune')
-    .description('delete old backups, and the blocks that no other backup needs; the latest is always kept')
+    .description(
+      'delete old backups, except the last of each cluster, and the blocks that no other backup needs',
+    )
     .argument('<folder>', 'directory of the backups')
     .option('--keep-last <count>', 'keep this many of the latest backups', parseCount)
     .option('--keep-within <duration>', 'keep every backup and moment up to this age, such as 30d', parseAge)
@@ -167,6 +175,7 @@ async function save(config: string, folder: string, flags: SaveFlags): Promise<v
   try {
     const saved = await withProgress('saving', 'blocks', (progress) => saveBackup(source, folder, progress));
     await warnOfAbsent(readFiles(saved.file), saved.absent);
+    for (const text of otherClusterWarnings(readCatalog(folder), saved.header.cluster)) warn(text);
     print(`${saved.file}: ${contentText(saved, saved.blocks)} (${saved.fetched} new)`);
   } finally {
     source.close();
@@ -210,6 +219,11 @@ async function extract(path: string, prefix: string, to: string, at: Moment | un
     extractBackup(backup, saved, prefix, to),
   );
   for (const { name, reason } of skipped) warn(`skipped ${JSON.stringify(name)}: ${reason}`);
+  const keys = backup.state.keys.size;
+  if (keys > 0 && prefix === '')
+    warn(
+      `extract writes only files; to get the backup's ${counted(keys, 'key')}, use backup restore or revert --from-backup`,
+    );
   print(
     `extracted ${counted(written, 'file')} to ${to}${unchanged === 0 ? '' : `; ${unchanged} already there`}`,
   );
@@ -219,7 +233,10 @@ async function extract(path: string, prefix: string, to: string, at: Moment | un
 async function prune(folder: string, flags: PruneFlags): Promise<void> {
   if (flags.keepLast === undefined && flags.keepWithin === undefined)
     throw new CommandError('say which backups to keep: give --keep-last, --keep-within or both', EXIT.usage);
-  const { files, changes, blocks, bytes, kept, unreadable, damage } = await pruneBackups(folder, flags);
+  const { files, changes, blocks, bytes, kept, unreadable, damage, spared } = await pruneBackups(
+    folder,
+    flags,
+  );
   const deleted = flags.dryRun === true ? 'would delete' : 'deleted';
   for (const file of files) print(`${deleted} ${file}`);
   if (changes > 0) print(`${deleted} ${counted(changes, 'file')} of changes that no kept moment needs`);
@@ -227,6 +244,11 @@ async function prune(folder: string, flags: PruneFlags): Promise<void> {
     `${deleted} ${counted(files.length, 'backup')} and ${counted(blocks, 'block')} (${counted(bytes, 'byte')}); ` +
       `${counted(kept, 'backup')} kept`,
   );
+  for (const { name, cluster, latestCluster } of spared)
+    warn(
+      `warning: kept ${join(folder, name)}, the last backup of ${clusterText(cluster)}; the latest is of ${clusterText(latestCluster)}; ` +
+        'if you no longer need the earlier one, delete that file, and prune again',
+    );
   if (damage !== undefined)
     throw new CommandError(
       `the blocks are kept, because ${damage}; copy that file back, or prune again after it has expired`,

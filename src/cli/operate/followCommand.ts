@@ -1,10 +1,12 @@
-// The commands of a continuous backup: `backup follow`, `backup check` of its directory, and the choice of a moment.
+// The commands of a continuous backup: `backup follow` and `retire`, `backup check` of its directory, and the choice of a moment.
 import { statSync } from 'node:fs';
 import { type FoundBackup, readBackupAt } from '../../backup/backupAt.js';
 import { BackupSource } from '../../backup/backupSource.js';
-import { checkRecording } from '../../backup/changes/check.js';
+import { clusterText, otherClusterWarnings, readCatalog, replacementWarning } from '../../backup/catalog.js';
+import { checkQuickly, checkRecording, type CheckResult } from '../../backup/changes/check.js';
 import { follow } from '../../backup/changes/follower.js';
-import { boundsOf, lastMomentOf, readRecording } from '../../backup/changes/periods.js';
+import { latestEntry } from '../../backup/changes/moments.js';
+import { lastMomentOf } from '../../backup/changes/periods.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import { GAPS, momentText } from '../../protocol/allChanges.js';
 import type { Moment } from '../../protocol/history.js';
@@ -17,7 +19,7 @@ import { withProgress } from '../shared/progress.js';
 /** The follower reports a longer outage, and then keeps trying. */
 const RETRY_MS = 3_000;
 const REPAIR_ADVICE =
-  'copy the named files back, or restart backup follow, which then saves a base if it needs one';
+  'copy the named files back, or restart backup follow, which then fetches lost blocks, and saves a base if it needs one';
 const STALE_ADVICE = 'check that backup follow runs, what it reports, and the clock';
 
 export async function followCluster(
@@ -32,27 +34,62 @@ export async function followCluster(
   await follow(source, folder, { baseEveryMs, print, warn }).finally(() => source.close());
 }
 
+export async function retireFollower(config: string): Promise<void> {
+  const { servers } = await findMembers(config, FIND_MS);
+  const source = new BackupSource(servers, { timeoutMs: 0, allowMissingBlocks: false });
+  const reasons = await source.retire().finally(() => source.close());
+  if (reasons.length > 0)
+    throw new CommandError(
+      `some servers may still expect a backup; run this again when they answer: ${reasons.join('; ')}`,
+    );
+  print('the servers expect no continuous backup, until backup follow runs again');
+}
+
 export async function checkDirectory(directory: string, maxAgeMs = Infinity, isQuick = false): Promise<void> {
-  const { periods, problems } = isQuick
-    ? readRecording(directory)
+  const result = isQuick
+    ? checkQuickly(directory)
     : await withProgress('checking', 'blocks', (progress) => checkRecording(directory, progress));
-  for (const [at, period] of periods.entries()) {
-    const [gap, bounds] = [period.headers[0]?.gap, boundsOf(period)?.map(momentText)];
-    if (at > 0) print(`gap: ${gap === undefined ? 'a file is damaged or missing' : GAPS[gap]}`);
-    if (bounds === undefined) print(`no base: the changes up to ${momentText(period.end.through)}`);
-    else print(`restorable: from ${bounds.join(' to ')}, with ${counted(period.bases.length, 'base')}`);
-  }
-  for (const problem of problems) warn(problem);
-  // The check of a large directory takes long, and the follower has gone on meanwhile.
-  const last = lastMomentOf(isQuick || problems.length > 0 ? periods : readRecording(directory).periods);
-  if (last === undefined) throw new CommandError(`${directory} has no moment that can be restored yet`);
+  const { catalog, periods, problems, warnings, withoutContents } = result;
+  printMoments(result);
+  const ofClusters = [
+    ...otherClusterWarnings(catalog, latestEntry(catalog)?.cluster),
+    replacementWarning(catalog),
+  ];
+  for (const text of [...problems, ...warnings, ...ofClusters]) if (text !== undefined) warn(text);
+  const last = periods.flatMap(({ ranges }) => ranges).at(-1)?.[1];
+  if (last === undefined)
+    throw new CommandError(
+      `${directory} has no moment that can be restored${problems.length > 0 ? `; ${REPAIR_ADVICE}` : ' yet'}`,
+    );
   if (problems.length > 0)
     throw new CommandError(
       `${directory} is damaged; its last period ends at ${momentText(last)}; ${REPAIR_ADVICE}`,
     );
-  if (Math.abs(Date.now() - Date.parse(last.time)) > maxAgeMs)
-    throw new CommandError(`the store was last confirmed at ${timeText(last.time)}; ${STALE_ADVICE}`);
-  if (!isQuick) print(`${directory} is whole`);
+  // The check of a large directory takes long, and the follower has gone on meanwhile.
+  const { time } = (isQuick ? last : lastMomentOf(readCatalog(directory).periods)) ?? last;
+  if (Math.abs(Date.now() - Date.parse(time)) > maxAgeMs)
+    throw new CommandError(`the store was last confirmed at ${timeText(time)}; ${STALE_ADVICE}`);
+  const exception =
+    withoutContents.size === 0 ? '' : `, except for the contents of ${counted(withoutContents.size, 'file')}`;
+  if (!isQuick) print(`${directory} is whole${exception}`);
+}
+
+function printMoments({ catalog, periods }: CheckResult): void {
+  for (const [at, { period, ranges }] of periods.entries()) {
+    const gap = period.headers[0]?.gap;
+    if (at > 0)
+      print(`gap: ${gap === undefined ? 'earlier files are pruned, damaged or missing' : GAPS[gap]}`);
+    if (period.bases.length === 0) print(`no base: the changes up to ${momentText(period.end.through)}`);
+    for (const [position, range] of ranges.entries()) {
+      if (position > 0) print('gap: files of these moments lack blocks');
+      print(
+        `restorable: from ${range.map(momentText).join(' to ')}, with ${counted(period.bases.length, 'base')}`,
+      );
+    }
+  }
+  const { backup, cluster, time } = latestEntry(catalog) ?? {};
+  if (backup !== undefined && periods.some(({ ranges }) => ranges.length > 0))
+    print(`newer backup: ${backup.name}, of ${clusterText(cluster)} (${time})`);
 }
 
 /** @param flag the flag that has given the moment */

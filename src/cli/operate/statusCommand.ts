@@ -13,6 +13,7 @@ import { addressOf } from '../../wire/net/connections.js';
 import { cutOffText } from '../../protocol/errors.js';
 import { largerHeapText } from '../../protocol/memory.js';
 import { messageOf } from '../../util/errors.js';
+import { backupWarnings } from '../../health/backupNotes.js';
 import { serverNames } from '../../health/clusterSummary.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import {
@@ -264,7 +265,20 @@ export function clusterTable(views: readonly ServerAnswer[]): string {
     ),
   );
   const statuses = views.flatMap(({ status }) => status ?? []);
-  return [rows, ...notes, ...levelNotes(statuses, leader), ...listHeapWarnings(statuses)].join('\n');
+  return [
+    rows,
+    ...notes,
+    ...levelNotes(statuses, leader),
+    ...listHeapWarnings(statuses),
+    ...backupNotes(statuses),
+  ].join('\n');
+}
+
+function backupNotes(statuses: readonly ServerStatus[]): string[] {
+  const seconds = Math.min(...statuses.map(({ backupAgeSeconds = Infinity }) => backupAgeSeconds));
+  if (seconds === Infinity) return [];
+  const [warning] = backupWarnings({ ageMs: seconds * 1000, isReplacement: false });
+  return [warning === undefined ? `the continuous backup is ${seconds} s behind` : withCluster(warning)];
 }
 
 /** One warning for all servers whose limit and budgets do not fit into their heap, or none. */

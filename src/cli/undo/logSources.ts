@@ -1,6 +1,6 @@
 // What `log` reads: the history of a cluster, or the changes in a continuous backup.
 import { hasRecordedChanges } from '../../backup/backupAt.js';
-import { readRecording } from '../../backup/changes/periods.js';
+import { readCatalog } from '../../backup/catalog.js';
 import { recordedActivity, recordedVersions } from '../../backup/changes/recordedLog.js';
 import { kindOf } from '../../client/cluster/errors.js';
 import type { MetadataClient, Moment, NameSpace } from '../../client/index.js';
@@ -40,11 +40,11 @@ export function historySource(client: MetadataClient): LogSource {
 export function backupSource(directory: string): LogSource {
   if (!hasRecordedChanges(directory))
     throw new CommandError(`${directory} is not a directory of backup follow`, EXIT.usage);
-  const recording = readRecording(directory);
+  const catalog = readCatalog(directory);
   return {
     title: 'the backup',
-    activity: (query) => recordedActivity(recording, { ...query, warn }),
-    versions: (of, prefix, since) => recordedVersions(recording, { of, prefix, since, warn }),
+    activity: (query) => recordedActivity(catalog, { ...query, warn }),
+    versions: (of, prefix, since) => recordedVersions(catalog, { of, prefix, since, warn }),
     oldest: () => 0,
     hint: ({ of }, remedy) => `; for ${of === 'files' ? 'keys' : 'files'}, ${remedy}`,
   };

@@ -1,6 +1,7 @@
 import { basename } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { backupPast } from '../../backup/backupPast.js';
+import { type ClusterId, clusterText } from '../../backup/catalog.js';
 import { SavedBlocks } from '../../backup/savedBlocks.js';
 import { withLimits } from '../../client/api/collection.js';
 import { MetadataClient, type Moment } from '../../client/index.js';
@@ -15,6 +16,7 @@ import type { Selection } from '../../revert/selection.js';
 import { RevertError } from '../../revert/store.js';
 import { explained } from '../operate/backupCommand.js';
 import { foundText, readMoment } from '../operate/followCommand.js';
+import { FIND_MS, findMembers } from '../shared/clusterArgument.js';
 import { CommandError, EXIT, warn, writeCommand, type ClientFlags } from '../shared/command.js';
 import { withContents, fileName } from '../data/contentCommands.js';
 import type { FileContents } from '../shared/fileContents.js';
@@ -108,15 +110,23 @@ async function revertToBackup(
       );
     const advice = '; if that is after the damage, select an earlier backup with --to';
     warn(foundText(backup) + (to === undefined && file !== fromBackup ? advice : ''));
-    if ('period' in backup && backup.period.isFollowed === true && isFiltering(flags))
+    if ('period' in backup && backup.isFollowed && isFiltering(flags))
       warn(
         `warning: a gap follows ${momentText(backup.period.end.through)}, so the later changes of this author stay`,
       );
+    await warnOfOtherCluster(config, backup.header.cluster, flags.timeout);
     const source = 'period' in backup ? { to: backup.revision } : { fromBackup: file, to: undefined };
     await withReverter(config, request, { ...flags, ...source }, (reverter, { blocks }) =>
       reverter.revertToBackup(backupPast(backup, saved, blocks, request)),
     );
   });
+}
+
+async function warnOfOtherCluster(config: string, cluster: ClusterId, timeoutMs = FIND_MS): Promise<void> {
+  const { newest } = await findMembers(config, timeoutMs);
+  const own = newest?.cluster || null;
+  if (newest !== undefined && own !== cluster)
+    warn(`warning: this is ${clusterText(own)}, but the backup is of ${clusterText(cluster)}`);
 }
 
 function requestOf(name: string, flags: Flags): RevertRequest {

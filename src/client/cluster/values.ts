@@ -116,6 +116,8 @@ export interface ServerStatus {
   readonly heapMiB?: number;
   /** The heap that its limit of the state and the budgets of the histories need. */
   readonly heapNeededMiB?: number;
+  /** The age of the last complete moment of the continuous backup. Absent if none has reported to this server. */
+  readonly backupAgeSeconds?: number;
 }
 
 /** A summary of the tombstones that a cluster has purged. */
@@ -294,6 +296,7 @@ export function asStatus(value: ParsedValue): ServerStatus {
     ...(status.get('isJoining') === true ? { isJoining: true } : {}),
     ...(Array.isArray(learners) && learners.length > 0 ? { learners: learners.map(asInt) } : {}),
     ...(status.has('programLevel') ? levelsIn(status) : {}),
+    ...(status.has('backupAgeSeconds') && { backupAgeSeconds: int(status, 'backupAgeSeconds') }),
     ...(status.has('memoryMiB') && {
       memoryMiB: int(status, 'memoryMiB'),
       heapMiB: int(status, 'heapMiB'),

@@ -1,7 +1,7 @@
 // Small components that several views of the data browser use.
 import type { JSX } from 'preact';
 import { type Attribution, authorText } from '../../protocol/authors.js';
-import { duration } from '../format.js';
+import { duration } from '../../util/format.js';
 import { sample, health, ownSample, stream, withCluster } from '../store.js';
 
 export function Problem({ text }: { readonly text: string | null | undefined }): JSX.Element | null {

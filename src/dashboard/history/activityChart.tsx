@@ -2,7 +2,8 @@ import type { JSX } from 'preact';
 import { burstText } from '../../protocol/activity.js';
 import type { Line } from '../../protocol/activityLines.js';
 import type { NameSpace } from '../../protocol/records.js';
-import { duration, whole } from '../format.js';
+import { whole } from '../format.js';
+import { duration } from '../../util/format.js';
 
 const COLUMNS = 48;
 

@@ -4,11 +4,13 @@ import type { Principal } from '../../config/tokensFile.js';
 import { Deadline } from '../../node/deadline.js';
 import type { Caller } from '../../node/pendingRequests.js';
 import { ALL_CHANGES } from '../../protocol/allChanges.js';
+import { BACKUP_HEADER, decodeBackupReport } from '../../protocol/backupReport.js';
 import { type RequestId, TIMEOUT_MS, TIMEOUT_MS_MAX } from '../../protocol/command.js';
 import { HISTORY_BYTES_MAX, RENEWED_LEASES_MAX } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { TTL_MS_MIN, TTL_MS_MAX } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
+import { HttpCall } from '../../wire/http/httpCall.js';
 import {
   checkTimeout,
   requestIdFrom,
@@ -203,7 +205,11 @@ function historyOperations(service: HistoryService): JsonOperation[] {
       members: ['after', 'timeline'],
       example: '{}',
       help: 'Takes {after, timeline} of the previous page, or {} to begin now, and gives {records, timestamps, revision, timeline, more}: every change of files and keys, in order.',
-      run: (given, context) => service.allChanges(checkChangesPosition(given), context),
+      run: (given, context) => {
+        const header =
+          context.caller instanceof HttpCall ? context.caller.request.headers[BACKUP_HEADER] : undefined;
+        return service.allChanges(checkChangesPosition(given), context, decodeBackupReport(header));
+      },
     },
     {
       name: 'previewforget',

@@ -56,6 +56,8 @@ interface DirectoryBlockStoreOptions {
   readonly onProblem?: (reason: string) => void;
   /** Whether other processes may be writing blocks to the directory, as concurrent backups do. */
   readonly isShared?: boolean;
+  /** Called for each new file and folder, before it is used. */
+  readonly onCreated?: (path: string) => Promise<void>;
   /** The space of the disk, for tests. */
   readonly space?: (path: string) => Promise<DiskSpace>;
 }
@@ -106,8 +108,10 @@ export class DirectoryBlockStore implements BlockStore {
   /** @throws a file system error when the directory cannot be created */
   static async open(path: string, options: DirectoryBlockStoreOptions = {}): Promise<DirectoryBlockStore> {
     const root = resolve(path);
-    if ((await mkdir(root, { recursive: true, mode: PRIVATE_DIRECTORY })) !== undefined)
+    if ((await mkdir(root, { recursive: true, mode: PRIVATE_DIRECTORY })) !== undefined) {
+      await options.onCreated?.(root);
       await syncDirectory(dirname(root));
+    }
     return new DirectoryBlockStore(root, options);
   }
 
@@ -303,6 +307,7 @@ export class DirectoryBlockStore implements BlockStore {
     try {
       try {
         await handle.writeFile(block);
+        await this.options.onCreated?.(unfinished);
         await handle.sync();
       } finally {
         await handle.close();
@@ -319,6 +324,7 @@ export class DirectoryBlockStore implements BlockStore {
   private async makeFolder(path: string): Promise<void> {
     try {
       await mkdir(path, PRIVATE_DIRECTORY);
+      await this.options.onCreated?.(path);
       await syncDirectory(dirname(path));
     } catch (error) {
       if (codeOf(error) !== 'EEXIST') throw error;

@@ -21,6 +21,7 @@ export function alertConditionsOf(
 ): AlertConditions {
   const { tokens, tls, options } = setup;
   const { state, levels, elections, checksums, diskLimit } = replica;
+  const backup = replica.status.backup?.report;
   return {
     ...blocks.concerns(),
     ...(marks !== undefined && { otherClusters: marks.others }),
@@ -36,6 +37,7 @@ export function alertConditionsOf(
     clusterLevel: state.level.current,
     fencedPeers: levels.fencedPeers,
     isRetentionUnmet: isRetentionUnmet(state.files.history),
+    ...(backup !== undefined && { backup }),
     retentionAtRisk: historiesAtRisk(state, diskLimit, replica.status.memory),
   };
 }

@@ -47,6 +47,16 @@ const gauges: readonly (readonly [
     ({ retentionAtRisk = [] }) => retentionAtRisk.length,
   ],
   [
+    'backup_age_seconds',
+    'Age of the last complete moment of the continuous backup; NaN if the cluster has none',
+    ({ backup }) => (backup?.ageMs ?? NaN) / 1000,
+  ],
+  [
+    'backup_cluster_replaced',
+    'Whether the continuous backup reports that this cluster has replaced another one without a restore',
+    ({ backup }) => Number(backup?.isReplacement === true),
+  ],
+  [
     'tls_certificate_expiry_timestamp_seconds',
     'When the certificate of this server expires, in seconds since 1970',
     ({ certificateEndsAtMs }) => (certificateEndsAtMs ?? NaN) / 1000,

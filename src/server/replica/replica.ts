@@ -15,6 +15,7 @@ import { lacksRoomBeside } from '../../process/heapRoom.js';
 import { RaftReceiver } from '../peers/raftReceiver.js';
 import { nameHashOf } from '../peers/serverClaim.js';
 import { defaultRaftConfig, type RaftConfig } from '../../raft/config.js';
+import { BackupRecord } from './backupRecord.js';
 import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
 import { PeerPause } from './peerPause.js';
 import { ElectionLog } from '../../health/electionLog.js';
@@ -247,6 +248,7 @@ function statusSource(
     misconfiguredPeers,
     deniedCalls: probes.denied,
     whyNoBootstrap: () => guard.reason,
+    backup: new BackupRecord(options.dataDir),
     tickMs: options.tickMs,
     bodyBytesMax: options.bodyBytesMax,
     version: programVersion,

@@ -3,6 +3,7 @@ import type { LeaderAddress } from '../../protocol/errors.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Members } from '../peers/members.js';
 import type { StateChecksum } from '../stateMachine/stateChecksums.js';
+import type { BackupRecord } from './backupRecord.js';
 import type { MemoryLimit } from './memoryLimit.js';
 import type { SlowDisks } from './slowDisks.js';
 
@@ -42,6 +43,7 @@ export interface StatusSource {
   /** See `BootstrapGuard.reason`. */
   readonly whyNoBootstrap?: () => string | undefined;
   readonly slowDisks?: SlowDisks;
+  readonly backup?: BackupRecord;
   readonly memory?: Pick<
     MemoryLimit,
     'sample' | 'isFull' | 'historyBytesMax' | 'hasCompacted' | 'watchBackup'

@@ -1,5 +1,5 @@
 // Reads the histories of files and of keys as one sequence, for a continuous backup.
-import type { AllChangesPage, ChangeRecord, Timestamp } from '../../protocol/allChanges.js';
+import type { AllChangesPage, ChangeRecord, ChangesTimestamp } from '../../protocol/allChanges.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import type { NamedRecord, NameSpace } from '../../protocol/records.js';
@@ -7,6 +7,7 @@ import type { Sliced } from '../../util/slices/sliced.js';
 import type { Revised } from '../stateMachine/changeIndex.js';
 import type { StoredFile } from '../stateMachine/fileMetadata.js';
 import type { Change } from '../stateMachine/history.js';
+import { DATE_EVERY_MS, type DateMark } from '../stateMachine/historyDates.js';
 import { PAGE_BYTES } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { type StoredValue, storedOf, withMetadata } from '../stateMachine/storedValue.js';
@@ -70,7 +71,7 @@ export function* allChangesPage(
 
 function requireContinuous(state: ServiceState, position: ChangesPosition | undefined): void {
   const flags = SPACES.filter((of) => !state[of].history.isKept).map((of) => `--${of} 16MiB`);
-  const oldest = Math.max(...SPACES.map((of) => state[of].history.retention.completeAfter));
+  const oldest = Math.max(...SPACES.map((of) => state[of].history.retainedAfter));
   if (position !== undefined && !state.revisions.includes(position.timeline, position.after))
     throw new ServiceError('cursorRefused', 'that revision is from another cluster; begin again with {}');
   if (flags.length > 0) throw new ServiceError('compacted', `${NO_HISTORY} ${flags.join(' ')}`);
@@ -80,9 +81,9 @@ function requireContinuous(state: ServiceState, position: ChangesPosition | unde
 
 /** Within a revision, files come before keys. */
 function* changesAfter(state: ServiceState, after: number): Generator<Sized, void, undefined> {
-  const files = state.files.history.changesFrom(after + 1);
+  const files = state.files.history.retainedFrom(after + 1);
   let file = files.next().value;
-  for (const key of state.keys.history.changesFrom(after + 1)) {
+  for (const key of state.keys.history.retainedFrom(after + 1)) {
     for (; file !== undefined && file.revision <= key.revision; file = files.next().value)
       yield fileChange(state, file);
     yield keyChange(state, key);
@@ -137,9 +138,16 @@ function recordOf(
 }
 
 /** One entry dates both histories, so a revision has one time. */
-function timestampsBetween(state: ServiceState, after: number, until: number): Timestamp[] {
+function timestampsBetween(state: ServiceState, after: number, until: number): ChangesTimestamp[] {
   const marks = SPACES.flatMap((of) => state[of].history.datesFrom(after + 1, until));
-  return [...new Map(marks.map(([revision, atMs]) => [revision, atMs]))]
+  const byRevision = new Map<number, DateMark>();
+  for (const mark of marks)
+    if ((mark[2] ?? 0) <= (byRevision.get(mark[0])?.[2] ?? Infinity)) byRevision.set(mark[0], mark);
+  return [...byRevision.values()]
     .sort(([a], [b]) => a - b)
-    .map(([revision, atMs]) => ({ revision, time: new Date(atMs).toISOString() }));
+    .map(([revision, atMs, afterMs = atMs]) => ({
+      revision,
+      time: new Date(atMs).toISOString(),
+      ...(atMs - afterMs > 2 * DATE_EVERY_MS && { after: new Date(afterMs).toISOString() }),
+    }));
 }

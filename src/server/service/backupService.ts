@@ -20,7 +20,7 @@ interface BackedUpReplica {
     readonly status: { readonly core: Pick<BackupHeader, 'cluster' | 'term'> };
   };
   readonly state: ServiceState;
-  readonly status?: Pick<StatusSource, 'memory'>;
+  readonly status?: Pick<StatusSource, 'memory' | 'backup'>;
 }
 
 /** Undefined marks a slice of work that has produced no output yet. */
@@ -84,6 +84,12 @@ export class BackupService {
       context.caller.onHangUp(release);
       return this.whileRunning(piecesOf(header, reader), release, () => isReleased);
     });
+  }
+
+  /** Makes this server forget that the cluster has a continuous backup, until a follower reports again. */
+  async retire(context: RequestContext): Promise<void> {
+    requireLevel(context, 'operate');
+    await this.replica.status?.backup?.retire();
   }
 
   /** @param finished called after the last piece */

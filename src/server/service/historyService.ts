@@ -1,5 +1,7 @@
+import { systemClock } from '../../node/clock.js';
 import type { Activity } from '../../protocol/activity.js';
 import type { AllChangesPage } from '../../protocol/allChanges.js';
+import type { BackupReport } from '../../protocol/backupReport.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type {
   VersionsAndRenames,
@@ -17,6 +19,7 @@ import type { Replica } from '../replica/replica.js';
 import { activityOf } from '../revisions/activity.js';
 import { allChangesPage, type ChangesPosition } from '../revisions/allChanges.js';
 import type { ActivityQuery } from '../revisions/bursts.js';
+import { UnreadChanges } from '../revisions/unreadChanges.js';
 import { type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
 import {
@@ -43,14 +46,18 @@ const HOLD_MS = 5 * 60 * 1000;
 
 /** The versions of files and keys, and the settings of their history, on any server. */
 export class HistoryService {
+  private readonly unread: UnreadChanges;
+
   constructor(
-    private readonly replica: Pick<Replica, 'state' | 'wallClock'>,
+    private readonly replica: Pick<Replica, 'state' | 'wallClock'> & Partial<Pick<Replica, 'status'>>,
     private readonly records: Pick<
       RecordService,
       'requireHistoryLevel' | 'requireRetentionLevel' | 'beginTimeline'
     >,
     private readonly log: ReplicatedLog,
-  ) {}
+  ) {
+    this.unread = new UnreadChanges(replica.state, systemClock, replica.status);
+  }
 
   async versions(query: VersionQuery, context: RequestContext): Promise<VersionsAndRenames> {
     requireName(context, 'read', query.of, query.name);
@@ -86,8 +93,12 @@ export class HistoryService {
     );
   }
 
-  /** The next page for a continuous backup. */
-  async allChanges(position: ChangesPosition | undefined, context: RequestContext): Promise<AllChangesPage> {
+  /** The next page for a continuous backup. The report counts only if the position belongs to this cluster. */
+  async allChanges(
+    position: ChangesPosition | undefined,
+    context: RequestContext,
+    report?: BackupReport,
+  ): Promise<AllChangesPage> {
     requireLevel(context, 'operate');
     const { state } = this.replica;
     for (;;) {
@@ -95,7 +106,11 @@ export class HistoryService {
       const page = await buildAnswer(context.caller, (reserve) =>
         state.reading(allChangesPage(state, position, reserve)),
       );
-      if (page !== undefined) return page;
+      if (page !== undefined) {
+        this.unread.polled(position?.after ?? page.revision);
+        if (position !== undefined && report !== undefined) this.replica.status?.backup?.heard(report);
+        return page;
+      }
       await this.records.beginTimeline(context);
     }
   }

@@ -162,7 +162,8 @@ export class KeyRangeService {
         : obstacleToRead(state.keys, revision);
     if (obstacle !== undefined) throw new ObstacleError(obstacle);
     await this.services.log.proposeIdempotent(
-      state.keys.history.retention.forMs === 0
+      // Unlike `compact`, this command leaves a continuous backup the time to read what it discards.
+      state.keys.history.retention.forMs === 0 && !state.level.has('retention')
         ? { type: 'compact', of: 'keys', revision }
         : { type: 'compactForEtcd', revision, atMs: this.replica.wallClock.now().earliestMs },
       context,

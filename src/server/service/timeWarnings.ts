@@ -1,6 +1,6 @@
 // A read at a time selects a revision by the timestamps of the history. The caller learns when they leave a doubt.
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Moment } from '../../protocol/history.js';
+import { doubtfulTimeText, type Moment } from '../../protocol/history.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import type { Sliced } from '../../util/slices/sliced.js';
@@ -31,11 +31,7 @@ export async function warnOfDoubtfulTime(
     for (let waitedMs = POLL_MS; waitedMs <= waitMs && isUndated(); waitedMs += POLL_MS) await sleep(POLL_MS);
     revision = await inSlices(find());
   }
-  if (revision !== undefined)
-    warn(
-      `the timestamps do not show whether the change of revision ${revision} was made before or after ${at}; ` +
-        'to be exact, give a revision instead of a time',
-    );
+  if (revision !== undefined) warn(doubtfulTimeText(revision, at));
 }
 
 /** The newest such change up to the revision `last`. */

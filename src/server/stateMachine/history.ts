@@ -88,6 +88,10 @@ export class History<Stored extends Revised> {
   retainedBytesMin = 0;
   /** This server has all changes after this revision. */
   inMemoryAfter: number;
+  /** Whether a continuous backup still needs the compacted changes of a revision. Not replicated either. */
+  isRetainedForBackup: ((revision: number) => boolean) | undefined;
+  /** No reader may see the changes up to this revision, although they may still be in memory. */
+  private erasedThrough = 0;
   private retainedBytes = 0;
   private paddingBytes = 0;
   /** For each reader of a frozen copy: its last revision, and the size of its changes that were released since. */
@@ -123,6 +127,11 @@ export class History<Stored extends Revised> {
     if (etcdCompaction <= compactionRevision) return this.state;
     const hidden = this.queue[this.positionOf(etcdCompaction) - 1]?.revision ?? 0;
     return { compactionRevision: etcdCompaction, completeAfter: Math.max(completeAfter, hidden) };
+  }
+
+  /** {@link retainedFrom} has all changes after this revision. */
+  get retainedAfter(): number {
+    return Math.max(this.inMemoryAfter, this.erasedThrough);
   }
 
   /** The revision that divides the changes into an older and a newer half. */
@@ -270,9 +279,14 @@ export class History<Stored extends Revised> {
     this.state.budgetSetByOperator = true;
   }
 
-  /** Raises the compaction revision. The changes of that revision stay, and so does a hold, which may cover later ones. */
-  compact(revision: number): void {
+  /**
+   * Raises the compaction revision. The changes of that revision stay, and so does a hold, which may cover later ones.
+   * @param erases false lets a continuous backup read the earlier changes for as long as they are in memory
+   */
+  compact(revision: number, erases = true): void {
     const { state } = this;
+    const last = erases ? this.queue[this.positionOf(revision, this.freed) - 1] : undefined;
+    this.erasedThrough = Math.max(this.erasedThrough, last?.revision ?? 0);
     if (revision <= state.compactionRevision) return;
     this.dropBefore(revision);
     state.compactedByBudget = false;
@@ -405,10 +419,19 @@ export class History<Stored extends Revised> {
   }
 
   /** The changes from this revision on, oldest first. No entry may be applied during the iteration. */
-  *changesFrom(revision: number): Generator<Change<Stored>, void, undefined> {
+  *changesFrom(revision: number, start = this.head): Generator<Change<Stored>, void, undefined> {
     const { queue } = this;
-    for (let at = this.positionOf(revision), each = queue[at]; each !== undefined; each = queue[(at += 1)])
+    for (
+      let at = this.positionOf(revision, start), each = queue[at];
+      each !== undefined;
+      each = queue[(at += 1)]
+    )
       yield each;
+  }
+
+  /** Like {@link changesFrom}, for any revision above {@link retainedAfter}. */
+  retainedFrom(revision: number): Generator<Change<Stored>, void, undefined> {
+    return this.changesFrom(revision, this.freed);
   }
 
   /** Like {@link changesFrom}, for a reader that yields to other work. It must not follow the links of a change. */
@@ -445,6 +468,7 @@ export class History<Stored extends Revised> {
     for (const end = Math.min(this.head, this.freed + CHANGES_PER_SLICE); this.freed < end; this.freed += 1) {
       const change = queue[this.freed];
       if (change === undefined || (this.isKept && this.retainedBytes <= this.retainedBytesMin)) break;
+      if (change.revision > this.erasedThrough && this.isRetainedForBackup?.(change.revision) === true) break;
       if (change.isLinked) this.unlink(change);
       this.retainedBytes -= change.bytes;
       this.paddingBytes -= estimatePadding(change.bytes);

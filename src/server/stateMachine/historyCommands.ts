@@ -125,7 +125,7 @@ const compactForEtcd: Definition<CompactForEtcd> = {
   label: () => 'compact keys',
   apply: ({ keys: { history } }, { revision, atMs }) => {
     history.compactForEtcd(revision);
-    history.compact(Math.min(revision, history.lastRevision, history.expiredBefore(atMs)));
+    history.compact(Math.min(revision, history.lastRevision, history.expiredBefore(atMs)), false);
     return 'applied';
   },
   forwarded: nothingToValidate,

@@ -5,6 +5,7 @@
 export const OWNER = 'owner';
 export const NEW_OWNER = 'owner.new';
 export const ACKNOWLEDGED = 'acknowledged';
+export const LAST_BACKUP = 'last-backup';
 
 export function segmentNameOf(number: number): string {
   return `log-${String(number).padStart(10, '0')}`;

@@ -1,5 +1,6 @@
 import type { Principal } from '../../../config/tokensFile.js';
 import { Deadline } from '../../../node/deadline.js';
+import { RETIRE_PATH } from '../../../protocol/backupReport.js';
 import { TIMEOUT_MS } from '../../../protocol/command.js';
 import { ServiceError } from '../../../protocol/errors.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
@@ -7,27 +8,49 @@ import { sliceQueue } from '../../../util/slices/sliceQueue.js';
 import type { BackupService, BackupPieces } from '../../service/backupService.js';
 import { checkRange, checkTimeout } from '../../service/argumentChecks.js';
 import type { Route } from '../apis.js';
-import { answerError, queryOf } from './jsonCall.js';
+import { answerError, queryOf, readJson, sendLongJson } from './jsonCall.js';
 
 /** Release 0.4 names no level in its request, and reads backups up to this feature level. */
 const DEFAULT_LEVEL_MAX = 2;
 
+const RETIRE_BODY_BYTES_MAX = 1_024;
+
 const HEADERS = { 'Content-Type': 'application/jsonl' };
 
-/** `GET /admin/backup`: streams a backup in slices between other work, and no faster than the client receives it. */
+/**
+ * `GET /admin/backup` streams a backup in slices between other work, and no faster than the client receives it.
+ * `POST /admin/backup/retire` ends this server's warning about a continuous backup.
+ */
 export class BackupHttp implements Route {
-  readonly needs = { 'GET /admin/backup': 'operate' } as const;
+  readonly needs = { 'GET /admin/backup': 'operate', [`POST ${RETIRE_PATH}`]: 'operate' } as const;
 
   constructor(private readonly service: BackupService) {}
 
   matches(path: string): boolean {
-    return path === '/admin/backup';
+    return path === '/admin/backup' || path === RETIRE_PATH;
   }
 
   handle(call: HttpCall, principal: Principal): void {
+    if (call.path === RETIRE_PATH) {
+      this.retire(call, principal);
+      return;
+    }
     call.begin('backup', call.isRead ? 'GET' : 'unknown');
     if (call.isRead) this.answer(call, principal).catch((error: unknown) => answerError(call, error));
     else call.text(405, 'A backup is read with GET.', { Allow: 'GET, HEAD' });
+  }
+
+  private retire(call: HttpCall, principal: Principal): void {
+    const isPost = call.request.method === 'POST';
+    call.begin('backup', isPost ? 'POST' : 'unknown');
+    if (!isPost) call.text(405, 'Method not allowed; POST the body {}.', { Allow: 'POST' });
+    else
+      readJson(call, RETIRE_BODY_BYTES_MAX, () => {
+        this.service.retire({ principal, caller: call }).then(
+          () => sendLongJson(call, {}),
+          (error: unknown) => answerError(call, error),
+        );
+      });
   }
 
   private async answer(call: HttpCall, principal: Principal): Promise<void> {

@@ -48,6 +48,7 @@ export function statusStruct(source: StatusSource): XmlRpcValue {
     estranged: mismatchesOf(core, source.misconfiguredPeers).map(struct),
     ...source.counts(),
     ...memoryMembers(source),
+    ...backupMembers(source),
     bodyBytesMax: source.bodyBytesMax,
     ...levels,
     resultSums: resultSums.map(({ index, crc }) => struct({ index, crc })),
@@ -62,6 +63,11 @@ function memoryMembers({ memory }: StatusSource): Readonly<Record<string, number
   if (memory === undefined) return {};
   const { bytes, heapBytesMax, heapBytesNeeded } = memory.sample;
   return { memoryMiB: toMiB(bytes), heapMiB: toMiB(heapBytesMax), heapNeededMiB: toMiB(heapBytesNeeded) };
+}
+
+function backupMembers({ backup }: StatusSource): Readonly<Record<string, number>> {
+  const ageMs = backup?.report?.ageMs;
+  return ageMs === undefined ? {} : { backupAgeSeconds: Math.min(Math.round(ageMs / 1000), 2 ** 31 - 1) };
 }
 
 /** An event of the trace as an XML-RPC struct. */
