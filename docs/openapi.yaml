@@ -1252,6 +1252,25 @@ paths:
           $ref: '#/components/responses/BadRequest'
         '503':
           $ref: '#/components/responses/Unavailable'
+
+  /admin/backup/retire:
+    post:
+      tags: [administration]
+      operationId: retireBackup
+      summary: Makes this server forget the continuous backup, until a follower reports again
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+      responses:
+        '200':
+          description: The server no longer warns about the age of the backup.
+          content:
+            application/json:
+              schema:
+                type: object
   /livez:
     get:
       tags: [administration]

@@ -70,7 +70,7 @@ function entriesOf(periods: readonly Period[], backups: readonly ListedBackup[])
     const goesOn = isAhead && first?.gap !== 'start' && first?.gap !== 'cluster';
     const cluster = base === undefined && goesOn ? previous?.cluster : base?.cluster;
     // A cluster whose data directories were all rolled back keeps its id, and repeats its revisions.
-    if (first?.gap === 'cluster') lineages.delete(cluster);
+    if (first?.gap === 'cluster' && !isAhead && cluster === previous?.cluster) lineages.delete(cluster);
     const lineage =
       goesOn && previous !== undefined && cluster === previous.cluster
         ? previous.lineage

@@ -23,7 +23,7 @@ export interface SparedBackup {
   readonly latestCluster: ClusterId | undefined;
 }
 
-export interface Expired {
+interface Expired {
   /** The names of backups, oldest first. */
   readonly backups: readonly string[];
   /** The numbers of files of changes, in order. */
@@ -58,7 +58,7 @@ export function findExpired(catalog: Catalog, rules: RetentionRules): Expired {
       spared.push({ name, cluster, latestCluster });
     needed.add(time);
   }
-  const oldestKeptMs = Math.min(...names.flatMap((name) => (expired.has(name) ? [] : (timeOf(name) ?? []))));
+  const oldestKeptMs = timeOf(names.find((name) => !expired.has(name)) ?? '') ?? Infinity;
   const isKept = ({ end }: ListedFile): boolean =>
     end !== undefined && (isRecent(end.through, rules) || Date.parse(end.through.time) >= oldestKeptMs);
   const changes = chains.flatMap((chain) => {
@@ -94,7 +94,8 @@ function basesToKeep(
     [header, end].some((each) => each && isRecent(each.through, rules)),
   );
   // A follower may be writing to the last file.
-  if (isLast) wanted.push(...chain.filter(({ header }) => header !== undefined).slice(-1));
+  const last = chain.findLast(({ header }) => header !== undefined);
+  if (isLast && last !== undefined) wanted.push(last);
   const byMoment = wanted.flatMap(({ header, period }) => {
     const [bases, start] = [period?.bases ?? [], header?.through.revision ?? 0];
     const existing = bases.findLast(({ revision }) => revision <= start) ?? bases[0];

@@ -256,12 +256,11 @@ export function warningsOf(
     warnings.push(
       `${unplanned} leaders were lost within ${RECENT_MINUTES} minutes: surfstore status --trace ${(leader ?? up[0])?.id ?? 0} says why`,
     );
-  warnings.push(...backupWarnings(latestReport(up.map(({ concerns }) => concerns?.backup))));
   const sharing = new Set(up.flatMap(({ concerns }) => concerns?.otherClusters ?? []));
   if (sharing.size > 0) warnings.push(sharedPrefixWarning([...sharing]));
   const versions = [...new Set(up.map(({ version }) => version))];
   if (versions.length > 1) warnings.push(`the servers run different versions: ${versions.join(', ')}`);
-  return warnings;
+  return [...warnings, ...backupWarnings(latestReport(up.map(({ concerns }) => concerns?.backup)))];
 }
 
 /** Advises only a budget that fits into the heap of every server, beside a full store. */

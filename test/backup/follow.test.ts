@@ -90,6 +90,25 @@ describe('a continuous backup', function () {
     ]);
   });
 
+  it('warns of a time within an outage, during which a change has had no timestamp', async () => {
+    await store.follow();
+    await store.stop();
+    const [seen, time] = [store.revision, new Date().toISOString()];
+    const revision = store.put('k', 'just before the outage');
+    store.apply({
+      type: 'dateChanges',
+      atMs: Date.now() + 60_000,
+      seen,
+      seenAtMs: Date.parse(time) - 60_000,
+    });
+    const dated = store.revision;
+    await store.follow(Infinity, () => store.recording.periods[0]?.end.through.revision === dated);
+    expect(await store.contentsAt(time)).to.deep.equal(store.states.get(seen));
+    expect(store.warnings.join()).to.include(
+      `do not show whether the change of revision ${revision} was made before`,
+    );
+  });
+
   for (const torn of [
     '{"of":"keys","na',
     '{"of":"keys","name":"k","revision":99}\n{"through":{"rev',

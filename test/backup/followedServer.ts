@@ -70,13 +70,13 @@ export class FollowedServer {
     return this.remember();
   }
 
-  /** Starts the follower, and waits until it has recorded the present. */
-  async follow(baseEveryMs = Infinity): Promise<void> {
+  /** Starts the follower, and waits for the condition, or else until the follower has recorded the present. */
+  async follow(baseEveryMs = Infinity, condition?: () => boolean): Promise<void> {
     const source = sourceOf([this.server.port]);
     const warn = (line: string): void => void this.warnings.push(line);
     const ended = follow(source, this.directory, { baseEveryMs, print: () => undefined, warn });
     this.running = { close: () => source.close(), ended };
-    await Promise.race([ended, this.recorded()]);
+    await Promise.race([ended, condition ? until('the recording', condition, WAIT_MS) : this.recorded()]);
   }
 
   /** An idle follower confirms only every few seconds, so this timestamps the changes first. */

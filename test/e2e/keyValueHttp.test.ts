@@ -420,9 +420,12 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
       expect((await api.ask(cluster.port(follower), 'GET', page)).status, page).to.equal(200);
     expect((await api.ask(cluster.port(leader), 'GET', '/leader')).status).to.equal(200);
     expect((await api.ask(cluster.port(follower), 'GET', '/leader')).status).to.equal(503);
+    expect(
+      (await api.ask(cluster.port(follower), 'POST', '/admin/backup/retire', { body: {} })).status,
+    ).to.equal(200);
     await cluster.crash(follower);
     expect((await api.ask(cluster.port(follower), 'GET', '/readyz')).status).to.equal(503);
-    expect(api.operations).to.have.lengthOf(41);
+    expect(api.operations).to.have.lengthOf(42);
   });
 
   it('a client that disconnects releases its slot', async () => {

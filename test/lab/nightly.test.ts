@@ -54,7 +54,8 @@ describe('.ci/nightly', () => {
     'docs/teams/kubernetes.md': 'manual kubernetes',
     'python/surfstore/a.py': 'manual robustness-mutexes applications',
     'chaos/grade/a.ts': 'manual grader-tests grade-matrix',
-    'src/backup/a.ts': 'manual backup-tests robustness-follow robustness-full kubernetes capacity',
+    'src/backup/a.ts':
+      'backup-simulator manual backup-tests robustness-follow robustness-full kubernetes capacity',
     'test/raft/a.test.ts': 'full-size mutations newer-nodes object-store',
   }))
     it(`selects ${steps} for ${path}, before and after its commit`, () => {

@@ -145,6 +145,29 @@ tests:
           - { labels: '{alertname="SurfStoreHeapFull"}', value: 1 }
           - { labels: '{alertname="SurfStoreBlocksMissing"}', value: 1 }
 
+  - name: one backup has stopped, one has a server with an old report, and one cluster has none
+    interval: 1m
+    input_series:
+      - { series: 'surfstore_backup_age_seconds{job="surfstore", instance="a"}', values: 0+60x10 }
+      - {
+          series: 'surfstore_backup_age_seconds{job="surfstore", instance="b"}',
+          values: NaN NaN NaN NaN NaN NaN NaN NaN,
+        }
+      - { series: 'surfstore_backup_age_seconds{job="surfstore-fresh", instance="c"}', values: 3x10 }
+      - { series: 'surfstore_backup_age_seconds{job="surfstore-fresh", instance="d"}', values: 9000x10 }
+      - {
+          series: 'surfstore_backup_age_seconds{job="surfstore-none", instance="e"}',
+          values: NaN NaN NaN NaN NaN NaN NaN NaN,
+        }
+      - { series: 'surfstore_backup_cluster_replaced{job="surfstore", instance="a"}', values: 0x10 }
+      - { series: 'surfstore_backup_cluster_replaced{job="surfstore-fresh", instance="c"}', values: 1x10 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="SurfStoreBackupStale"}', value: 1 }
+          - { labels: '{alertname="SurfStoreClusterReplaced"}', value: 1 }
+
   # In the remaining cases each server is scraped once a minute: a at second 0, b at second 20, c at second 40.
   - name: the leadership moves from a to c at 0:50, and from c to b at 2:30
     interval: 20s

@@ -42,7 +42,7 @@ export async function check(directory: string): Promise<Offer> {
 }
 
 /** The revision that was restored with all its blocks, or why the restore was refused. Any other state is a violation. */
-export async function restore(
+async function restore(
   path: string,
   at: number | undefined,
   clusters: readonly ModelCluster[],

@@ -86,7 +86,7 @@ export class ModelCluster {
   private pageAfter(last: Parameters<Source['changes']>[0]): Awaited<ReturnType<Source['changes']>> {
     try {
       const position = last && { after: last.through.revision, timeline: last.timeline };
-      const page = completed(allChangesPage(this.state, position, () => undefined));
+      const page = completed(allChangesPage(this.state, position, () => true));
       return page ?? { kind: undefined, refusal: 'no timeline is open' };
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;

@@ -33,7 +33,7 @@ export interface Contents {
 }
 
 /** Returns those of the blocks that the directory lacks. */
-export type FindLacking = (hashes: readonly string[]) => Promise<ReadonlySet<string>>;
+type FindLacking = (hashes: readonly string[]) => Promise<ReadonlySet<string>>;
 
 /** Reads the bases of a period, and its changes of files after the first intact base. */
 export async function readContents(listed: Period, findLacking: FindLacking): Promise<Contents> {

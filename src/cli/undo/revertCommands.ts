@@ -124,8 +124,8 @@ async function revertToBackup(
 
 async function warnOfOtherCluster(config: string, cluster: ClusterId, timeoutMs = FIND_MS): Promise<void> {
   const { newest } = await findMembers(config, timeoutMs);
-  const own = newest?.cluster || null;
-  if (newest !== undefined && own !== cluster)
+  const own = newest?.cluster === '' ? null : newest?.cluster;
+  if (own !== undefined && own !== cluster)
     warn(`warning: this is ${clusterText(own)}, but the backup is of ${clusterText(cluster)}`);
 }
 

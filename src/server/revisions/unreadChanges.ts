@@ -1,11 +1,15 @@
 import type { Clock } from '../../node/clock.js';
-import type { StatusSource } from '../replica/statusSource.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 /** How long a poll keeps the later changes. A follower polls every server at least twice in this time. */
 const KEPT_MS = 12_000;
 /** The polls within this time share an entry. */
 const STEP_MS = 1_000;
+
+interface Limits {
+  counts(): { readonly stateBytesMax: number };
+  readonly memory?: { readonly isFull: boolean; readonly historyBytesMax: number };
+}
 
 /**
  * Keeps the changes in memory that a continuous backup has not read yet, even if the budget of the history or a client
@@ -18,7 +22,7 @@ export class UnreadChanges {
   constructor(
     private readonly state: ServiceState,
     private readonly clock: Pick<Clock, 'now'>,
-    private readonly status?: Pick<StatusSource, 'counts' | 'memory'>,
+    private readonly limits?: Limits,
   ) {}
 
   /** Call for each poll that was answered. */
@@ -37,13 +41,13 @@ export class UnreadChanges {
   };
 
   private hasRoom(): boolean {
-    const { state, status } = this;
+    const { state, limits } = this;
     const retainedBytes = state.files.history.footprint.bytes + state.keys.history.footprint.bytes;
     return (
-      status === undefined ||
-      (status.memory?.isFull !== true &&
-        retainedBytes <= (status.memory?.historyBytesMax ?? Infinity) &&
-        retainedBytes - state.historyBytes <= status.counts().stateBytesMax - state.bytes)
+      limits === undefined ||
+      (limits.memory?.isFull !== true &&
+        retainedBytes <= (limits.memory?.historyBytesMax ?? Infinity) &&
+        retainedBytes - state.historyBytes <= limits.counts().stateBytesMax - state.bytes)
     );
   }
 }

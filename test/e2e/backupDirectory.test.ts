@@ -1,0 +1,274 @@
+import {
+  chownSync,
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { Program, root, successfulOutput } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { timeOf } from '../../src/backup/backupDirectory.js';
+import { SavedBlocks } from '../../src/backup/savedBlocks.js';
+import { keyOf } from '../../src/protocol/blocks.js';
+import { command, FollowedCluster, succeeds } from './followedCluster.js';
+
+describe('a directory of backups', function () {
+  this.timeout(3 * LONG_TIMEOUT_MS);
+  let store: FollowedCluster;
+
+  beforeEach(async () => (store = await FollowedCluster.start()));
+  afterEach(stopEverything);
+
+  const backups = (): string[] =>
+    readdirSync(store.directory)
+      .filter((name) => name.endsWith('Z.jsonl'))
+      .sort();
+  const blockPath = (text: string): string =>
+    new SavedBlocks(store.directory).pathOf(keyOf(Buffer.from(text)));
+  const prune = (...flags: readonly string[]) => succeeds('backup', 'prune', store.directory, ...flags);
+
+  async function extract(...flags: readonly string[]) {
+    const to = temporaryFolder();
+    const result = await command('backup', 'extract', store.directory, '--to', to, ...flags);
+    const files = Object.fromEntries(
+      readdirSync(to).map((name) => [name, readFileSync(join(to, name), 'utf8')]),
+    );
+    return { ...result, files };
+  }
+
+  async function addBase(): Promise<void> {
+    const count = (): number => store.log.split(' is the base ').length;
+    const before = count();
+    await store.follow(0);
+    await until('a new base', () => count() > before, LONG_TIMEOUT_MS);
+    await store.stop();
+  }
+
+  it('restores the moments after a block that cannot be saved, and says what a restore leaves out until then', async () => {
+    await store.client.files.write('small', 'first');
+    await store.follow();
+    store.isStuck = (block) => String(block) === 'too large';
+    const stuck = await store.client.files.write('large', 'too large');
+    await store.logged('cannot save blocks');
+    const last = await store.client.files.write('small', 'second');
+    await until('the small block', () => existsSync(blockPath('second')), LONG_TIMEOUT_MS);
+    const early = await extract();
+    await store.client.files.delete('large');
+    await store.recorded();
+    expect(await extract()).to.deep.include({ status: 0, files: { small: 'second' } });
+
+    expect(early).to.deep.include({ status: 0, files: { small: 'first' } });
+    expect(early.stderr).to.match(
+      /revisions \d+ to \d+ are recorded, but lack blocks of "large" .* --allow-missing-blocks/,
+    );
+    expect(store.log)
+      .to.include('moments with "large" cannot be restored')
+      .and.not.include('able to save blocks');
+    const [before, after] = await store.offered();
+    expect([before?.[1], (after?.[0] ?? 0) > last]).to.deep.equal([stuck - 1, true]);
+    expect(await extract('--at', String(last))).to.deep.include({ status: 1, files: {} });
+
+    store.isStuck = () => false;
+    await store.follow();
+    await until(
+      'all moments are complete',
+      async () => (await store.offered('--quick')).length === 1,
+      LONG_TIMEOUT_MS,
+    );
+    expect((await extract('--at', String(last))).files).to.deep.equal({
+      small: 'second',
+      large: 'too large',
+    });
+  });
+
+  it('keeps the changes after a renamed base for as long as the rules say, and the base for ever', async () => {
+    await store.follow();
+    const revision = await store.client.files.write('f', 'old');
+    await store.client.files.write('f', 'new');
+    await addBase();
+    renameSync(join(store.directory, backups()[0] ?? ''), join(store.directory, 'before-upgrade.jsonl'));
+    await command('backup', 'prune', store.directory, '--keep-within', '30d');
+    expect((await extract('--at', String(revision))).files).to.deep.equal({ f: 'old' });
+    expect((await prune('--keep-last', '1')).stdout).to.match(/deleted \d+ files? of changes/);
+    for (const path of [store.directory, join(store.directory, 'before-upgrade.jsonl')])
+      expect((await succeeds('backup', 'check', path)).stdout).to.include('is whole');
+  });
+
+  it('names the files whose contents the cluster could not provide, and fetches them once it can', async () => {
+    const lose = (file: string) => store.admin.transact([{ file, hashlist: [keyOf(Buffer.from(file))] }]);
+    await lose('in the base');
+    await store.follow();
+    await lose('later');
+    await store.recorded();
+    const { stdout, stderr } = await succeeds('backup', 'check', store.directory);
+    expect(stderr).to.include('lacks blocks of "in the base", "later"');
+    expect(stdout).to.include('is whole, except for the contents of 2 files');
+    expect(store.log).to.include('lacks 1 block of "in the base"').and.include('lacks blocks of "later"');
+    for (const text of ['in the base', 'later']) await store.cluster.call(0, 'putblock', [Buffer.from(text)]);
+    await store.follow();
+    await store.logged('fetched 2 blocks');
+    expect(await succeeds('backup', 'check', store.directory)).to.deep.include({ stderr: '' });
+  });
+
+  it('keeps all moments when the directory of a follower on a new disk is copied over it', async () => {
+    await store.follow();
+    const old = await store.client.files.write('f', 'on the old disk');
+    await addBase();
+    const { directory } = store;
+    // Two bases that are saved within one second get the same name.
+    await until('the next second', () => Date.now() >= (timeOf(backups().at(-1) ?? '') ?? 0) + 1_000);
+    store.directory = join(temporaryFolder(), 'new disk');
+    await store.follow();
+    await store.client.files.write('f', 'on the new disk');
+    await store.recorded();
+    await store.stop();
+    cpSync(store.directory, (store.directory = directory), { recursive: true });
+    expect((await extract('--at', String(old))).files).to.deep.equal({ f: 'on the old disk' });
+    expect((await extract()).files).to.deep.equal({ f: 'on the new disk' });
+    expect((await succeeds('backup', 'check', directory)).stdout).to.include('is whole');
+  });
+
+  describe('with a second cluster', () => {
+    let staging: FollowedCluster;
+    let ids: string[];
+
+    beforeEach(async () => {
+      staging = Object.assign(await FollowedCluster.start(), { directory: store.directory });
+      await store.client.keys.set('k', 'production');
+      await staging.client.keys.set('k', 'staging');
+      ids = [await store.id(), await staging.id()];
+    });
+    const expectBothIds = ({ stderr }: { stderr: string }): unknown =>
+      expect(
+        ids.filter((id) => stderr.includes(id)),
+        stderr,
+      ).to.have.length(2);
+
+    it('keeps the last backup of each cluster, and says how to remove it', async () => {
+      for (const { config } of [store, store]) await succeeds('backup', 'save', config, store.directory);
+      const saved = await succeeds('backup', 'save', staging.config, store.directory);
+      const [, last = '', latest] = backups();
+      const pruned = await prune('--keep-last', '1');
+      expect(backups()).to.deep.equal([last, latest]);
+      for (const result of [saved, pruned, await extract()]) expectBothIds(result);
+      expect(pruned.stderr)
+        .to.include(`kept ${join(store.directory, last)}`)
+        .and.include('delete that file');
+      rmSync(join(store.directory, last));
+      expect(await prune('--keep-last', '1')).to.deep.include({ stderr: '' });
+    });
+
+    it('warns of a revert from the backup of the other cluster', async () => {
+      await succeeds('backup', 'save', staging.config, store.directory);
+      const revert = ({ config }: FollowedCluster) =>
+        succeeds('revert', config, 'k', '--keys', '--from-backup', store.directory);
+      expectBothIds(await revert(store));
+      expect(await store.client.keys.get('k')).to.equal('staging');
+      expect((await revert(staging)).stderr).not.to.include('warning');
+    });
+
+    it('tells the monitor of a replacement, and keeps the last moment of the lost cluster from both releases', async () => {
+      await store.follow();
+      await store.client.files.write('f', 'real');
+      await store.recorded();
+      await store.stop();
+      const time =
+        /to revision \d+ \((\S+)\)/.exec((await succeeds('backup', 'check', store.directory)).stdout)?.[1] ??
+        '';
+      store = staging;
+      await addBase();
+      await addBase();
+      expectBothIds(await prune('--keep-last', '1'));
+      const checked = await succeeds('backup', 'check', store.directory, '--quick');
+      expect(checked.stderr).to.include(`the cluster ${ids[1]} has replaced the cluster ${ids[0]}`);
+      expect((await succeeds('health', store.config, '--wait', '1m')).stdout).to.include(
+        'this cluster has replaced',
+      );
+
+      const offered = await store.offered();
+      await new Program([
+        process.execPath,
+        join(root, 'test/compat/310bcdb/surfstore.mjs'),
+        'backup',
+        'prune',
+        store.directory,
+        '--keep-within',
+        '1d',
+      ]).closed;
+      expect([await store.offered(), (await extract('--at', time)).files]).to.deep.equal([
+        offered,
+        { f: 'real' },
+      ]);
+
+      rmSync(join(store.directory, backups()[0] ?? ''));
+      expect(await prune('--keep-last', '1')).to.deep.include({ stderr: '' });
+      expect(await succeeds('backup', 'check', store.directory)).to.deep.include({ stderr: '' });
+      expect(existsSync(blockPath('real'))).to.equal(false);
+    });
+  });
+
+  it('continues the directory of release 0.7, whose prune deletes nothing that a later moment needs', async () => {
+    const release = [process.execPath, join(root, 'test/compat/310bcdb/surfstore.mjs'), 'backup'];
+    const older = new Program([...release, 'follow', store.config, store.directory]);
+    await until('the first base', () => older.stdout.includes('is the base'), LONG_TIMEOUT_MS);
+    await older.kill();
+    store.isStuck = (block) => String(block) === 'too large';
+    await store.client.files.write('f', 'too large');
+    await store.client.files.write('f', 'before the base');
+    await addBase();
+    await store.follow();
+    const revision = await store.client.files.write('f', 'after the base');
+    await store.client.files.write('f', 'last');
+    await store.recorded();
+    await store.stop();
+    expect(
+      await successfulOutput(new Program([...release, 'prune', store.directory, '--keep-last', '1'])),
+    ).to.include('of changes');
+    expect((await extract('--at', String(revision))).files).to.deep.equal({ f: 'after the base' });
+    expect((await succeeds('backup', 'check', store.directory)).stdout).to.include('is whole');
+  });
+
+  it("gives what root saves into a follower's directory to the follower's user", async function () {
+    if (process.geteuid?.() !== 0) this.skip();
+    await store.follow();
+    await store.stop();
+    const paths = (): string[] =>
+      readdirSync(store.directory, { recursive: true, encoding: 'utf8' }).map((name) =>
+        join(store.directory, name),
+      );
+    for (const path of paths()) chownSync(path, 12_345, 12_345);
+    await store.client.files.write('f', 'saved by root');
+    await succeeds('backup', 'save', store.config, store.directory);
+    expect(paths().filter((path) => statSync(path).uid !== 12_345)).to.deep.equal([]);
+    await store.follow();
+    await store.stop();
+    expect(paths().filter((path) => statSync(path).uid !== 12_345)).to.deep.equal([]);
+  });
+
+  it('fetches lost and damaged blocks when the follower is restarted', async () => {
+    await store.client.files.write('f', 'in the base');
+    await store.follow();
+    for (const text of ['replaced', 'current']) await store.client.files.write('f', text);
+    await store.recorded();
+    for (const text of ['in the base', 'replaced']) rmSync(blockPath(text));
+    writeFileSync(blockPath('current'), 'damaged');
+    const check = () => command('backup', 'check', store.directory);
+    const damaged = await check();
+    await store.follow();
+    await until('the backup is whole', async () => (await check()).status === 0, LONG_TIMEOUT_MS / 2);
+    expect([damaged.status, damaged.stdout]).to.deep.equal([1, '']);
+    expect(damaged.stderr).to.include('restart backup follow');
+  });
+
+  it('says that extract leaves out the keys', async () => {
+    await store.follow();
+    expect((await extract()).stderr).to.include("extract writes only files; to get the backup's 1 key");
+  });
+});
