@@ -15,7 +15,8 @@ import {
   revisionAtTime,
 } from './changes/moments.js';
 import { savedRanges } from './changes/periods.js';
-import { hasAllBlocks, type RecordedBackup, replay, replayComplete } from './changes/replay.js';
+import { missingBlocks, type RecordedBackup, replay, replayComplete } from './changes/replay.js';
+import { blocksText } from './savedBlocks.js';
 
 export type FoundBackup =
   | (RecordedBackup & { /** Whether a later period follows. */ readonly isFollowed: boolean })
@@ -56,10 +57,15 @@ export async function readBackupAt(
   const isSaved = savedRanges(period).some(
     ([from, to]) => from.revision <= revision && revision <= to.revision,
   );
-  if (at !== undefined && needsBlocks && !isSaved && !(await hasAllBlocks(recorded))) {
-    const advice =
-      'its files lack blocks; to get it without them, give backup restore --allow-missing-blocks';
-    throw new BackupError('failed', outsideError(catalog, revision).message, advice);
+  const missing =
+    at !== undefined && needsBlocks && !isSaved ? await missingBlocks(recorded) : new Set<string>();
+  if (missing.size > 0) {
+    const what = `lies in a gap, because the backup lacks ${await blocksText([recorded.state.files.list()], missing)}`;
+    throw new BackupError(
+      'failed',
+      outsideError(catalog, revision, what).message,
+      'to restore it all the same, add --allow-missing-blocks',
+    );
   }
   return { ...recorded, isFollowed: period !== catalog.periods.at(-1) };
 }
@@ -93,6 +99,17 @@ function selectLatest(catalog: Catalog, warn: Warn): Entry {
         `warning: ${join(directory, later.backup?.name ?? '')} is newer, but was renamed; to use it, name that file`,
       );
   }
+  const younger = entries
+    .slice(0, at)
+    .findLast(
+      ({ lineage, revision, time }) =>
+        lineage === entry.lineage && revision < entry.revision && time > entry.time,
+    );
+  if (younger !== undefined)
+    warn(
+      `warning: ${younger.backup?.name ?? `revision ${younger.revision}`} has a later time, ${younger.time}, but an earlier revision; ` +
+        'either a clock was wrong, or the data directories were rolled back, in which case you may want that one',
+    );
   const earlier = entries.slice(0, at).findLast((each) => each.period !== undefined && isUsable(each));
   if (entry.period?.headers[0]?.gap === 'cluster' && earlier !== undefined)
     warn(`warning: ${GAPS.cluster} after ${momentText(earlier)}; for the earlier cluster, give that time`);
@@ -113,7 +130,9 @@ function selectAt(catalog: Catalog, at: Moment): Entry {
     throw catalog.chains.length === 0 ? noBackupError(catalog) : outsideError(catalog, at);
   const periods = catalog.entries.filter((each) => each.period !== undefined && isUsable(each));
   const isEarly = periods.every(({ period }) => String(at) < (period?.bases[0]?.time ?? ''));
-  if (isEarly || periods.every(({ time }) => time < entry.time)) return entry;
+  const isLater = (each: Entry): boolean =>
+    each.time < entry.time && catalog.entries.indexOf(each) < catalog.entries.indexOf(entry);
+  if (isEarly || periods.every(isLater)) return entry;
   throw outsideError(catalog, at);
 }
 

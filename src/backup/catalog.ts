@@ -18,6 +18,8 @@ export type ClusterId = string | null;
 /** The states of one log. A backup names its log index, which is lower than its revision by the offset. */
 interface Lineage {
   offset: number;
+  /** Present if all data directories were rolled back, so that the cluster has kept its id and repeats its revisions. */
+  readonly rollback?: { readonly time: string; readonly from: Lineage };
 }
 
 /** A backup or a period, with the last state that it holds. */
@@ -69,8 +71,8 @@ function entriesOf(periods: readonly Period[], backups: readonly ListedBackup[])
     const isAhead = (first?.through.revision ?? 0) >= (previous?.revision ?? Infinity);
     const goesOn = isAhead && first?.gap !== 'start' && first?.gap !== 'cluster';
     const cluster = base === undefined && goesOn ? previous?.cluster : base?.cluster;
-    // A cluster whose data directories were all rolled back keeps its id, and repeats its revisions.
-    if (first?.gap === 'cluster' && !isAhead && cluster === previous?.cluster) lineages.delete(cluster);
+    if (first?.gap === 'cluster' && !isAhead && typeof cluster === 'string' && cluster === previous?.cluster)
+      lineages.set(cluster, { offset: 0, rollback: { time: first.through.time, from: previous.lineage } });
     const lineage =
       goesOn && previous !== undefined && cluster === previous.cluster
         ? previous.lineage
@@ -83,7 +85,9 @@ function entriesOf(periods: readonly Period[], backups: readonly ListedBackup[])
   );
   for (const backup of backups) {
     const { header, time } = backup;
-    const lineage = bases.get(time)?.lineage ?? lineageOf(header?.cluster);
+    let lineage = lineageOf(header?.cluster);
+    while (lineage.rollback !== undefined && time < lineage.rollback.time) lineage = lineage.rollback.from;
+    lineage = bases.get(time)?.lineage ?? lineage;
     entries.push({
       revision: (header?.index ?? 0) + lineage.offset,
       time,
@@ -149,20 +153,22 @@ export function otherClusterWarnings(catalog: Catalog, own: ClusterId | undefine
     );
 }
 
-/** A warning if the latest period is that of a new cluster, which has taken the place of another without a restore. */
+/** A warning if the cluster of the latest period has taken the place of another, and was not restored from a backup. */
 export function replacementWarning({ entries, backups }: Catalog): string | undefined {
   const periods = entries.filter((entry) => entry.period !== undefined && isUsable(entry));
   const last = periods.at(-1);
-  if (last?.period === undefined || identifyingBase(last.period, backups)?.offset !== 0) return undefined;
-  const isReplaced = periods.some(
+  if (last?.period === undefined) return undefined;
+  const isRestored = identifyingBase(last.period, backups)?.offset !== 0;
+  const hasBegunAnew = periods.some(
     ({ lineage, period }) => lineage === last.lineage && period?.headers[0]?.gap === 'cluster',
   );
-  const earlier = periods.findLast(
-    ({ cluster, lineage }) => cluster !== last.cluster || (isReplaced && lineage !== last.lineage),
+  const earlier = periods.findLast(({ cluster, lineage }) =>
+    cluster === last.cluster ? hasBegunAnew && lineage !== last.lineage : !isRestored,
   );
-  return (
-    earlier &&
-    `warning: ${clusterText(last.cluster)} has replaced ${clusterText(earlier.cluster)}, and was not restored from a backup; ` +
-      `to get the earlier data back, restore ${momentText(earlier)} by its time`
-  );
+  if (earlier === undefined) return undefined;
+  const what =
+    earlier.cluster === last.cluster
+      ? `${clusterText(last.cluster)} has lost data, as after a rollback of its directories or a restart without any`
+      : `${clusterText(last.cluster)} has replaced ${clusterText(earlier.cluster)}, and was not restored from a backup`;
+  return `warning: ${what}; to get the earlier data back, restore ${momentText(earlier)} by its time`;
 }

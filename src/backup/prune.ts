@@ -13,6 +13,7 @@ import {
   CHANGES_FOLDER,
   endMarkIn,
   isChangeFile,
+  pruneMarkIn,
   blocksOfChange,
 } from './changes/changeFile.js';
 import { giveToFollower } from './ownership.js';
@@ -84,22 +85,25 @@ async function deleteFiles(
   backups: readonly string[],
   changes: ReadonlySet<number>,
 ): Promise<void> {
-  const syncChanges = (): Promise<void> | undefined =>
-    changes.size > 0 ? syncDirectory(join(directory, CHANGES_FOLDER)) : undefined;
   const numbers = chains.flat().map(({ number }) => number);
-  for (const [at, number] of numbers.entries())
-    if (!changes.has(number) && changes.has(numbers[at + 1] ?? 0))
-      await writeFile(endMarkIn(directory, number), '', { flag: 'wx' }).catch(ifExists);
-  await syncChanges();
+  const ends = numbers.filter((number, at) => !changes.has(number) && changes.has(numbers[at + 1] ?? 0));
+  // Only a hint for a concurrent check, which must not keep a prune from making room on a full disk.
+  if (changes.size > 0) await createEmpty(pruneMarkIn(directory)).catch(() => undefined);
   for (const file of backups) await rm(file, { force: true });
+  if (numbers.length === 0) return;
+  for (const number of ends) await createEmpty(endMarkIn(directory, number));
+  if (ends.length > 0) await syncDirectory(join(directory, CHANGES_FOLDER));
   for (const number of changes)
     for (const path of [changePathIn(directory, number), endMarkIn(directory, number)])
       await rm(path, { force: true });
-  await syncChanges();
+  await rm(pruneMarkIn(directory), { force: true });
+  if (changes.size > 0) await syncDirectory(join(directory, CHANGES_FOLDER));
 }
 
-function ifExists(error: unknown): void {
-  if (codeOf(error) !== 'EEXIST') throw error;
+async function createEmpty(path: string): Promise<void> {
+  await writeFile(path, '', { flag: 'wx' }).catch((error: unknown) => {
+    if (codeOf(error) !== 'EEXIST') throw error;
+  });
 }
 
 /** Deletes those of the blocks that no save has begun to use. @returns their sizes */

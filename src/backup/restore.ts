@@ -66,7 +66,7 @@ export async function restoreBackup(
       throw new BackupError(
         'damaged',
         `${await blocksText([state.files.list()], count.lost)}: missing or damaged in ${saved.folder}; ` +
-          'use another backup, or add --allow-missing-blocks to restore everything else',
+          'use another backup or a moment that backup check lists, or add --allow-missing-blocks to restore everything else',
       );
     const ids = new Map([...directories.keys()].map((server) => [server.id, generateId()]));
     const snapshot = firstSnapshot(state, header.term, configurationOf(id, cluster, ids));

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Base, Timestamp } from '../protocol/allChanges.js';
 import { timeOf } from './backupDirectory.js';
-import { type Catalog, type ClusterId, lastOfEachCluster } from './catalog.js';
+import { type Catalog, type ClusterId, isUsable, lastOfEachCluster } from './catalog.js';
 import { type Chain, type ListedFile, namedBases } from './changes/periods.js';
 
 /** A backup dated further ahead than this was saved with a wrong clock, and must not displace the latest ones. */
@@ -52,10 +52,14 @@ export function findExpired(catalog: Catalog, rules: RetentionRules): Expired {
   const spared: SparedBackup[] = [];
   const last = lastOfEachCluster(catalog);
   const latestCluster = last.at(-1)?.cluster;
-  for (const { backup, period, cluster } of last) {
+  // If the revisions and the times of a cluster disagree, a clock was wrong or the cluster was rolled back.
+  const byTime = catalog.entries.filter(isUsable).sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
+  for (const { backup, period, cluster } of [
+    ...last,
+    ...new Map(byTime.map((each) => [each.cluster, each])).values(),
+  ]) {
     const { file: name = '', time = '' } = period?.bases.at(-1) ?? { file: backup?.name, time: backup?.time };
-    if (cluster !== latestCluster && expired.has(name) && !needed.has(time))
-      spared.push({ name, cluster, latestCluster });
+    if (expired.has(name) && !needed.has(time)) spared.push({ name, cluster, latestCluster });
     needed.add(time);
   }
   const oldestKeptMs = timeOf(names.find((name) => !expired.has(name)) ?? '') ?? Infinity;
@@ -69,6 +73,8 @@ export function findExpired(catalog: Catalog, rules: RetentionRules): Expired {
     const [base, number = 0] = bases[from] ?? [];
     if (base === undefined) return chain;
     for (const [{ time }] of bases.slice(from)) needed.add(time);
+    // The header of the first file says why the chain has begun, which the catalog needs beside the earlier chains.
+    if (from === 0) return [];
     // The first file that stays has the changes after that base, or names the base.
     const first = chain.findLastIndex(
       (file) => file.number <= number && (file.header?.through.revision ?? Infinity) <= base.revision,

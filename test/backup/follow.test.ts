@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { mock } from 'node:test';
 import { expect } from 'chai';
@@ -10,8 +10,9 @@ import { follow } from '../../src/backup/changes/follower.js';
 import { pruneBackups } from '../../src/backup/prune.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
 import { keyOf } from '../../src/protocol/blocks.js';
+import { replaceFsCall, restoreFsCalls } from '../support/fsCalls.js';
 import { FollowedServer } from './followedServer.js';
-import { cleanUp, sourceOf } from './savedServer.js';
+import { atCleanUp, cleanUp, sourceOf } from './savedServer.js';
 
 const hashOf = (text: string): string => keyOf(Buffer.from(text));
 const failureOf = (promise: Promise<unknown>): Promise<string> => promise.then(() => 'no failure', String);
@@ -158,6 +159,39 @@ describe('a continuous backup', function () {
     expect(readFileSync(`${path}.damaged`, 'utf8')).to.include('broken');
   });
 
+  it('keeps the timestamps of the changes that the budget discards before the next poll', async () => {
+    store.apply({ type: 'keepHistory', keys_bytes: 1 });
+    await store.follow();
+    await store.stop();
+    const first = store.revision;
+    for (const value of 'abcd') {
+      store.put('k', value);
+      store.apply({ type: 'dateHistory', atMs: Date.now() });
+    }
+    await store.follow();
+    const marks = new ChangeFile(store.lastFile).timestamps().map(({ revision }) => revision - first);
+    expect([gaps(), marks]).to.deep.equal([['start'], [2, 4, 6, 8]]);
+  });
+
+  it('does not fill a small disk with the first blocks of a file that cannot fit', async () => {
+    await store.follow();
+    const usedBytes = (): number =>
+      readdirSync(join(store.directory, 'blocks'), { recursive: true }).filter((name) => name.length > 64)
+        .length * 100;
+    replaceFsCall(
+      'statfs',
+      () =>
+        (() => Promise.resolve({ bsize: 1, blocks: 1_000, bavail: 1_000 - usedBytes(), files: 0 })) as never,
+    );
+    atCleanUp(restoreFsCalls);
+    await store.write('large', ...Array.from({ length: 20 }, (_, at) => String(at).padEnd(100)));
+    await until('the warning', () => store.warnings.join().includes('nearly full'));
+    store.server.name('large', ['0']);
+    await store.write('small', 'fits'.padEnd(100));
+    await store.recorded();
+    expect([await store.contentsAt(), usedBytes()]).to.deep.equal([store.states.get(store.revision), 100]);
+  });
+
   it('records keys while a block is late, and fetches that block after a restart', async () => {
     await store.follow();
     const complete = store.revision;
@@ -290,6 +324,25 @@ describe('a continuous backup', function () {
       expect(result).to.deep.include({ changes: 0, blocks: 0, damage: `${path} is missing` });
       writeFileSync(path, text);
       expect(await problems()).to.deep.equal([]);
+    });
+
+    it('accepts the deletion of a base between two others, which no moment needs', async () => {
+      rmSync(join(store.directory, store.recording.periods[0]?.bases[1]?.file ?? ''));
+      expect(await pruneBackups(store.directory, { keepWithin: 60_000 })).to.not.have.property('damage');
+      expect([await store.contentsAt(written[2]), await problems()]).to.deep.equal([
+        store.states.get(written[2] ?? 0),
+        [],
+      ]);
+    });
+
+    it('reports no damage to a check that runs while a prune deletes files', async () => {
+      const checks: Promise<{ problems: readonly string[] }>[] = [];
+      replaceFsCall('rm', (rm) => (...args) => {
+        for (const isQuick of [true, false]) checks.push(checkRecording(store.directory, undefined, isQuick));
+        return rm(...args);
+      });
+      await pruneBackups(store.directory, { keepLast: 1 }).finally(restoreFsCalls);
+      expect((await Promise.all(checks)).flatMap((result) => result.problems)).to.deep.equal([]);
     });
 
     it('saves a new base if damage separates the last base from the present', async () => {

@@ -73,7 +73,7 @@ describe('a directory of backups', function () {
       .and.not.include('able to save blocks');
     const [before, after] = await store.offered();
     expect([before?.[1], (after?.[0] ?? 0) > last]).to.deep.equal([stuck - 1, true]);
-    expect(await extract('--at', String(last))).to.deep.include({ status: 1, files: {} });
+    expect(await extract('--at', String(last))).to.deep.include({ status: 1, files: { small: 'second' } });
 
     store.isStuck = () => false;
     await store.follow();
@@ -111,7 +111,12 @@ describe('a directory of backups', function () {
     expect(stderr).to.include('lacks blocks of "in the base", "later"');
     expect(stdout).to.include('is whole, except for the contents of 2 files');
     expect(store.log).to.include('lacks 1 block of "in the base"').and.include('lacks blocks of "later"');
-    for (const text of ['in the base', 'later']) await store.cluster.call(0, 'putblock', [Buffer.from(text)]);
+    await store.stop();
+    await lose('after the follower');
+    await succeeds('backup', 'save', store.config, store.directory);
+    expect((await succeeds('backup', 'check', store.directory)).stdout).to.include('the contents of 3 files');
+    for (const text of ['in the base', 'later', 'after the follower'])
+      await store.cluster.call(0, 'putblock', [Buffer.from(text)]);
     await store.follow();
     await store.logged('fetched 2 blocks');
     expect(await succeeds('backup', 'check', store.directory)).to.deep.include({ stderr: '' });
@@ -127,12 +132,38 @@ describe('a directory of backups', function () {
     store.directory = join(temporaryFolder(), 'new disk');
     await store.follow();
     await store.client.files.write('f', 'on the new disk');
-    await store.recorded();
-    await store.stop();
+    await addBase();
+    await prune('--keep-last', '1');
     cpSync(store.directory, (store.directory = directory), { recursive: true });
     expect((await extract('--at', String(old))).files).to.deep.equal({ f: 'on the old disk' });
     expect((await extract()).files).to.deep.equal({ f: 'on the new disk' });
     expect((await succeeds('backup', 'check', directory)).stdout).to.include('is whole');
+  });
+
+  it('follows a rollback of the data directory, and warns of single backups that seem to be later', async () => {
+    const [{ cluster, config }, copy, single] = [store, temporaryFolder(), temporaryFolder()];
+    const replace = async (from: string, to: string): Promise<void> => {
+      await store.stop();
+      await cluster.takeDown(0);
+      rmSync(to, { recursive: true });
+      cpSync(from, to, { recursive: true });
+      await cluster.restart(0);
+    };
+    await replace(cluster.dataDir(0), copy);
+    await store.follow();
+    for (let round = 0; round < 20; round += 1) await store.client.files.write('f', 'lost');
+    for (const directory of [store.directory, single]) await succeeds('backup', 'save', config, directory);
+    await replace(copy, cluster.dataDir(0));
+    await store.client.files.write('f', 'present');
+    await store.follow();
+    await store.logged('has lost data');
+    await prune('--keep-within', '30d');
+    expect((await extract()).files).to.deep.equal({ f: 'present' });
+
+    store.directory = single;
+    await succeeds('backup', 'save', config, single);
+    expect((await extract()).stderr).to.include(`${backups()[1]} has a later time`);
+    expect((await prune('--keep-last', '1')).stderr).to.include(`kept ${join(single, backups()[0] ?? '')}`);
   });
 
   describe('with a second cluster', () => {

@@ -1,6 +1,7 @@
 // Copies the blocks of recorded changes in the background, so that a large file delays neither keys nor small files.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type BlockStore, BlockStoreFullError } from '../../server/blocks/blockStore.js';
+import { BlockStoreFullError } from '../../server/blocks/blockStore.js';
+import type { DirectoryBlockStore } from '../../server/blocks/directoryBlockStore.js';
 import { forEachOf } from '../../util/concurrency.js';
 import type { BackupSource } from '../backupSource.js';
 import { PruneFence } from '../pruneFence.js';
@@ -29,9 +30,16 @@ export class BlockFetcher {
   /** @param report receives each failure, and the end of the last one. The fetcher tries again by itself */
   constructor(
     private readonly source: Pick<BackupSource, 'stored' | 'block'>,
-    private readonly blocks: { readonly store: BlockStore; readonly folder: string },
+    private readonly blocks: { readonly store: DirectoryBlockStore; readonly folder: string },
     private readonly report: Report,
   ) {}
+
+  /** Whether the blocks of a file that is still current cannot be saved. */
+  get isStuck(): boolean {
+    return [...this.failing].some((job) =>
+      this.openAmong(job.versions).some(({ replacedBy }) => replacedBy === undefined),
+    );
+  }
 
   /** The changes must be in their file already: see {@link PruneFence}. */
   add(versions: readonly PendingVersion[]): void {
@@ -90,6 +98,12 @@ export class BlockFetcher {
       part.sort((a, b) => Number(stored.has(b)) - Number(stored.has(a)));
       await forEachOf(part, BLOCKS_AT_ONCE, async (hash) => {
         const block = await source.block(hash);
+        // The first blocks of a file that does not fit would take the room of all later files.
+        const others = (users.get(hash) ?? []).reduce(
+          (least, { wanted }) => Math.min(least, wanted.size - 1),
+          Infinity,
+        );
+        if (block !== undefined && others > 0) await blocks.store.requireSpaceFor(others * block.length);
         if (block !== undefined) await blocks.store.put(block, hash);
         for (const { wanted, absent } of users.get(hash) ?? []) {
           if (block === undefined) absent.push(hash);

@@ -149,6 +149,11 @@ export function endMarkIn(directory: string, number: number): string {
   return changePathIn(directory, number).replace(/jsonl$/, 'end');
 }
 
+/** An empty file at this path says that a prune is deleting files. */
+export function pruneMarkIn(directory: string): string {
+  return join(directory, CHANGES_FOLDER, 'pruning');
+}
+
 export function hasEndMark(directory: string, number: number): boolean {
   return existsSync(endMarkIn(directory, number));
 }

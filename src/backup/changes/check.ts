@@ -1,18 +1,20 @@
 // Verifies a directory with recorded changes.
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type MomentRange, momentText } from '../../protocol/allChanges.js';
-import { BackupError } from '../../protocol/backupFormat.js';
 import type { Progress } from '../../util/concurrency.js';
-import { readFiles, summarizeBackup } from '../backupSummary.js';
+import { timeOf } from '../backupDirectory.js';
 import { type Catalog, readCatalog } from '../catalog.js';
-import { blocksText, namesText, SavedBlocks } from '../savedBlocks.js';
-import { changePathIn } from './changeFile.js';
+import { namesText, SavedBlocks } from '../savedBlocks.js';
+import { changeNumbersIn, pruneMarkIn } from './changeFile.js';
 import { completeRanges, type Contents, lostAmong, readContents } from './contents.js';
 import { latestEntry } from './moments.js';
 import { type Period, savedRanges } from './periods.js';
 
 const SHOWN_MAX = 10;
+/** A killed prune leaves its mark behind, so the wait for a prune is short. */
+const [PRUNE_WAIT_MS, PRUNE_WAITS_MAX] = [50, 40];
 
 export interface CheckResult {
   readonly catalog: Catalog;
@@ -25,39 +27,69 @@ export interface CheckResult {
   readonly withoutContents: ReadonlySet<string>;
 }
 
-/** Takes the follower's word for the blocks, and reads only the outer lines of most files. */
-export function checkQuickly(directory: string): CheckResult {
-  const catalog = readCatalog(directory);
+/**
+ * Reads every file of changes, every base and every block. A damaged base is removed from its period.
+ * @param isQuick takes the follower's word for the blocks, and reads only the outer lines of most files
+ */
+export async function checkRecording(
+  directory: string,
+  progress?: Progress,
+  isQuick = false,
+): Promise<CheckResult> {
+  const listing = listingOf(directory);
+  const catalog = readCatalog(directory, !isQuick);
+  const result = isQuick
+    ? checkQuickly(catalog)
+    : await checkContents(catalog, new SavedBlocks(directory, progress));
+  if (result.problems.length === 0) return result;
+  // While a prune deletes files, the remaining ones seem to lack them.
+  for (let waits = 0; waits < PRUNE_WAITS_MAX && existsSync(pruneMarkIn(directory)); waits += 1)
+    await sleep(PRUNE_WAIT_MS);
+  const left = new Set(listingOf(directory));
+  return listing.every((each) => left.has(each)) ? result : checkRecording(directory, progress, isQuick);
+}
+
+function listingOf(directory: string): (string | number)[] {
+  return [
+    ...readdirSync(directory).filter((name) => timeOf(name) !== undefined),
+    ...changeNumbersIn(directory),
+  ];
+}
+
+function checkQuickly(catalog: Catalog): CheckResult {
   const periods = catalog.periods.map((period) => ({ period, ranges: savedRanges(period) }));
+  const problems = catalog.problems.map(({ text }) => text);
+  const newer = latestEntry(catalog)?.backup;
+  if (newer?.header !== undefined && !newer.hasBothEnds)
+    problems.push(`${join(catalog.directory, newer.name)} is cut off`);
+  return { catalog, periods, problems, warnings: [], withoutContents: new Set() };
+}
+
+async function checkContents(catalog: Catalog, saved: SavedBlocks): Promise<CheckResult> {
+  const [verify, all] = [saved.verifier(), [] as Contents[]];
+  for (const period of catalog.periods) all.push(await readContents(period, verify));
+  const periods = all.map((contents) => ({ period: contents.period, ranges: completeRanges(contents) }));
+  // A restore would take this ordinary backup instead of the last period.
+  const newer = latestEntry(catalog);
+  if (newer?.backup !== undefined) {
+    const { revision, time, backup } = newer;
+    const [bases, end] = [
+      [{ revision, time, file: backup.name, bytes: 0, forgotten: 0 }],
+      { through: newer, timeline: '' },
+    ];
+    all.push(await readContents({ directory: catalog.directory, headers: [], bases, end }, verify));
+  }
+  const found = [...catalog.problems.map(({ text }) => text), ...all.flatMap((each) => each.problems)];
+  const lacks = all
+    .flatMap((contents) => contents.lacks)
+    .filter(({ missing, absent }) => missing.size + absent.size > 0);
   return {
     catalog,
     periods,
-    problems: catalog.problems.map(({ text }) => text),
-    warnings: [],
-    withoutContents: new Set(),
+    problems: [...new Set(found), ...lostBlocks(all, saved)],
+    warnings: warningsOf(all),
+    withoutContents: new Set(lacks.map(({ name }) => name)),
   };
-}
-
-/** Reads every file of changes, every base and every block. A damaged base is removed from its period. */
-export async function checkRecording(directory: string, progress?: Progress): Promise<CheckResult> {
-  const [catalog, saved] = [readCatalog(directory, true), new SavedBlocks(directory, progress)];
-  const [verify, all] = [saved.verifier(), [] as Contents[]];
-  for (const period of catalog.periods) all.push(await readContents(period, verify));
-  const found = [...catalog.problems.map(({ text }) => text), ...all.flatMap((each) => each.problems)];
-  const problems = [
-    ...new Set(found),
-    ...lostBlocks(all, saved),
-    ...(await checkNewerBackup(catalog, saved)),
-  ];
-  // A prune has deleted files meanwhile.
-  if (problems.length > 0 && hasLostFiles(catalog)) return checkRecording(directory, progress);
-  const periods = all.map((contents) => ({ period: contents.period, ranges: completeRanges(contents) }));
-  const withoutContents = new Set(
-    all.flatMap(({ lacks }) =>
-      lacks.flatMap(({ name, missing, absent }) => (missing.size + absent.size > 0 ? name : [])),
-    ),
-  );
-  return { catalog, periods, problems, warnings: warningsOf(all), withoutContents };
 }
 
 function lostBlocks(all: readonly Contents[], saved: SavedBlocks): string[] {
@@ -97,26 +129,4 @@ export function absentWarning(what: string): string {
     `warning: the backup lacks ${what}, which the cluster could not provide; ` +
     'unless the clients keep their blocks elsewhere, run surfstore blocks verify, and then restart backup follow'
   );
-}
-
-/** Verifies the ordinary backup that a restore would take instead of the last period. */
-async function checkNewerBackup(catalog: Catalog, saved: SavedBlocks): Promise<string[]> {
-  const name = latestEntry(catalog)?.backup?.name;
-  if (name === undefined) return [];
-  const path = join(catalog.directory, name);
-  try {
-    const { lost } = await saved.readAll(await summarizeBackup(path));
-    return lost.size === 0 ? [] : [`${path} lacks ${await blocksText(readFiles(path), lost)}`];
-  } catch (error) {
-    if (error instanceof BackupError) return [error.problem];
-    throw error;
-  }
-}
-
-function hasLostFiles({ directory, chains, backups }: Catalog): boolean {
-  const changes = chains
-    .flat()
-    .flatMap(({ number, header }) => (header ? changePathIn(directory, number) : []));
-  const bases = backups.flatMap(({ name, header }) => (header ? join(directory, name) : []));
-  return [...changes, ...bases].some((path) => !existsSync(path));
 }

@@ -15,7 +15,7 @@ import {
 import { BackupError } from '../../protocol/backupFormat.js';
 import { EMPTY_BLOCK } from '../../protocol/hashLists.js';
 import type { BackupReport } from '../../protocol/backupReport.js';
-import type { BlockStore } from '../../server/blocks/blockStore.js';
+import type { DirectoryBlockStore } from '../../server/blocks/directoryBlockStore.js';
 import { DirectoryLock } from '../../server/storage/directoryLock.js';
 import { makeDirectory } from '../../server/storage/directory.js';
 import { codeOf, errorOf, messageOf } from '../../util/errors.js';
@@ -110,7 +110,7 @@ class Follower {
   constructor(
     private readonly source: BackupSource,
     private readonly directory: string,
-    private readonly store: BlockStore,
+    private readonly store: DirectoryBlockStore,
     private readonly options: FollowOptions,
   ) {
     const reportBlocks = reporter(`save blocks in ${directory}`, source.signal, options);
@@ -287,7 +287,8 @@ class Follower {
       Math.abs(Date.now() - Date.parse(base.time)) >= this.options.baseEveryMs ||
       header.bytes + bytes > Math.max(base.bytes, OUTWEIGHING_BYTES_MIN) ||
       !existsSync(join(this.directory, base.file));
-    if (!isDue) return;
+    // The base would need the same blocks, and fill the disk with a part of them.
+    if (!isDue || this.fetcher.isStuck) return;
     // With a new file, a prune can later delete all changes before this base.
     if (base !== undefined && this.basePauseMs === BASE_PAUSE_MS.least) await this.nextFile(writer);
     this.saving = this.saveBase(page).finally(() => (this.saving = undefined));

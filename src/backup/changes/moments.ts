@@ -51,14 +51,14 @@ export function findPeriod({ entries }: Catalog, at: Moment): Entry | undefined 
   throw new BackupError('usage', `two periods of this backup have ${at}, from different clusters; ${advice}`);
 }
 
-/** The error for a moment that no period has. */
-export function outsideError({ periods, problems }: Catalog, at: Moment): BackupError {
+/** The error for a moment that cannot be restored, with the nearest moments that can. */
+export function outsideError({ periods, problems }: Catalog, at: Moment, what?: string): BackupError {
   const bounds = periods.flatMap(savedRanges).flat();
   bounds.sort((a, b) => distance(a, at) - distance(b, at));
   const before = bounds.find((each) => distance(each, at) > 0);
   const after = bounds.findLast((each) => distance(each, at) < 0);
   const parts = [
-    `${typeof at === 'number' ? `revision ${at}` : at} ${before && after ? 'lies in a gap' : 'is not recorded'}`,
+    `${typeof at === 'number' ? `revision ${at}` : at} ${what ?? (before && after ? 'lies in a gap' : 'is not recorded')}`,
     before && `the last moment before it is ${momentText(before)}`,
     after && `the first moment after it is ${momentText(after)}`,
     ...problems.slice(0, 3).map(({ text }) => text),

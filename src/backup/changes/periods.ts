@@ -112,7 +112,8 @@ function endingOf(
       damage,
       problem: `${successor} is from another follower than the file before it`,
     };
-  if (next === undefined || isOlder || header?.gap === 'start') {
+  // Only a follower that has begun a further file closes the last one.
+  if (next === undefined || isOlder || header?.gap === 'start' || (!isAdjacent && end.closed !== true)) {
     // This is no damage of the period: a copy that is made while the follower begins a file can lack that file.
     const isMissing = end.closed === true && !existsSync(successor);
     return { ends: 'chain', damage, problem: isMissing ? `${successor} is missing` : undefined };
@@ -148,7 +149,7 @@ export function namedBases(headers: readonly ChangesHeader[]): (readonly [Base, 
 export function findBases(period: Period, backups: readonly ListedBackup[], beginsChain: boolean): Problem[] {
   const { directory, headers, bases } = period;
   const [first, named] = [headers[0], namedBases(headers)];
-  return named.flatMap(([base, number]) => {
+  return named.flatMap(([base, number], at) => {
     const [backup, isCutOff] = [backupOf(base, backups), base.revision < (first?.through.revision ?? 0)];
     if (backup !== undefined && !isCutOff) bases.push({ ...base, file: backup.name });
     // A renamed backup outlives its changes.
@@ -157,6 +158,9 @@ export function findBases(period: Period, backups: readonly ListedBackup[], begi
     // The oldest file that a prune keeps still names the base before it.
     else if (backup === undefined && (number !== first?.number || (named.length === 1 && !isCutOff))) {
       const exists = backups.some(({ name }) => name === base.file);
+      // No moment needs a base between two others, so an operator may delete one that is damaged.
+      if (!exists && bases.length > 0 && named.slice(at + 1).some(([later]) => backupOf(later, backups)))
+        return [];
       const what = exists ? 'is cut off or unreadable, or another backup has replaced it' : 'is missing';
       return { text: `${join(directory, base.file)} ${what}`, number };
     }

@@ -56,7 +56,7 @@ export async function replay(at: Selection, warn: Warn): Promise<RecordedBackup>
 /** Like {@link replay}, but goes back to the last moment whose blocks are all in the directory. */
 export async function replayComplete(at: Selection, warn: Warn): Promise<RecordedBackup> {
   const [backup, saved] = [await replay(at, warn), new SavedBlocks(at.period.directory)];
-  if (await hasAllBlocks(backup)) return backup;
+  if ((await missingBlocks(backup)).size === 0) return backup;
   const period = {
     ...at.period,
     bases: at.period.bases.filter(({ file }) => file === basename(backup.file)),
@@ -79,12 +79,10 @@ export async function replayComplete(at: Selection, warn: Warn): Promise<Recorde
   return replay({ period, revision: last.revision }, warn);
 }
 
-/** Whether the directory has a file for every block of the moment that the cluster had. */
-export async function hasAllBlocks({ state, absent, period }: RecordedBackup): Promise<boolean> {
-  const saved = new SavedBlocks(period.directory);
-  return [...(await referencedBlocks(state.files.list()))].every(
-    (hash) => absent.has(hash) || existsSync(saved.pathOf(hash)),
-  );
+/** The blocks of the moment that the cluster had, but for which the directory has no file. */
+export async function missingBlocks({ state, absent, period }: RecordedBackup): Promise<Set<string>> {
+  const [saved, referenced] = [new SavedBlocks(period.directory), await referencedBlocks(state.files.list())];
+  return new Set([...referenced].filter((hash) => !absent.has(hash) && !existsSync(saved.pathOf(hash))));
 }
 
 /** The newest base that is intact. */

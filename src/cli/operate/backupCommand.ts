@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { hasRecordedChanges } from '../../backup/backupAt.js';
 import { BackupSource } from '../../backup/backupSource.js';
 import { type BackupSummary, readFiles, summarizeBackup } from '../../backup/backupSummary.js';
-import { clusterText, otherClusterWarnings, readCatalog } from '../../backup/catalog.js';
+import { type ClusterId, clusterText, otherClusterWarnings, readCatalog } from '../../backup/catalog.js';
 import { BackupError } from '../../protocol/backupFormat.js';
 import { extractBackup } from '../../backup/extract.js';
 import { FIRST_REVISION_MAX, describeTimeline } from '../../backup/newTimeline.js';
@@ -175,10 +175,19 @@ async function save(config: string, folder: string, flags: SaveFlags): Promise<v
   try {
     const saved = await withProgress('saving', 'blocks', (progress) => saveBackup(source, folder, progress));
     await warnOfAbsent(readFiles(saved.file), saved.absent);
-    for (const text of otherClusterWarnings(readCatalog(folder), saved.header.cluster)) warn(text);
+    warnOfOtherClusters(folder, saved.header.cluster);
     print(`${saved.file}: ${contentText(saved, saved.blocks)} (${saved.fetched} new)`);
   } finally {
     source.close();
+  }
+}
+
+function warnOfOtherClusters(folder: string, own: ClusterId): void {
+  try {
+    for (const text of otherClusterWarnings(readCatalog(folder), own)) warn(text);
+  } catch (error) {
+    // The save has succeeded, even if this user cannot read the files of a follower.
+    if (!isOfSystem(error)) throw error;
   }
 }
 
@@ -212,7 +221,7 @@ async function check(file: string, flags: CheckFlags): Promise<void> {
 
 async function extract(path: string, prefix: string, to: string, at: Moment | undefined): Promise<void> {
   if (to === '') throw new CommandError('--to needs a directory', EXIT.usage);
-  const backup = await readMoment(path, at, '--at', true);
+  const backup = await readMoment(path, at, '--at', at === undefined);
   if ('period' in backup || at !== undefined) warn(foundText(backup));
   else if (backup.file !== path) warn(`using the newest backup, ${backup.file}`);
   const { written, unchanged, skipped } = await withBlocks(backup.file, 'extracting', 'files', (saved) =>
@@ -244,11 +253,16 @@ async function prune(folder: string, flags: PruneFlags): Promise<void> {
     `${deleted} ${counted(files.length, 'backup')} and ${counted(blocks, 'block')} (${counted(bytes, 'byte')}); ` +
       `${counted(kept, 'backup')} kept`,
   );
-  for (const { name, cluster, latestCluster } of spared)
+  for (const { name, cluster, latestCluster } of spared) {
+    const why =
+      cluster === latestCluster
+        ? 'its revision or its header says so, although its name does not'
+        : `the latest is of ${clusterText(latestCluster)}`;
     warn(
-      `warning: kept ${join(folder, name)}, the last backup of ${clusterText(cluster)}; the latest is of ${clusterText(latestCluster)}; ` +
-        'if you no longer need the earlier one, delete that file, and prune again',
+      `warning: kept ${join(folder, name)}, the last backup of ${clusterText(cluster)} (${why}); ` +
+        'if you no longer need it, delete that file, and prune again',
     );
+  }
   if (damage !== undefined)
     throw new CommandError(
       `the blocks are kept, because ${damage}; copy that file back, or prune again after it has expired`,

@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { type FoundBackup, readBackupAt } from '../../backup/backupAt.js';
 import { BackupSource } from '../../backup/backupSource.js';
 import { clusterText, otherClusterWarnings, readCatalog, replacementWarning } from '../../backup/catalog.js';
-import { checkQuickly, checkRecording, type CheckResult } from '../../backup/changes/check.js';
+import { checkRecording, type CheckResult } from '../../backup/changes/check.js';
 import { follow } from '../../backup/changes/follower.js';
 import { latestEntry } from '../../backup/changes/moments.js';
 import { lastMomentOf } from '../../backup/changes/periods.js';
@@ -46,9 +46,9 @@ export async function retireFollower(config: string): Promise<void> {
 }
 
 export async function checkDirectory(directory: string, maxAgeMs = Infinity, isQuick = false): Promise<void> {
-  const result = isQuick
-    ? checkQuickly(directory)
-    : await withProgress('checking', 'blocks', (progress) => checkRecording(directory, progress));
+  const result = await withProgress('checking', 'blocks', (progress) =>
+    checkRecording(directory, progress, isQuick),
+  );
   const { catalog, periods, problems, warnings, withoutContents } = result;
   printMoments(result);
   const ofClusters = [
@@ -74,11 +74,13 @@ export async function checkDirectory(directory: string, maxAgeMs = Infinity, isQ
   if (!isQuick) print(`${directory} is whole${exception}`);
 }
 
-function printMoments({ catalog, periods }: CheckResult): void {
+function printMoments({ catalog, periods, problems }: CheckResult): void {
   for (const [at, { period, ranges }] of periods.entries()) {
     const gap = period.headers[0]?.gap;
     if (at > 0)
-      print(`gap: ${gap === undefined ? 'earlier files are pruned, damaged or missing' : GAPS[gap]}`);
+      print(
+        `gap: ${gap === undefined ? (problems.length > 0 ? 'a file is damaged or missing' : 'the files in between were pruned') : GAPS[gap]}`,
+      );
     if (period.bases.length === 0) print(`no base: the changes up to ${momentText(period.end.through)}`);
     for (const [position, range] of ranges.entries()) {
       if (position > 0) print('gap: files of these moments lack blocks');

@@ -199,6 +199,11 @@ export class DirectoryBlockStore implements BlockStore {
     }
   }
 
+  /** Like {@link requireRoom}, but only by the figures of the file system. @throws BlockStoreFullError */
+  async requireSpaceFor(bytes: number): Promise<void> {
+    this.requireSpace(await this.space(), bytes, bytes);
+  }
+
   private space(): Promise<DiskSpace | null> {
     return (this.options.space ?? diskSpaceOf)(this.root);
   }

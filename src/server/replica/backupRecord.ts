@@ -15,6 +15,7 @@ const STORE_EVERY_MS = 30_000;
 export class BackupRecord {
   /** `atMs` is the time of the last complete moment, on the monotonic clock. */
   private last: { readonly atMs: number; readonly isReplacement: boolean } | undefined;
+  private replacementHeardAtMs = -Infinity;
   private storedAtMs = -Infinity;
   private storing = Promise.resolve();
   private readonly path: string | undefined;
@@ -40,9 +41,11 @@ export class BackupRecord {
     return last && { ageMs: Math.round(performance.now() - last.atMs), isReplacement: last.isReplacement };
   }
 
-  /** Of several followers, the one with the latest moment counts. */
-  heard({ ageMs, isReplacement }: BackupReport): void {
-    const [nowMs, { last, path }] = [performance.now(), this];
+  /** Of several followers, the one with the latest moment counts, and any may report a replacement. */
+  heard(report: BackupReport): void {
+    const [nowMs, { last, path }, { ageMs }] = [performance.now(), this, report];
+    if (report.isReplacement) this.replacementHeardAtMs = nowMs;
+    const isReplacement = nowMs - this.replacementHeardAtMs < STORE_EVERY_MS;
     const atMs = Math.max(nowMs - ageMs, last?.atMs ?? -Infinity);
     const isNews = isReplacement !== last?.isReplacement || atMs - last.atMs >= STORE_EVERY_MS;
     this.last = { atMs, isReplacement };

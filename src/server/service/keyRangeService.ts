@@ -161,9 +161,10 @@ export class KeyRangeService {
         ? 'compacted'
         : obstacleToRead(state.keys, revision);
     if (obstacle !== undefined) throw new ObstacleError(obstacle);
+    const { forMs, hold } = state.keys.history.retention;
     await this.services.log.proposeIdempotent(
-      // Unlike `compact`, this command leaves a continuous backup the time to read what it discards.
-      state.keys.history.retention.forMs === 0 && !state.level.has('retention')
+      // Without a retention time or a hold both commands discard the same, but `compact` also hides it from a backup.
+      forMs === 0 && (hold !== null || !state.level.has('retention'))
         ? { type: 'compact', of: 'keys', revision }
         : { type: 'compactForEtcd', revision, atMs: this.replica.wallClock.now().earliestMs },
       context,

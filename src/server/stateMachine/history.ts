@@ -331,7 +331,7 @@ export class History<Stored extends Revised> {
     if (state.hold !== null && state.hold.untilMs <= atMs) state.hold = null;
     if (!state.needsTimestamp) return;
     state.needsTimestamp = false;
-    const outdated = this.firstMarkFrom(state.compactionRevision);
+    const outdated = this.firstMarkFrom(Math.min(state.compactionRevision, this.retainedAfter + 1));
     // Below feature level 4, a clock that was set back replaces the later dates.
     if (seen === undefined) while ((marks.at(-1)?.[1] ?? -Infinity) > atMs) marks.pop();
     if (2 * outdated > marks.length) marks.splice(0, outdated);
