@@ -25,7 +25,7 @@ export class UnreadChanges {
     private readonly limits?: Limits,
   ) {}
 
-  /** Call for each poll that was answered. */
+  /** Call for each poll that has reached the present. */
   polled(after: number): void {
     const [atMs, last] = [this.clock.now(), this.polls.at(-1)];
     if (last !== undefined && atMs - last.atMs < STEP_MS) last.after = Math.min(last.after, after);

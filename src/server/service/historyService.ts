@@ -107,7 +107,8 @@ export class HistoryService {
         state.reading(allChangesPage(state, position, reserve)),
       );
       if (page !== undefined) {
-        this.unread.polled(position?.after ?? page.revision);
+        // A follower that lags or cannot write must not make the server keep more and more changes.
+        if (!page.more) this.unread.polled(position?.after ?? page.revision);
         if (position !== undefined && report !== undefined) this.replica.status?.backup?.heard(report);
         return page;
       }
