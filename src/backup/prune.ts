@@ -57,7 +57,7 @@ export async function pruneBackups(directory: string, options: PruneOptions): Pr
       'usage',
       `${directory} holds no backups; name the directory that backup save wrote`,
     );
-  const { backups: expired, changes: numbers, spared } = findExpired(catalog, options);
+  const { backups: expired, changes: numbers, spared } = await findExpired(catalog, options);
   const files = expired.map((name) => join(directory, name));
   const [changes, deleted] = [numbers.map((number) => changePathIn(directory, number)), new Set(numbers)];
   const result = { files, changes: changes.length, kept: count - files.length, spared };

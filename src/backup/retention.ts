@@ -3,8 +3,10 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Base, Timestamp } from '../protocol/allChanges.js';
 import { timeOf } from './backupDirectory.js';
-import { type Catalog, type ClusterId, isUsable, lastOfEachCluster } from './catalog.js';
+import type { Catalog } from './catalog.js';
 import { type Chain, type ListedFile, namedBases } from './changes/periods.js';
+import { type LastBackup, lastBackups } from './lastBackups.js';
+import type { ListedBackup } from './listedBackups.js';
 
 /** A backup dated further ahead than this was saved with a wrong clock, and must not displace the latest ones. */
 const CLOCK_SKEW_MS = 24 * 60 * 60 * 1000;
@@ -16,12 +18,8 @@ export interface RetentionRules {
   readonly keepWithin?: number;
 }
 
-/** A backup that stays only because it is the last of its cluster. */
-export interface SparedBackup {
-  readonly name: string;
-  readonly cluster: ClusterId | undefined;
-  readonly latestCluster: ClusterId | undefined;
-}
+/** An expired backup that stays because it is the last of its cluster. */
+export type SparedBackup = Omit<LastBackup, 'time'>;
 
 interface Expired {
   /** The names of backups, oldest first. */
@@ -31,7 +29,7 @@ interface Expired {
   readonly spared: readonly SparedBackup[];
 }
 
-export function findExpired(catalog: Catalog, rules: RetentionRules): Expired {
+export async function findExpired(catalog: Catalog, rules: RetentionRules): Promise<Expired> {
   const { directory, backups, chains } = catalog;
   const names = backups.flatMap(({ name, isRenamed }) => (isRenamed ? [] : name));
   // A link to a missing file can expire, but must not displace a backup.
@@ -49,17 +47,12 @@ export function findExpired(catalog: Catalog, rules: RetentionRules): Expired {
       .flatMap((chain) => basesToKeep(chain, chain === chains.at(-1), isNameKept, rules))
       .map(({ time }) => time),
   );
+  const unexpired = new Set(
+    backups.flatMap(({ name, time, hasBothEnds }) => (hasBothEnds && !expired.has(name) ? time : [])),
+  );
   const spared: SparedBackup[] = [];
-  const last = lastOfEachCluster(catalog);
-  const latestCluster = last.at(-1)?.cluster;
-  // If the revisions and the times of a cluster disagree, a clock was wrong or the cluster was rolled back.
-  const byTime = catalog.entries.filter(isUsable).sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
-  for (const { backup, period, cluster } of [
-    ...last,
-    ...new Map(byTime.map((each) => [each.cluster, each])).values(),
-  ]) {
-    const { file: name = '', time = '' } = period?.bases.at(-1) ?? { file: backup?.name, time: backup?.time };
-    if (expired.has(name) && !needed.has(time)) spared.push({ name, cluster, latestCluster });
+  for (const { name, time, reason } of await lastBackups(catalog)) {
+    if (!unexpired.has(time) && !needed.has(time)) spared.push({ name, reason });
     needed.add(time);
   }
   const oldestKeptMs = timeOf(names.find((name) => !expired.has(name)) ?? '') ?? Infinity;
@@ -81,8 +74,12 @@ export function findExpired(catalog: Catalog, rules: RetentionRules): Expired {
     );
     return chain.slice(0, Math.max(0, first));
   });
+  // A copy expires if the backup stays under another name.
+  const baseNames = new Set(chains.flatMap(basesOf).map(([{ file }]) => file));
+  const isNeeded = ({ name, time }: ListedBackup): boolean =>
+    needed.has(time) && (baseNames.has(name) || !unexpired.has(time));
   return {
-    backups: backups.flatMap(({ name, time }) => (expired.has(name) && !needed.has(time) ? name : [])),
+    backups: backups.flatMap((backup) => (expired.has(backup.name) && !isNeeded(backup) ? backup.name : [])),
     changes: changes.map(({ number }) => number),
     spared,
   };

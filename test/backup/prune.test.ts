@@ -14,6 +14,7 @@ import { expect } from 'chai';
 import { pruneBackups } from '../../src/backup/prune.js';
 import { saveBackup } from '../../src/backup/save.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
+import { keyOf } from '../../src/protocol/blocks.js';
 import { replaceFsCall, restoreFsCalls } from '../support/fsCalls.js';
 import { rejection } from '../server/blocks/suite.js';
 import { cleanUp, lostIn, newFolder, SavedServer, sourceOf } from './savedServer.js';
@@ -84,6 +85,19 @@ describe('pruning backups', () => {
     expect(await pruneBackups(folder, { keepLast: 1 })).to.include({ blocks: 1 });
     expect(await lostIn(join(folder, 'before the upgrade'))).to.deep.equal([]);
     expect(contents()).to.include('notes.txt');
+  });
+
+  it('keeps the last backup that has all its blocks, and lets a copy of the latest expire', async () => {
+    const [oldest, whole = '', latest = ''] = await backupsAged(30, 20, 10);
+    const copy = join(folder, '2020-01-01T00-00-00Z.jsonl');
+    writeFileSync(copy, readFileSync(latest));
+    rmSync(new SavedBlocks(folder).pathOf(keyOf(Buffer.from('day 10'))));
+    expect(await pruneBackups(folder, { keepLast: 1 })).to.deep.include({
+      files: [copy, oldest],
+      spared: [
+        { name: basename(whole), reason: 'the last backup of the cluster old that has all its blocks' },
+      ],
+    });
   });
 
   it('does not let a backup from a clock that was ahead displace the latest', async () => {

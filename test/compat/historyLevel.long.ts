@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { readFileSync, rmSync, writeFileSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { backupFileAt } from '../../src/backup/backupDirectory.js';
+import { readBackupAt } from '../../src/backup/backupAt.js';
 import type * as Library from '../../src/client/index.js';
 import {
   Cluster,
@@ -96,7 +96,7 @@ describe('release 0.4 with a cluster at level 3 that keeps history', function ()
     for (const value of [1, 2]) await post('/transactions', { steps: [{ key: 'saved', value }] });
     const backups = temporaryFolder();
     expect(await run(older, 'backup', 'save', cluster.configFile, backups)).to.match(/^0 /);
-    const file = await backupFileAt(backups);
+    const file = (await readBackupAt(backups, undefined, { needsBlocks: true, warn: () => undefined })).file;
     expect(await run(older, 'backup', 'check', file)).to.match(/^0 .* is whole/);
     expect(await run(undefined, 'backup', 'extract', backups, '--to', temporaryFolder()))
       .to.match(/^0 extracted/)
@@ -126,7 +126,15 @@ describe('release 0.4 with a cluster at level 3 that keeps history', function ()
     expect(await run(older, 'backup', 'save', cluster.configFile, backups)).to.match(/^0 /);
     const restored = await Cluster.prepare(1, slowElections, { durable: true, main: older });
     const target = [restored.configFile, '0', '--data-dir', restored.dataDir(0)];
-    expect(await run(older, 'backup', 'restore', await backupFileAt(backups), ...target)).to.match(/^0 /);
+    expect(
+      await run(
+        older,
+        'backup',
+        'restore',
+        (await readBackupAt(backups, undefined, { needsBlocks: true, warn: () => undefined })).file,
+        ...target,
+      ),
+    ).to.match(/^0 /);
     await restored.restart(0);
     await restored.leader(LONG_TIMEOUT_MS);
     expect(await run(older, 'kv', 'get', restored.configFile, 'etcd')).to.match(/^0 .*second/);

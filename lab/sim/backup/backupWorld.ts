@@ -69,6 +69,7 @@ class BackupWorld {
   private followed: ModelCluster;
   private follower: { stop(): void; hasEnded: boolean } | undefined;
   private isDamaged = false;
+  private hasCorruptBlock = false;
   /** The last true time at which the clock was behind. */
   private behindAtMs = 0;
   private written = 0;
@@ -216,8 +217,8 @@ class BackupWorld {
     for (const name of backups.keys())
       if (name.startsWith('kept') || existsSync(join(directory, name)))
         assert.ok(left.has(name), `prune has broken ${name}`);
-    // Prune does not read the blocks, so it cannot know that only an older moment has all of them.
-    for (const cluster of before.output.includes('needs it from') ? [] : clusters) {
+    // Prune does not read the blocks, so it cannot know that only an older moment has all of them intact.
+    for (const cluster of this.hasCorruptBlock ? [] : clusters) {
       const latest = (revisions: readonly number[]): number =>
         Math.max(...revisions.filter((each) => cluster.past.has(each)));
       const [had, has] = [
@@ -240,7 +241,10 @@ class BackupWorld {
   }
 
   private truncate(): void {
-    this.damage((path) => truncateSync(path, Math.floor(statSync(path).size * this.prng.next())));
+    this.damage((path) => {
+      truncateSync(path, Math.floor(statSync(path).size * this.prng.next()));
+      this.hasCorruptBlock ||= !path.endsWith('.jsonl');
+    });
   }
 
   private damage(action: (path: string) => void): void {

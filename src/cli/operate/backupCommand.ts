@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { hasRecordedChanges } from '../../backup/backupAt.js';
 import { BackupSource } from '../../backup/backupSource.js';
 import { type BackupSummary, readFiles, summarizeBackup } from '../../backup/backupSummary.js';
-import { type ClusterId, clusterText, otherClusterWarnings, readCatalog } from '../../backup/catalog.js';
+import { type ClusterId, otherClusterWarnings, readCatalog } from '../../backup/catalog.js';
 import { BackupError } from '../../protocol/backupFormat.js';
 import { extractBackup } from '../../backup/extract.js';
 import { FIRST_REVISION_MAX, describeTimeline } from '../../backup/newTimeline.js';
@@ -253,16 +253,10 @@ async function prune(folder: string, flags: PruneFlags): Promise<void> {
     `${deleted} ${counted(files.length, 'backup')} and ${counted(blocks, 'block')} (${counted(bytes, 'byte')}); ` +
       `${counted(kept, 'backup')} kept`,
   );
-  for (const { name, cluster, latestCluster } of spared) {
-    const why =
-      cluster === latestCluster
-        ? 'its revision or its header says so, although its name does not'
-        : `the latest is of ${clusterText(latestCluster)}`;
+  for (const { name, reason } of spared)
     warn(
-      `warning: kept ${join(folder, name)}, the last backup of ${clusterText(cluster)} (${why}); ` +
-        'if you no longer need it, delete that file, and prune again',
+      `warning: kept ${join(folder, name)}, ${reason}; if you no longer need it, delete that file, and prune again`,
     );
-  }
   if (damage !== undefined)
     throw new CommandError(
       `the blocks are kept, because ${damage}; copy that file back, or prune again after it has expired`,
