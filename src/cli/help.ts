@@ -121,6 +121,7 @@ const EXAMPLES: readonly string[] = [
   'backup check backups/FILE.jsonl',
   'backup extract backups/FILE.jsonl photos/ --to recovered',
   'backup extract backups photos/ --to recovered --at 2h',
+  'backup retire myconfig.txt',
   'backup prune backups --keep-last 7',
   'backup restore backups/FILE.jsonl myconfig.txt all --data-dir data',
   'blocks stat myconfig.txt',
