@@ -152,6 +152,7 @@ describe('a directory of backups', function () {
     await replace(cluster.dataDir(0), copy);
     await store.follow();
     for (let round = 0; round < 20; round += 1) await store.client.files.write('f', 'lost');
+    await store.recorded();
     for (const directory of [store.directory, single]) await succeeds('backup', 'save', config, directory);
     await replace(copy, cluster.dataDir(0));
     await store.client.files.write('f', 'present');
