@@ -22,6 +22,8 @@ import { membersOf, questionTo, reasonIn } from '../wire/http/idleTimeoutRequest
 import { type BackupSummary, summarizeBackup } from './backupSummary.js';
 import { BackupError } from '../protocol/backupFormat.js';
 
+/** The 404 of a server of release 0.7, which has no record to retire. The 404 of a proxy says nothing about the server. */
+const UNKNOWN_PATH = 'Not found. GET / lists what this server offers';
 /** If a server sends nothing for this long, the next server is tried. */
 const SILENCE_MS = 30_000;
 /** How long one server may look for a majority before the next one is asked. */
@@ -150,8 +152,9 @@ export class BackupSource {
   async retire(): Promise<string[]> {
     const reasons = this.connection.servers.map(async (server) => {
       const answer = await this.ask(questionTo(server, RETIRE_PATH, {}), 2 * READ_MS);
-      // A server of release 0.7 has no such record.
-      const isDone = !(answer instanceof HttpError) && [200, 404].includes(answer.status);
+      const isDone =
+        !(answer instanceof HttpError) &&
+        (answer.status === 200 || reasonIn(answer).startsWith(UNKNOWN_PATH));
       return isDone ? [] : [`server ${server.id}: ${failureOf(answer).reason}`];
     });
     return (await Promise.all(reasons)).flat();
