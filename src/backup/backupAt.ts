@@ -5,7 +5,14 @@ import { GAPS, momentText } from '../protocol/allChanges.js';
 import { BackupError } from '../protocol/backupFormat.js';
 import type { Moment } from '../protocol/history.js';
 import { type Backup, readBackup } from './backupFile.js';
-import { type Catalog, type Entry, isUsable, otherClusterWarnings, readCatalog } from './catalog.js';
+import {
+  type Catalog,
+  type Entry,
+  isUsable,
+  otherClusterWarnings,
+  readCatalog,
+  usablePeriods,
+} from './catalog.js';
 import { changeNumbersIn } from './changes/changeFile.js';
 import {
   findPeriod,
@@ -110,7 +117,7 @@ function selectLatest(catalog: Catalog, warn: Warn): Entry {
       `warning: ${younger.backup?.name ?? `revision ${younger.revision}`} has a later time, ${younger.time}, but an earlier revision; ` +
         'either a clock was wrong, or the data directories were rolled back, in which case you may want that one',
     );
-  const earlier = entries.slice(0, at).findLast((each) => each.period !== undefined && isUsable(each));
+  const earlier = usablePeriods(entries.slice(0, at)).at(-1);
   if (entry.period?.headers[0]?.gap === 'cluster' && earlier !== undefined)
     warn(`warning: ${GAPS.cluster} after ${momentText(earlier)}; for the earlier cluster, give that time`);
   return entry;
@@ -128,7 +135,7 @@ function selectAt(catalog: Catalog, at: Moment): Entry {
   const entry = typeof at === 'string' ? latestEntry(catalog, at) : undefined;
   if (entry === undefined)
     throw catalog.chains.length === 0 ? noBackupError(catalog) : outsideError(catalog, at);
-  const periods = catalog.entries.filter((each) => each.period !== undefined && isUsable(each));
+  const periods = usablePeriods(catalog.entries);
   const isEarly = periods.every(({ period }) => String(at) < (period?.bases[0]?.time ?? ''));
   const isLater = (each: Entry): boolean =>
     each.time < entry.time && catalog.entries.indexOf(each) < catalog.entries.indexOf(entry);

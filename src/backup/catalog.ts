@@ -132,6 +132,11 @@ export function isUsable({ backup, period }: Entry): boolean {
   return backup?.hasBothEnds ?? (period?.bases.length ?? 0) > 0;
 }
 
+/** The entries that are periods with a base, oldest first. */
+export function usablePeriods(entries: readonly Entry[]): Entry[] {
+  return entries.filter((entry) => entry.period !== undefined && isUsable(entry));
+}
+
 /** The latest usable entry of each cluster, oldest first. */
 export function lastOfEachCluster({ entries }: Catalog): Entry[] {
   const usable = entries.filter(isUsable);
@@ -155,7 +160,7 @@ export function otherClusterWarnings(catalog: Catalog, own: ClusterId | undefine
 
 /** A warning if the cluster of the latest period has taken the place of another, and was not restored from a backup. */
 export function replacementWarning({ entries, backups }: Catalog): string | undefined {
-  const periods = entries.filter((entry) => entry.period !== undefined && isUsable(entry));
+  const periods = usablePeriods(entries);
   const last = periods.at(-1);
   if (last?.period === undefined) return undefined;
   const isRestored = identifyingBase(last.period, backups)?.offset !== 0;

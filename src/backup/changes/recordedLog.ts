@@ -5,7 +5,7 @@ import { attributionOf } from '../../protocol/authors.js';
 import type { Moment } from '../../protocol/history.js';
 import { liveRecord } from '../../protocol/records.js';
 import { type ActivityQuery, BurstFinder, type LinkedChange } from '../../server/revisions/bursts.js';
-import { type Catalog, type Entry, isUsable, otherClusterWarnings } from '../catalog.js';
+import { type Catalog, type Entry, otherClusterWarnings, usablePeriods } from '../catalog.js';
 import { ChangeFile, changePathIn } from './changeFile.js';
 import type { Period } from './periods.js';
 
@@ -16,7 +16,7 @@ type Query = Pick<ActivityQuery, 'of' | 'prefix' | 'since'> & { readonly warn: (
 
 /** The selected changes that can be undone, newest first, in a list for each file. An empty list separates the periods. */
 function* changesBackwards(catalog: Catalog, query: Query): Iterable<DatedChange[]> {
-  const entries = catalog.entries.filter((entry) => entry.period !== undefined && isUsable(entry)).reverse();
+  const entries = usablePeriods(catalog.entries).reverse();
   for (const { text } of catalog.problems) query.warn(`warning: ${text}`);
   for (const text of otherClusterWarnings(catalog, entries[0]?.cluster)) query.warn(text);
   /** The oldest moment that has been read. */
