@@ -71,7 +71,13 @@ class Stream implements WatchSink {
     const { world, name } = this.client;
     const kept = world.history.atIndex(this.process?.state.lastApplied ?? 0)?.past.keys;
     const needed = Math.max(this.next, (this.unread.at(-1)?.until ?? 0) + 1);
-    if (revision !== kept?.compacted || (kept.budget > 0 && needed > kept.horizon))
+    // After a rollback, the server may be below the level whose snapshots have a compaction revision.
+    const isAnyRevision = this.process?.state.level.has('history') === false;
+    if (
+      kept === undefined ||
+      (revision !== kept.compacted && !isAnyRevision) ||
+      (kept.budget > 0 && needed > kept.horizon)
+    )
       throw new SafetyViolation(
         'only a compaction cancels a watcher',
         `${name} needs revision ${needed}, and was told ${revision} by a server that keeps ${JSON.stringify(kept)}`,
