@@ -2,7 +2,7 @@ import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Connection } from '../client/cluster/connection.js';
 import { denialOf } from '../client/cluster/denials.js';
-import { readKind } from '../client/cluster/errorText.js';
+import { isUnknownPath, readKind } from '../client/cluster/errorText.js';
 import { isServerErrorStatus, isTransientStatus } from '../client/cluster/failures.js';
 import type { Rotation } from '../client/cluster/rounds.js';
 import type { ServerInfo } from '../client/index.js';
@@ -22,8 +22,6 @@ import { membersOf, questionTo, reasonIn } from '../wire/http/idleTimeoutRequest
 import { type BackupSummary, summarizeBackup } from './backupSummary.js';
 import { BackupError } from '../protocol/backupFormat.js';
 
-/** The 404 of a server of release 0.7, which has no record to retire. The 404 of a proxy says nothing about the server. */
-const UNKNOWN_PATH = 'Not found. GET / lists what this server offers';
 /** If a server sends nothing for this long, the next server is tried. */
 const SILENCE_MS = 30_000;
 /** How long one server may look for a majority before the next one is asked. */
@@ -152,9 +150,9 @@ export class BackupSource {
   async retire(): Promise<string[]> {
     const reasons = this.connection.servers.map(async (server) => {
       const answer = await this.ask(questionTo(server, RETIRE_PATH, {}), 2 * READ_MS);
+      // A server of release 0.7 has no such record.
       const isDone =
-        !(answer instanceof HttpError) &&
-        (answer.status === 200 || reasonIn(answer).startsWith(UNKNOWN_PATH));
+        !(answer instanceof HttpError) && (answer.status === 200 || isUnknownPath(reasonIn(answer)));
       return isDone ? [] : [`server ${server.id}: ${failureOf(answer).reason}`];
     });
     return (await Promise.all(reasons)).flat();

@@ -95,3 +95,8 @@ export function isTlsDemand(message: string): boolean {
 export function hasOwnAdvice(message: string): boolean {
   return message.includes('renew it');
 }
+
+/** Whether this is a server's own 404 for a path that its release lacks. The 404 of a proxy says nothing about the server. */
+export function isUnknownPath(message: string): boolean {
+  return message.startsWith('Not found. GET / lists what this server offers');
+}
