@@ -12,6 +12,7 @@ checks='
 scenarios    | build   | node dist/lab/sim/scenariosMain.js                 | scripted scenarios on the simulator, under many seeds
 mutations    | sources | node lab/mutations/main.ts                         | reintroduces known bugs: the tests must detect each one
 robustness   | build   | node lab/robustness/main.ts                        | workloads on real servers under faults: scenarios, and any combination
+overload     | build   | node lab/overload/main.ts                          | bursts and stalled clients of every operation, in a small heap
 kills        | build   | node lab/system/main.ts kills                      | kills real servers under load, and checks the client history
 field        | build   | node lab/system/main.ts                            | system tests: real servers with cut or slow links, slow or lost disks
 locks        | build   | node lab/system/main.ts locks                      | `surfstore lock` from four shells under faults: no two commands overlap

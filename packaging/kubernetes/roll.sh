@@ -1,13 +1,15 @@
 #!/bin/sh
 # Replaces the pods that differ from the StatefulSet's template, one at a time and only while the cluster is healthy.
-# Usage: sh roll.sh [TIMEOUT], where TIMEOUT is how long to wait for each server (5m). It is safe to run it again.
+# Usage: sh roll.sh [TIMEOUT [--allow-full]], where TIMEOUT is how long to wait for each server (5m), and the flag lets
+# a full cluster get larger heaps. It is safe to run it again.
 set -eu
 timeout=${1:-5m}
+flag=${2:-}
 servers=app.kubernetes.io/name=surfstore
 
 field() { kubectl -n surfstore get statefulset/surfstore -o "jsonpath={$1}"; }
 await() { kubectl -n surfstore wait statefulset/surfstore --for "jsonpath={$1}=$2" --timeout "$timeout" >/dev/null; }
-healthy() { kubectl -n surfstore exec "$1" -- surfstore health --wait "$timeout"; }
+healthy() { kubectl -n surfstore exec "$1" -- surfstore health --wait "$timeout" ${flag:+"$flag"}; }
 
 await .status.observedGeneration "$(field .metadata.generation)"
 revision=$(field .status.updateRevision)

@@ -5,6 +5,7 @@ import { ListenError } from '../server/listener/listener.js';
 import { ConfigError } from '../config/clusterFile.js';
 import { expandHomePaths } from '../config/homePaths.js';
 import { printError } from '../process/journal.js';
+import { HeapTooSmallError } from '../server/admission/loadCheck.js';
 import { NewerVersionError } from '../server/stateMachine/stateMachine.js';
 import { StorageError } from '../server/storage/storage.js';
 import { messageOf } from '../util/errors.js';
@@ -108,7 +109,8 @@ function report(error: unknown): number {
     return error.code === 'noLeader' || error.code === 'deadline' ? EXIT.noLeader : EXIT.failure;
   if (error instanceof CommandError) return error.exitCode;
   if (error instanceof ConfigError) return EXIT.usage;
-  if (error instanceof ListenError || error instanceof NewerVersionError) return EXIT.failure;
+  if ([ListenError, NewerVersionError, HeapTooSmallError].some((kind) => error instanceof kind))
+    return EXIT.failure;
   if (error instanceof StorageError) return error.kind === 'unusable' ? EXIT.usage : EXIT.failure;
   if (error instanceof Error && error.stack !== undefined) printError(redactUrls(error.stack));
   return EXIT.failure;

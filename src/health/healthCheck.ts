@@ -24,8 +24,14 @@ export class HealthCheck {
   private goal: number | undefined;
   private leaderlessSince: number | undefined;
 
-  /** @param only restricts the health check to this server */
-  constructor(private readonly only?: number) {}
+  /**
+   * @param only restricts the health check to this server
+   * @param allowsFull whether a full store or heap is no problem
+   */
+  constructor(
+    private readonly only?: number,
+    private readonly allowsFull = false,
+  ) {}
 
   /**
    * @param nowMs the time on a monotonic clock
@@ -35,7 +41,7 @@ export class HealthCheck {
     const misdirected = healthOfOtherCluster(answers);
     if (misdirected !== undefined) return misdirected;
     const { only } = this;
-    const views = answers.map(viewOf);
+    const views = answers.map(viewOf).map((view) => (this.allowsFull ? withRoom(view) : view));
     const { leader, up } = summarize(views);
     const evidence: Evidence = {
       servers: this.withLags(views, leader, nowMs),
@@ -72,6 +78,13 @@ export class HealthCheck {
     this.leaderlessSince = leader === undefined ? (since ?? nowMs) : undefined;
     return leader === undefined && since !== undefined && since < nowMs ? nowMs - since : null;
   }
+}
+
+function withRoom(view: ServerView): ServerView {
+  const { sample } = view;
+  if (sample === null) return view;
+  const memory = sample.memory && { memory: { ...sample.memory, isFull: false } };
+  return { ...view, sample: { ...sample, stateBytesMax: Infinity, ...memory } };
 }
 
 /** The status to report if the only cluster that answers has another size; otherwise undefined. */

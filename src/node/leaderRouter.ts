@@ -48,10 +48,10 @@ export class WriteInDoubtError extends ServiceError {
  * call that needed it.
  */
 export function asNotDone(error: ServiceError, consequence: string): ServiceError {
-  const { kind, outcome, explanation, leader } = error;
+  const { kind, outcome, explanation, leader, storeLimit } = error;
   const notDone = outcome === 'notDone' ? kind : (kindsNotDone[kind] ?? 'noLeader');
   const reason = error instanceof WriteInDoubtError ? error.reason : explanation;
-  return new ServiceError(notDone, `${consequence}: ${reason}`, leader);
+  return new ServiceError(notDone, `${consequence}: ${reason}`, leader, storeLimit);
 }
 
 /** The error for a call whose deadline has passed before its first attempt. */

@@ -152,6 +152,15 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return this.replay.wait(role !== 'follower' && votersOf(configuration).length === 1);
   }
 
+  get waitingCalls(): number {
+    return this.pending.size;
+  }
+
+  /** Whether the log that this process found at its start is still being applied. */
+  get isReplaying(): boolean {
+    return this.replay !== undefined;
+  }
+
   /** The index of the last entry applied to the state machine. */
   get lastApplied(): number {
     return this.options.stateMachine.lastApplied;
@@ -160,6 +169,15 @@ export class RaftNode<Result> implements PeerRequestHandler {
   /** The size of the entries that were applied since the last snapshot began. */
   get bytesSinceSnapshot(): number {
     return this.snapshots.bytesSinceLast;
+  }
+
+  /** The size of the entries that are in memory, and of those that this leader has yet to commit. */
+  get heldLogBytes(): number {
+    return this.core?.heldLogBytes ?? 0;
+  }
+
+  get uncommittedBytes(): number {
+    return this.core?.uncommittedBytes ?? 0;
   }
 
   /** Whether a leader's snapshot is being decoded, beside the state or in its place. */

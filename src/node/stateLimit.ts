@@ -1,4 +1,4 @@
-import { ServiceError } from '../protocol/errors.js';
+import { storeFull } from '../protocol/errors.js';
 
 /** A state whose size is known. */
 interface SizedState {
@@ -39,8 +39,8 @@ export class StateLimit {
     if (atMost <= bytesMax) return command.length;
     const growth = Math.max(0, state.growthBy(command));
     if (growth > 0 && state.bytes + inFlightBytes + growth > bytesMax)
-      throw new ServiceError(
-        'overloaded',
+      throw storeFull(
+        'state',
         `the state takes ${state.bytes} bytes of at most ${bytesMax}, and this would add ${growth}; ` +
           'delete keys, or raise --state-bytes-max',
       );

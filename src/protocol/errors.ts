@@ -58,25 +58,32 @@ export interface LeaderAddress {
   readonly port: number;
 }
 
+/** What bounds the size of the store: `--state-bytes-max`, the heap of a voter, or the disk of the leader. */
+type StoreLimit = 'state' | 'memory' | 'disk';
+
 /** An operation ended without a result; `kind` says why and `message` starts with the kind's word. */
 export class ServiceError extends Error {
   override readonly name = 'ServiceError';
   readonly code: number;
   readonly outcome: FailureOutcome;
-  /** Whether a full store has caused the refusal, even if only for a moment. */
-  readonly isStoreFull: boolean;
 
   constructor(
     readonly kind: ErrorKind,
     readonly explanation: string,
     /** The leader's id, for `notLeader`, when known. */
     readonly leader: number | null = null,
+    /** The limit that has caused an `overloaded`, if the store is full, even if only for a moment. */
+    readonly storeLimit?: StoreLimit,
   ) {
     super(`${errorTable[kind].word}: ${explanation}`);
     this.code = errorTable[kind].code;
     this.outcome = errorTable[kind].outcome;
-    this.isStoreFull = kind === 'overloaded' && classifyRefusal(explanation) !== 'other';
   }
+}
+
+/** The refusal of a write for which the store has no room. */
+export function storeFull(limit: StoreLimit, explanation: string): ServiceError {
+  return new ServiceError('overloaded', explanation, null, limit);
 }
 
 /** What stands in the way of a membership change, and what to do about it. */
@@ -134,12 +141,16 @@ export function loadingSnapshot(): ServiceError {
   return new ServiceError('stopped', 'this server is loading a snapshot; use another server, or try again');
 }
 
-/**
- * Tells the `overloaded` refusals of a full store from the others. Followers and clients get only their text. `full`
- * lasts until somebody makes room, whereas `brieflyFull` ends by itself.
- */
+/** The limit that an `overloaded` refusal names. Followers and clients get only the text of a refusal. */
+export function storeLimitIn(message: string): StoreLimit | undefined {
+  if (message.includes('the disk of server')) return 'disk';
+  if (!message.includes('the state takes')) return undefined;
+  return message.includes('the heap of server') ? 'memory' : 'state';
+}
+
+/** A refusal that is `full` lasts until somebody makes room, whereas `brieflyFull` ends by itself. */
 export function classifyRefusal(message: string): 'full' | 'brieflyFull' | 'other' {
-  if (!/the state takes|the disk of server/.test(message)) return 'other';
+  if (storeLimitIn(message) === undefined) return 'other';
   return /until the history has been compacted|until a snapshot or backup/.test(message)
     ? 'brieflyFull'
     : 'full';

@@ -109,6 +109,15 @@ export class RaftCore {
     return this.state.commitIndex;
   }
 
+  /** As in {@link status}, but cheap enough for every request. */
+  get heldLogBytes(): number {
+    return this.state.log.heldBytes;
+  }
+
+  get uncommittedBytes(): number {
+    return this.roles.leader?.uncommittedBytes ?? 0;
+  }
+
   /** The `leader` of {@link status}, which every call needs. */
   get knownLeader(): CoreStatus['leader'] {
     return this.state.leaderId;
@@ -262,7 +271,7 @@ export class RaftCore {
   private releaseEntries(): void {
     const { log, config, commitIndex } = this.state;
     const { heldBytesMax = Infinity } = config;
-    const uncommittedBytes = this.roles.leader?.uncommittedBytes ?? 0;
+    const { uncommittedBytes } = this;
     if (log.page.length > 0) log.page = [];
     if (log.heldBytes > heldBytesMax + uncommittedBytes)
       log.release(Math.min(commitIndex, log.stableIndex), heldBytesMax / 2 + uncommittedBytes);

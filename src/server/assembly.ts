@@ -1,10 +1,8 @@
 import { monkeyProgram } from '../config/builtFiles.js';
 import { BODY_BYTES_LIMIT } from '../config/flags.js';
 import { tlsPathsIn } from '../config/tlsFiles.js';
-import { ServiceError } from '../protocol/errors.js';
 import type { Eviction } from '../wire/grpc/server.js';
-import { reserveForReply } from '../wire/http/longReply.js';
-import { tooMuchUnread } from '../wire/http/message.js';
+import type { ServerBudgets } from './admission/budgets.js';
 import { BlocksHttp } from './api/http/blocksHttp.js';
 import { ChangesHttp } from './api/http/changesHttp.js';
 import { CollectionHttp } from './api/http/collectionHttp.js';
@@ -46,7 +44,6 @@ import type { ServerSetup } from './setup.js';
 import type { Storage } from '../node/storage.js';
 import { PrefixMarks } from './blocks/prefixMarks.js';
 import { blockLocationOf } from '../config/bucketLocation.js';
-import { createBudgets } from '../wire/http/budgets.js';
 
 /** Everything that a server serves on its port: files, keys, blocks, web pages and the peer methods. */
 export interface AssembledApis {
@@ -61,6 +58,7 @@ export async function assembleApis(
   replica: Replica,
   peers: PeerNetwork,
   metrics: ServerMetrics,
+  budgets: ServerBudgets,
   storage?: Storage,
 ): Promise<AssembledApis> {
   const { options, log } = setup;
@@ -68,8 +66,8 @@ export async function assembleApis(
   const { members } = status;
   const { bodyBytesMax } = options;
   metrics.watchRevisions(replica.state);
-  const blocks = await openReplicaBlocks(setup, replica, () => peers.blockStores, metrics.blocks);
-  const services = servicesOf(setup, replica, peers, blocks, metrics);
+  const blocks = await openReplicaBlocks(setup, replica, () => peers.blockStores, metrics.blocks, budgets);
+  const services = servicesOf(setup, replica, peers, blocks, metrics, budgets);
   const control = openAccessControl(setup, metrics);
   const access = control?.access;
   const restart = new RestartCheck(setup, storage, peers.probes, members);
@@ -99,7 +97,6 @@ export async function assembleApis(
     log.error({ err: error, method }, 'internal error'),
   );
   const evicted = evictionReport(setup, metrics);
-  const budgets = createBudgets();
   const etcd = options.etcd
     ? new (await import('./api/etcd/etcdServer.js')).EtcdServer(
         replica,
@@ -118,9 +115,8 @@ export async function assembleApis(
         if (headers[PEER_HEADER] !== undefined) return BODY_BYTES_LIMIT;
         return namesRecipient(headers) ? bodyBytesMax * PACKED_GROWTH_MAX : bodyBytesMax;
       },
-      // A follower must take the entries that free its memory, and those for which its own clients wait.
-      isAlwaysAdmitted: (headers) => headers[PEER_HEADER] !== undefined,
-      tooMuchUnreadFault: xmlrpc.tooMuchUnreadFault,
+      requestFault: xmlrpc.requestFault,
+      waitFault: xmlrpc.waitFault,
     },
     budgets,
     pages: probePages(
@@ -191,6 +187,7 @@ function servicesOf(
   peers: PeerNetwork,
   blocks: ReplicaBlocks,
   metrics: ServerMetrics,
+  budgets: ServerBudgets,
 ): Services {
   const services = buildServices(
     replica,
@@ -201,9 +198,7 @@ function servicesOf(
       whyNotAllNew: () => peers.guard.whyNotAllNew(),
       pingPeer: (peer) => peers.leaderCalls.pingPeer(peer),
       onCollected: metrics.blocks.collected,
-      reserve: (caller, bytes) => {
-        if (!reserveForReply(caller, bytes)) throw new ServiceError('overloaded', tooMuchUnread);
-      },
+      budgets,
     },
     options,
   );

@@ -1,3 +1,4 @@
+import { Admission } from './admission/admission.js';
 import { Members } from './peers/members.js';
 import { PEER_HEADER } from './peers/peerClient.js';
 import { PeerNetwork } from './peers/peerNetwork.js';
@@ -32,6 +33,7 @@ interface BuiltServer {
   readonly peers: PeerNetwork;
   readonly metrics: ServerMetrics;
   readonly replica: Replica;
+  readonly admission: Admission;
   readonly served: AssembledApis;
 }
 
@@ -47,8 +49,9 @@ export async function startServer(setup: ServerSetup): Promise<RunningServer> {
   const { peers, shares } = connectPeers(setup);
   const metrics = new ServerMetrics();
   const replica = buildReplica(setup, stored, peers, metrics.node);
-  const served = await assembleApis(setup, replica, peers, metrics, stored.storage);
-  return serve(setup, { stored, shares, peers, metrics, replica, served });
+  const admission = new Admission(stored.memory, replica.node, peers.members);
+  const served = await assembleApis(setup, replica, peers, metrics, admission.budgets, stored.storage);
+  return serve(setup, { stored, shares, peers, metrics, replica, admission, served });
 }
 
 /** Divides the file descriptors between peers and clients, and creates a client for each peer. */
@@ -70,7 +73,7 @@ function connectPeers(setup: ServerSetup): Pick<BuiltServer, 'peers' | 'shares'>
 /** Starts the node, then listens. If either fails, everything is closed again. */
 async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningServer> {
   const { server, options, log } = setup;
-  const { stored, shares, peers, metrics, replica, served } = built;
+  const { stored, shares, peers, metrics, replica, admission, served } = built;
   const listener = new HttpListener(served.apis, {}, shares, tlsOfferOf(setup));
   metrics.watch(replica.status, () => ({
     connections: listener.connectionCounts,
@@ -78,19 +81,13 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     stateBytesMax: stored.diskLimit?.stateBytesMax,
     memory: stored.memory.sample,
   }));
-  const stopChecks = startPeriodicChecks(
-    setup,
-    stored,
-    replica,
-    served.log,
-    peers,
-    listener,
-    served.apis.budgets,
-  );
+  const stopChecks = startPeriodicChecks(setup, stored, replica, served.log, peers, listener);
+  const stopAdmission = admission.start();
   const stopUpkeep = startLeaderTasks(replica, served.log.proposeOwn);
   const stopFollowingTls = followTlsFiles(setup);
   const stop = async (): Promise<void> => {
     stopChecks();
+    stopAdmission();
     stopFollowingTls();
     stopUpkeep();
     replica.node.stop();

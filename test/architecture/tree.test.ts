@@ -23,6 +23,7 @@ const serverLayers = [
   ['storage', 'revisions'],
   ['blocks', 'upgrade'],
   ['peers'],
+  ['admission'],
   ['replica'],
   ['service'],
   ['health', 'metrics'],

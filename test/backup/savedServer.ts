@@ -24,7 +24,7 @@ import { HistoryService } from '../../src/server/service/historyService.js';
 import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { freePorts } from '../../lab/cluster/ports.js';
-import { createBudgets } from '../../src/wire/http/budgets.js';
+import { createBudgets } from '../../src/server/admission/budgets.js';
 
 const cleanups: (() => unknown)[] = [];
 

@@ -1,4 +1,5 @@
-import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
+import { noCallEvents } from '../../src/wire/http/clientCall.js';
+import { HttpCall } from '../../src/wire/http/httpCall.js';
 import { once } from 'node:events';
 import { createServer as createHttpServer, type ServerResponse } from 'node:http';
 import { createServer, type AddressInfo } from 'node:net';
@@ -13,7 +14,7 @@ import { ServiceError, type ErrorKind } from '../../src/protocol/errors.js';
 import type { RequestId } from '../../src/protocol/command.js';
 import { handleXmlRpc, type ParsedValue, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, listen } from '../support/xmlrpcServer.js';
-import { createBudgets } from '../../src/wire/http/budgets.js';
+import { createBudgets } from '../../src/server/admission/budgets.js';
 
 /** A server's answer to one call: a value, a fault of the table (with the id of the leader that it names), any other
  * error to be thrown, a page with an HTTP status, nothing at all for ever, or the end of the connection.

@@ -7,12 +7,13 @@ import type { MemberTracker } from '../../src/client/cluster/memberTracker.js';
 import { currentMembers } from '../../src/cli/shared/clusterArgument.js';
 import { changeRefusals, leaderHint } from '../../src/protocol/errors.js';
 import { MEMBERS_HEADER } from '../../src/protocol/members.js';
-import { HttpCall, noCallEvents } from '../../src/wire/http/httpCall.js';
+import { noCallEvents } from '../../src/wire/http/clientCall.js';
+import { HttpCall } from '../../src/wire/http/httpCall.js';
 import { addressOf } from '../../src/wire/net/connections.js';
 import { FAULT_CODES, handleXmlRpc, XmlRpcFault, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, listen, until } from '../support/xmlrpcServer.js';
 import { clientErrorOf } from './cluster.js';
-import { createBudgets } from '../../src/wire/http/budgets.js';
+import { createBudgets } from '../../src/server/admission/budgets.js';
 
 const STALE = new XmlRpcFault(28, `notChanged: ${changeRefusals.staleConfiguration}`);
 

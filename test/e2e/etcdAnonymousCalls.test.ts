@@ -6,7 +6,7 @@ import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { GRPC } from '../../src/wire/grpc/status.js';
-import { frameOf, outcomeOf, RawGrpc } from '../support/rawGrpc.js';
+import { frameOf, outcomeOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
 
 const MIB = 1024 * 1024;
 

@@ -5,7 +5,7 @@ import { until } from '../../lab/cluster/waiting.js';
 import { GatewayClient, GrpcClient } from '../../lab/etcd/rawClient.js';
 import { frame } from '../../lab/http2/rawPeer.js';
 import { ignore } from '../../src/wire/net/connections.js';
-import { frameOf } from '../support/rawGrpc.js';
+import { frameOf } from '../../lab/cluster/rawGrpc.js';
 import { below, countOf, put } from './etcdCalls.js';
 
 const [DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY] = [0, 1, 3, 4, 7];

@@ -7,7 +7,7 @@ import { atEnd, Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/clust
 import { until, within } from '../../lab/cluster/waiting.js';
 import { GRPC } from '../../src/wire/grpc/status.js';
 import { ignore } from '../../src/wire/net/connections.js';
-import { framed, frameOf, outcomeOf, RawGrpc } from '../support/rawGrpc.js';
+import { framed, frameOf, outcomeOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
 
 const MIB = 1024 * 1024;
 

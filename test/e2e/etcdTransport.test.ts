@@ -23,7 +23,7 @@ import { until } from '../../lab/cluster/waiting.js';
 import { CertificateFolder } from '../../src/certs/certificateFolder.js';
 import { parseTokens } from '../../src/config/tokensFile.js';
 import { GRPC } from '../../src/wire/grpc/status.js';
-import { framed, frameOf, outcomeOf, RawGrpc } from '../support/rawGrpc.js';
+import { framed, frameOf, outcomeOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
 
 describe('the transports of the etcd API', function () {
   this.timeout(LONG_TIMEOUT_MS);

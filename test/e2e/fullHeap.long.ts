@@ -9,7 +9,7 @@ import { until } from '../../lab/cluster/waiting.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { health } from '../support/health.js';
 import { callXml, postBody } from '../support/http.js';
-import { RawGrpc } from '../support/rawGrpc.js';
+import { RawGrpc } from '../../lab/cluster/rawGrpc.js';
 
 const MIB = 1024 * 1024;
 const NO_LIMIT = ['--state-bytes-max', String(1024 * MIB)];

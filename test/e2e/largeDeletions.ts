@@ -9,7 +9,7 @@ import { signatureOf } from '../../src/server/api/etcd/transport/schema.js';
 import { GRPC } from '../../src/wire/grpc/status.js';
 import { ignore } from '../../src/wire/net/connections.js';
 import { countEvents, countJsonEvents, type Received } from '../support/eventCounter.js';
-import { frameOf, RawGrpc } from '../support/rawGrpc.js';
+import { frameOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
 
 const MIB = 1024 * 1024;
 const DELIVERY_MS = 10 * 60_000;

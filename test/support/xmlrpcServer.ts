@@ -1,9 +1,10 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { FastPath, type FastPathOptions } from '../../src/wire/http/fastPath.js';
-import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
+import { noCallEvents } from '../../src/wire/http/clientCall.js';
+import { HttpCall } from '../../src/wire/http/httpCall.js';
 import { handleXmlRpc, type Dispatch, type XmlRpcServerOptions } from '../../src/wire/xmlrpc/index.js';
-import { createBudgets } from '../../src/wire/http/budgets.js';
+import { createBudgets } from '../../src/server/admission/budgets.js';
 
 /** An XML-RPC server on a free loopback port, and everything a test wants to know about it. */
 export interface TestServer {

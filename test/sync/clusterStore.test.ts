@@ -2,7 +2,8 @@ import { expect } from 'chai';
 import { setMaxListeners } from 'node:events';
 import { createServer } from 'node:http';
 import { Connection } from '../../src/client/cluster/connection.js';
-import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
+import { noCallEvents } from '../../src/wire/http/clientCall.js';
+import { HttpCall } from '../../src/wire/http/httpCall.js';
 import { ClusterStore } from '../../src/sync/remote/clusterStore.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { Limiter } from '../../src/sync/remote/blockTransport.js';
@@ -12,7 +13,7 @@ import { handleXmlRpc, type Dispatch } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, listen } from '../support/xmlrpcServer.js';
 import { MemoryFileSystem } from '../../lab/sim/sync/memoryFileSystem.js';
 import { Service } from '../server/api/service.js';
-import { createBudgets } from '../../src/wire/http/budgets.js';
+import { createBudgets } from '../../src/server/admission/budgets.js';
 import { CourseServer } from './courseServer.js';
 
 /** How a client reaches servers on these ports. */

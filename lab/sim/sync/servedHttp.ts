@@ -1,9 +1,10 @@
 import { Socket } from 'node:net';
 import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
 import type { Route } from '../../../src/server/api/apis.js';
-import { noCallEvents, HttpCall } from '../../../src/wire/http/httpCall.js';
+import { noCallEvents } from '../../../src/wire/http/clientCall.js';
+import { HttpCall } from '../../../src/wire/http/httpCall.js';
 import type { ServerReply, ServerRequest } from '../../../src/wire/http/message.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 /** A request over HTTP, without the connection. */
 export interface SimRequest {
@@ -32,6 +33,7 @@ export function serveHttp(
       ...(method === 'POST' ? { 'content-type': 'application/json' } : {}),
     },
     wholeBody: Buffer.from(body),
+    pause: ignore,
     resume: ignore,
   };
   const promise = new Promise<SimAnswer>((resolve) => {

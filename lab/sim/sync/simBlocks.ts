@@ -17,7 +17,7 @@ import {
   type BlockPeer,
 } from '../../../src/server/blocks/clusterBlocks.js';
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
-import { referencedBlocks } from '../../../src/server/blocks/referencedBlocks.js';
+import { hashListsOf } from '../../../src/server/blocks/referencedBlocks.js';
 import { BlockService } from '../../../src/server/service/blockService.js';
 import { GarbageCollectionService } from '../../../src/server/service/garbageCollectionService.js';
 import type { Prng } from '../../kit/prng.js';
@@ -174,7 +174,7 @@ export class SimBlocks {
       ...{ own, blocks },
       needed: async () => {
         await router.read(BACKFILL_MS).promise;
-        return referencedBlocks(listed());
+        return hashListsOf(listed());
       },
       copied: (count) => (this.counts.copied += count),
     });
@@ -191,6 +191,7 @@ export class SimBlocks {
             state: {
               files: {
                 viewWithHistory: listed,
+                bytes: 0,
                 get history() {
                   return state.files.history;
                 },

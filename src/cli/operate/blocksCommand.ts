@@ -2,8 +2,10 @@ import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { ServerAddress } from '../../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../../protocol/blocks.js';
 import { hasFeature } from '../../protocol/levels.js';
-import { GRACE_MS, type ReplacedVersions, sharedPrefixWarning } from '../../protocol/blockCollection.js';
+import { GRACE_MS, sharedPrefixWarning } from '../../protocol/blockCollection.js';
 import { MetadataClient, SurfStoreClient } from '../../client/index.js';
+import { hashListToXml } from '../../protocol/hashListXml.js';
+import { CompactSet } from '../../util/compactSet.js';
 import { counted } from '../../util/format.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { messageOf } from '../../util/errors.js';
@@ -15,7 +17,7 @@ import {
   verifyBlocks,
   type Verification,
   type VerifyOptions,
-  withoutBlocksOf,
+  type Version,
 } from './verifyBlocks.js';
 import { CLUSTER_HELP, findMembers, FIND_MS } from '../shared/clusterArgument.js';
 import {
@@ -209,24 +211,28 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
   if (from !== undefined && !repair)
     throw new CommandError('--from needs --repair: it stores what the folder holds', EXIT.usage);
   const run = async ({ cluster, connection, client }: Session<SurfStoreClient>): Promise<void> => {
-    const files = await client.getFileInfoMap();
     const { id } = await client.findLeader();
-    const { clusterLevel = 0 } = await client.status(id);
+    const { clusterLevel = 0, files: filesExpected } = await client.status(id);
     const leader = cluster.servers.find((server) => server.id === id);
+    const metadata = new MetadataClient(connection);
     await withCalls(async (calls) => {
-      const versions =
-        leader !== undefined && hasFeature(clusterLevel, 'history') ? await oldVersions(calls, leader) : [];
-      const isRetained =
-        versions.length > 0 && (await new MetadataClient(connection).getHistory()).files_for_ms > 0;
-      const options = { repair, from, blockSize: size };
-      const verifyOf = (current: typeof files, old: typeof versions): Promise<Verification> =>
+      const hasHistory = leader !== undefined && hasFeature(clusterLevel, 'history');
+      const isRetained = hasHistory && (await metadata.getHistory()).files_for_ms > 0;
+      const options = { repair, from, blockSize: size, seen: new CompactSet() };
+      const verifyAll = (pages: AsyncIterable<Version[]>, expected = 0): Promise<Verification> =>
         withProgress('verifying', 'blocks', (progress) =>
-          verifyBlocks(calls, cluster.servers, current, { ...options, progress, versions: old }),
+          verifyBlocks(calls, cluster.servers, pages, { ...options, progress, filesExpected: expected }),
         );
-      const verified = await verifyOf(files, isRetained ? versions : []);
+      async function* needed(): AsyncIterable<Version[]> {
+        if (hasFeature(clusterLevel, 'revisions')) yield* currentVersions(metadata);
+        else yield Array.from(await client.getFileInfoMap(), ([name, { hashList }]) => ({ name, hashList }));
+        if (isRetained) yield* oldVersions(calls, leader);
+      }
+      const verified = await verifyAll(needed(), filesExpected);
       // Without a retention time, the next collection discards the old versions, so their damage is only a warning.
-      const others = isRetained || verified.silent.length > 0 ? [] : withoutBlocksOf(files, versions);
-      const old = others.length === 0 ? undefined : await verifyOf(new Map(), others);
+      const hasOthers = hasHistory && !isRetained && verified.silent.length === 0;
+      const others = hasOthers ? await verifyAll(oldVersions(calls, leader)) : undefined;
+      const old = others?.blocks === 0 ? undefined : others;
       const damage = old === undefined || isIntact(old, repair) ? undefined : old;
       if (output === 'json') print(JSON.stringify({ ...verified, oldVersions: old }));
       else print(verifiedText(verified, options, damage));
@@ -245,11 +251,25 @@ function isIntact({ broken, silent, failed, thin, repaired }: Verification, repa
   return broken.length + silent.length + failed === 0 && thin <= (repair ? repaired : 0);
 }
 
-async function oldVersions(calls: BlockCalls, server: ServerAddress): Promise<ReplacedVersions['versions']> {
-  const pages: ReplacedVersions[] = [];
-  for (let after: number | null = 0; after !== null; after = pages.at(-1)?.next ?? null)
-    pages.push(await calls.replacedVersions(server, after));
-  return pages.flatMap(({ versions }) => versions);
+async function* currentVersions(client: MetadataClient): AsyncIterable<Version[]> {
+  for (
+    let page = await client.getChanges({ of: 'files' });
+    ;
+    page = await client.getChanges({ of: 'files', cursor: page.cursor })
+  ) {
+    yield page.records.flatMap((record) =>
+      'removed' in record ? [] : { name: record.name, hashList: hashListToXml(record.hashlist) },
+    );
+    if (!page.more) return;
+  }
+}
+
+async function* oldVersions(calls: BlockCalls, server: ServerAddress): AsyncIterable<Version[]> {
+  for (let after: number | null = 0; after !== null;) {
+    const { versions, next } = await calls.replacedVersions(server, after);
+    yield versions.map(({ hashlist, ...version }) => ({ ...version, hashList: hashListToXml(hashlist) }));
+    after = next;
+  }
 }
 
 /** The result, and what to do about it. @param old the damage of old versions that were verified separately */

@@ -47,6 +47,7 @@ const exitCodes: Readonly<Record<HealthStatus['level'], ExitCode>> = {
 interface HealthFlags {
   readonly server?: string;
   readonly wait?: number;
+  readonly allowFull?: boolean;
   readonly output: 'text' | 'json';
 }
 
@@ -58,10 +59,11 @@ export function healthCommand(program: Command): void {
     .argument('<config>', CLUSTER_HELP)
     .option('--server <id>', 'check only this server: whether it is a voter and has caught up')
     .option('--wait <duration>', 'wait until it is healthy, at most this time, such as 60s', parseDuration)
+    .option('--allow-full', 'count a full store or heap as healthy, for a restart that enlarges the heaps')
     .action((config: string, flags: HealthFlags) => run(config, flags));
 }
 
-async function run(config: string, { server, wait = 0, output }: HealthFlags): Promise<void> {
+async function run(config: string, { server, wait = 0, allowFull, output }: HealthFlags): Promise<void> {
   const endsAt = performance.now() + wait;
   const direct = new ConnectionPool();
   const findMs = Math.max(FIND_MS, wait);
@@ -74,7 +76,7 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
     relay?.members(known) ?? currentMembers(known);
   let cluster = await membersOf(listed);
   const only = server === undefined ? undefined : serverOf(cluster, server).id;
-  const healthCheck = new HealthCheck(only);
+  const healthCheck = new HealthCheck(only, allowFull);
   const isFinal = (status: HealthStatus | undefined): status is HealthStatus =>
     status !== undefined && (status.level === 'healthy' || performance.now() >= endsAt);
   try {

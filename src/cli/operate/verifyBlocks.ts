@@ -1,10 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import type { ReplacedVersions } from '../../protocol/blockCollection.js';
-import { forEachOf, tracked, type Progress } from '../../util/concurrency.js';
+import { CompactSet } from '../../util/compactSet.js';
+import { forEachOf, type Progress } from '../../util/concurrency.js';
 import { keyOf, keysIn } from '../../protocol/blocks.js';
 import { copiesIn, homesOf, placementOf } from '../../protocol/placement.js';
 import { Failures } from '../../util/failures.js';
-import type { FileInfo } from '../../client/index.js';
 import type { ServerAddress } from '../../config/clusterFile.js';
 import { messageOf } from '../../util/errors.js';
 import { BlockCallError, type BlockCalls, type ServerSweep } from './blockCalls.js';
@@ -24,9 +23,19 @@ export interface VerifyOptions {
    */
   readonly from: string | undefined;
   readonly blockSize: number | undefined;
-  /** The old versions of files, whose blocks are verified too. */
-  readonly versions?: ReplacedVersions['versions'];
+  /** The blocks that an earlier verification has read. They are left out, and this verification adds its own. */
+  readonly seen?: CompactSet;
+  /** The number of files, from which the number of blocks is estimated for `progress`. */
+  readonly filesExpected?: number;
   readonly progress?: Progress;
+}
+
+/** A file, or with `revision` an old version of it. */
+export interface Version {
+  readonly name: string;
+  readonly revision?: number;
+  /** As a client of XML-RPC gets it. */
+  readonly hashList: unknown;
 }
 
 /** The result of a verification. */
@@ -56,35 +65,44 @@ export interface Verification {
 type VerifyCalls = Pick<BlockCalls, 'usage' | 'storedOn' | 'readOn' | 'store'>;
 
 /**
- * Reads every copy of every block that the file map refers to. Failures do not end the verification; they are part of
- * the result.
+ * Reads every copy of every block that these files refer to, page by page. Failures do not end the verification; they are
+ * part of the result.
  */
 export async function verifyBlocks(
   calls: VerifyCalls,
   servers: readonly ServerAddress[],
-  files: ReadonlyMap<string, Pick<FileInfo, 'hashList'>>,
+  pages: AsyncIterable<readonly Version[]> | Iterable<readonly Version[]>,
   options: VerifyOptions,
 ): Promise<Verification> {
-  const versions = [
-    ...Array.from(files, ([name, { hashList }]) => ({ name, hashlist: hashList })),
-    ...(options.versions ?? []),
-  ];
-  const hashes = [...new Set(versions.flatMap(({ hashlist }) => keysIn(hashlist)))];
+  const { seen = new CompactSet(), filesExpected = 0, progress } = options;
   const copies = new Copies(calls, servers);
-  await copies.locate(hashes);
-  const missing = new Set<string>();
-  const counts = { bytes: 0, whole: 0, thin: 0, repaired: 0 };
+  await copies.findServers();
+  const names = new CompactSet();
+  const missing = new CompactSet();
+  const counts = { blocks: 0, bytes: 0, whole: 0, thin: 0, repaired: 0 };
+  const damaged: Verification['broken'][number][] = [];
   const verify = async (hash: string): Promise<void> => {
     const { block, isFullyReplicated } = await copies.read(hash);
-    if (block === undefined) {
-      missing.add(hash);
-      return;
+    if (block === undefined) missing.add(hash);
+    else {
+      counts.bytes += block.length;
+      counts[isFullyReplicated ? 'whole' : 'thin'] += 1;
+      if (!isFullyReplicated && options.repair && (await copies.repair(hash, block))) counts.repaired += 1;
     }
-    counts.bytes += block.length;
-    counts[isFullyReplicated ? 'whole' : 'thin'] += 1;
-    if (!isFullyReplicated && options.repair && (await copies.repair(hash, block))) counts.repaired += 1;
+    const total = counts.blocks * Math.max(1, filesExpected / Math.max(1, names.size));
+    progress?.(counts.whole + counts.thin + missing.size, Math.round(total));
   };
-  await forEachOf(hashes, READING_MAX, tracked(verify, hashes.length, options.progress));
+  for await (const page of pages) {
+    for (const { name, revision } of page) if (revision === undefined) names.add(name);
+    const hashes = page.flatMap(({ hashList }) => keysIn(hashList)).filter((hash) => seen.add(hash));
+    counts.blocks += hashes.length;
+    await copies.locate(hashes);
+    await forEachOf(hashes, READING_MAX, verify);
+    for (const { hashList, ...version } of missing.size === 0 ? [] : page) {
+      const lost = [...new Set(keysIn(hashList))].filter((hash) => missing.has(hash));
+      if (lost.length > 0) damaged.push({ ...version, missing: lost });
+    }
+  }
   if (options.repair && options.from !== undefined && missing.size > 0)
     for await (const block of blocksIn(options.from, options.blockSize, copies.fail)) {
       const hash = keyOf(block);
@@ -93,26 +111,11 @@ export async function verifyBlocks(
       counts.repaired += 1;
       if (missing.size === 0) break;
     }
-  const broken = versions.flatMap(({ hashlist, ...version }) => {
-    const lost = [...new Set(keysIn(hashlist))].filter((hash) => missing.has(hash));
-    return lost.length === 0 ? [] : [{ ...version, missing: lost }];
-  });
+  const broken = damaged
+    .map((version) => ({ ...version, missing: version.missing.filter((hash) => missing.has(hash)) }))
+    .filter((version) => version.missing.length > 0);
   const { silent, failed, failures } = copies;
-  return { files: files.size, blocks: hashes.length, ...counts, broken, silent, failed, failures };
-}
-
-/** The old versions that have blocks which no current file refers to, each with only those blocks. */
-export function withoutBlocksOf(
-  files: ReadonlyMap<string, Pick<FileInfo, 'hashList'>>,
-  versions: ReplacedVersions['versions'],
-): ReplacedVersions['versions'] {
-  const current = new Set([...files.values()].flatMap(({ hashList }) => keysIn(hashList)));
-  return versions
-    .map((version) => ({
-      ...version,
-      hashlist: keysIn(version.hashlist).filter((hash) => !current.has(hash)),
-    }))
-    .filter(({ hashlist }) => hashlist.length > 0);
+  return { files: names.size, ...counts, broken, silent, failed, failures };
 }
 
 /** The copies of blocks on the servers that answer. A server that stops answering, or fails every time, is left out. */
@@ -132,14 +135,19 @@ class Copies {
     this.up = new Map(servers.map((server) => [server, new Failures()]));
   }
 
-  /** Finds out which servers answer, and which of the blocks each of them has. */
-  async locate(hashes: readonly string[]): Promise<void> {
+  /** Finds out which servers answer. */
+  async findServers(): Promise<void> {
     const usages = await Promise.allSettled(this.servers.map((server) => this.calls.usage(server)));
     for (const [at, server] of this.servers.entries()) {
       const usage = usages[at];
       if (usage?.status === 'fulfilled') this.isShared ||= usage.value.shared;
       else this.leaveOut(server, usage?.reason);
     }
+  }
+
+  /** Finds out which of these blocks each server has, and forgets the earlier ones. */
+  async locate(hashes: readonly string[]): Promise<void> {
+    this.holders.clear();
     // A shared store does not list a block that garbage collection has set aside, but still returns that block.
     if (this.isShared) return;
     for (const server of [...this.up.keys()])

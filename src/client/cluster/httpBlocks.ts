@@ -1,6 +1,6 @@
 import { blockBatches, packBlocks, SMALL_BLOCK_BYTES, type NamedBlock } from '../../protocol/blockBatches.js';
 import { Batches } from '../../util/batches.js';
-import { WorkLimit } from '../../util/concurrency.js';
+import { Budget } from '../../util/budget.js';
 import { BLOCK_BYTES_MAX, PING } from '../../protocol/blocks.js';
 import { performance } from '../../util/realTime.js';
 import type { Connection } from './connection.js';
@@ -41,9 +41,10 @@ interface SmallUpload extends NamedBlock {
  */
 export class HttpBlocks {
   trouble: string | undefined;
-  private readonly connections = new WorkLimit(CONNECTIONS);
+  private readonly connections = new Budget(CONNECTIONS);
   /** Limits the blocks that are sent individually; halved when a server or a proxy times an upload out. */
-  private readonly uploads = new WorkLimit(CONNECTIONS);
+  private readonly uploads = new Budget(() => this.uploadsMax);
+  private uploadsMax = CONNECTIONS;
   private readonly rotation: Rotation;
   private choice = { made: Promise.resolve(), until: 0 };
   /** Batches small blocks. The result says whether each block was stored; a block that was not is sent individually. */
@@ -109,13 +110,14 @@ export class HttpBlocks {
     await this.limiter?.pass(block.length, signal);
     if (block.length <= SMALL_BLOCK_BYTES && (await this.small.add({ hash, block, signal }))) return;
     const isStored = ({ status }: HttpResponse): true | undefined => {
-      if (status === 408) this.uploads.halve();
+      if (status === 408)
+        this.uploadsMax = Math.ceil(Math.min(this.uploadsMax, Math.max(1, this.uploads.used)) / 2);
       // Other 2xx statuses do not count as success: a login page answers every request with 200.
       return status === 201 || status === 204 || undefined;
     };
     await this.rotation.until(
       (server, { number: round }) =>
-        this.uploads.run(0, () => this.settle(transferOf(server, hash, block), round, signal, isStored)),
+        this.uploads.run(1, () => this.settle(transferOf(server, hash, block), round, signal, isStored)),
       signal,
     );
   }
@@ -188,7 +190,7 @@ export class HttpBlocks {
     const ping = (): Promise<boolean> =>
       pool.isAnswered(questionTo(request, '/blocks/stored?local=1', PING), { silenceMs, signal });
     const idleTimeout = { silenceMs, signal, busy: { forMs: transferMsOf(bytes), ping } };
-    return this.connections.run(0, () => pool.request(request, idleTimeout));
+    return this.connections.run(1, () => pool.request(request, idleTimeout));
   }
 }
 

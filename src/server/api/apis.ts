@@ -1,10 +1,11 @@
 import type { Principal } from '../../config/tokensFile.js';
 import type { GrpcServer } from '../../wire/grpc/server.js';
-import type { CallEvents, ClientCall, HttpCall } from '../../wire/http/httpCall.js';
+import type { CallEvents, ClientCall } from '../../wire/http/clientCall.js';
+import type { HttpCall } from '../../wire/http/httpCall.js';
 import type { XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
 import type { Access, Needs } from './access.js';
 import type { Recipient } from '../peers/recipient.js';
-import type { Budgets } from '../../wire/http/budgets.js';
+import type { Budgets } from '../../wire/budgets.js';
 
 /** Everything that one port serves. */
 export interface Apis {
@@ -79,10 +80,10 @@ export interface LineApi {
   /**
    * Answers one message. Messages on one connection are handled sequentially.
    * @param line the text before the line feed (or carriage return and line feed); not blank, but possibly not JSON
-   * @returns the reply on one line, without a line feed, in pieces that other replies may share. A rejection is
+   * @returns the reply on one line, with its line feed, in pieces that other replies may share. A rejection is
    * reported as an internal error.
    */
-  answer(line: string, call: ClientCall): Promise<readonly Uint8Array[]>;
+  answer(line: string, call: ClientCall): Promise<Iterable<string | Uint8Array>>;
 }
 
 /** The response to a GET. */

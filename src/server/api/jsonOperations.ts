@@ -9,7 +9,6 @@ import { type RequestId, TIMEOUT_MS, TIMEOUT_MS_MAX } from '../../protocol/comma
 import { HISTORY_BYTES_MAX, RENEWED_LEASES_MAX } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { TTL_MS_MIN, TTL_MS_MAX } from '../../protocol/records.js';
-import { inSlices } from '../../util/slices/inSlices.js';
 import { HttpCall } from '../../wire/http/httpCall.js';
 import {
   checkTimeout,
@@ -18,7 +17,7 @@ import {
   checkBound,
   checkPageLimit,
 } from '../service/argumentChecks.js';
-import type { RequestContext } from '../service/context.js';
+import { type RequestContext, runJob } from '../service/context.js';
 import type { HistoryService } from '../service/historyService.js';
 import type { LeaseService } from '../service/leaseService.js';
 import {
@@ -151,7 +150,7 @@ function revisionOperations(service: RecordService, names: ServerOptions['names'
         'ifRevision, and has at most one action: hashlist, value (JSON text, perhaps with ttl_ms or lease), restore, delete ' +
         'or renew. Gives {applied, revision}, or {applied, failed} with the position of the failed step.',
       run: async (given, context) => {
-        const steps = inSlices(checkSteps(given['steps'], names));
+        const steps = runJob(context.caller, checkSteps(given['steps'], names));
         return service.transact(
           steps instanceof Promise ? await steps : steps,
           numberIn(given, 'epoch', Number.MAX_SAFE_INTEGER),

@@ -1,8 +1,12 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import type { HashList } from '../../protocol/command.js';
+import { CompactSet } from '../../util/compactSet.js';
 import { forEachOf } from '../../util/concurrency.js';
 import { BlockStoreFullError, isTruncated } from './blockStore.js';
 import { PeersSilentError, type ClusterBlocks } from './clusterBlocks.js';
 import type { CollectedStore } from './collectedStore.js';
+import { MissingBlocks } from './missingBlocks.js';
+import { visitBlocks } from './referencedBlocks.js';
 
 /** The pause between passes until one succeeds, and the usual pause after that. */
 const FIRST_MS = 5_000;
@@ -26,10 +30,10 @@ const CHECK_MS = 2_000;
 const REPEATED_MS = 30_000;
 /** Concurrent fetches. Kept low, because clients have priority. */
 const AT_ONCE = 2;
-/** The number of placements computed before yielding to the event loop: a few milliseconds of work. */
-const PLACED_PER_TURN = 1_024;
 /** Kept low, because lookups share their threads with the write-ahead log. */
 const LOOKED_UP_AT_ONCE = 32;
+
+type HashLists = Promise<Iterable<HashList>>;
 
 /** The parts of one server that its backfill uses. */
 interface BackfillParts {
@@ -37,17 +41,17 @@ interface BackfillParts {
   readonly blocks: Pick<ClusterBlocks, 'isHome' | 'copyHere'>;
   /** Brings the file map up to date before a pass; rejects if that is not possible. */
   readonly catchUp?: (isChecking: boolean) => Promise<void>;
-  /** The keys of the blocks that files refer to. */
-  readonly needed: () => Promise<ReadonlySet<string>>;
+  /** The hash lists of all files. */
+  readonly needed: () => HashLists;
   /** If `needed` includes the old versions of files. */
   readonly history?: {
-    /** The keys of the blocks that the current versions refer to. */
-    readonly current: () => Promise<ReadonlySet<string>>;
+    /** The hash lists of the current versions. */
+    readonly current: () => HashLists;
     /** Whether a retention time is set. Without one, the next garbage collection discards the old versions. */
     readonly isRetained: () => boolean;
   };
   /** The same as `needed` for the files that were written since the last call. If undefined, the pass is a full scan. */
-  readonly changed?: () => Promise<ReadonlySet<string>> | undefined;
+  readonly changed?: () => HashLists | undefined;
   /** Called with the number of blocks that were copied to this server. */
   readonly copied: (blocks: number) => void;
 }
@@ -64,12 +68,9 @@ export class Backfill {
    * until the members change.
    */
   isFilled = false;
-  /** Missing blocks that a peer may have. Every pass tries them again. */
-  private wanted = new Set<string>();
-  /** Missing blocks that no server had when all of them last answered. Only full scans try them again. */
-  private nowhere = new Set<string>();
-  /** Missing blocks that only old versions need, as of the last full scan. */
-  private onlyOld = new Set<string>();
+  private lacking = new MissingBlocks();
+  /** The findings of the full scan in progress. */
+  private scanning: { readonly stored: CompactSet; readonly lacking: MissingBlocks } | undefined;
   /** Counts the events after which earlier passes do not count, such as changes of the members. */
   private generation = 0;
   private running: Promise<boolean> | undefined;
@@ -89,7 +90,7 @@ export class Backfill {
 
   /** The number of blocks found missing by the last pass and not stored since; undefined before the first pass. */
   get missing(): number | undefined {
-    return this.lastScan && this.wanted.size + this.nowhere.size;
+    return this.lastScan && this.lacking.size;
   }
 
   /** Whether, as of the last pass, no peer has a block that this server lacks under the present members. */
@@ -99,8 +100,9 @@ export class Backfill {
 
   /** Records that a block was stored here, for example by a read repair, without waiting for the next pass. */
   arrived(hash: string): void {
-    this.wanted.delete(hash);
-    this.nowhere.delete(hash);
+    this.lacking.delete(hash);
+    this.scanning?.stored.add(hash);
+    this.scanning?.lacking.delete(hash);
   }
 
   start(): void {
@@ -171,62 +173,63 @@ export class Backfill {
   async look(): Promise<void> {
     const { generation } = this;
     await this.parts.catchUp?.(this.checks > 0);
-    await this.fetch(
-      await this.findMissing().catch((error: unknown) => {
-        // The changes that this pass has taken would otherwise never be looked at.
-        this.isScanRequired = true;
-        throw error;
-      }),
-    );
+    const isScan = await this.findMissing().catch((error: unknown) => {
+      // The changes that this pass has taken would otherwise never be looked at.
+      this.isScanRequired = true;
+      throw error;
+    });
+    for await (const page of this.lacking.pages(isScan, this.parts.needed)) {
+      if (this.isClosed) return;
+      await this.fetch(page);
+    }
     if (!this.isLacking && generation === this.generation) this.isFilled = true;
   }
 
-  /** @returns the blocks to ask the peers for */
-  private async findMissing(): Promise<readonly string[]> {
-    const { own, changed } = this.parts;
+  /** @returns whether it has made a full scan */
+  private async findMissing(): Promise<boolean> {
+    const { own, blocks, changed } = this.parts;
+    const { lacking } = this;
     const written = await changed?.();
-    for (const hash of written ?? []) {
-      this.onlyOld.delete(hash);
+    const assigned = new CompactSet();
+    await visitBlocks(written ?? [], (hash) => {
       // A client may have stored such a block since.
-      if (this.nowhere.delete(hash)) this.wanted.add(hash);
+      if (lacking.delete(hash)) lacking.wanted.add(hash);
+      if (blocks.isHome(hash)) assigned.add(hash);
+    });
+    const hashes = assigned.list();
+    if (written === undefined || hashes === undefined || this.isScanDue) {
+      await this.scan().finally(() => (this.scanning = undefined));
+      return true;
     }
-    if (written === undefined || this.isScanDue) return this.scan();
-    const assigned = [...(await this.assignedAmong(written))];
-    for (let at = 0; at < assigned.length; at += LOOKED_UP_AT_ONCE) {
-      const part = assigned.slice(at, at + LOOKED_UP_AT_ONCE);
+    for (let at = 0; at < hashes.length; at += LOOKED_UP_AT_ONCE) {
+      const part = hashes.slice(at, at + LOOKED_UP_AT_ONCE);
       const stored = new Set(await own.has(part));
-      for (const hash of part) if (!stored.has(hash)) this.wanted.add(hash);
+      for (const hash of part) if (!stored.has(hash)) lacking.wanted.add(hash);
     }
-    return [...this.wanted];
+    return false;
   }
 
-  private async scan(): Promise<readonly string[]> {
-    const { own, needed, history } = this.parts;
+  private async scan(): Promise<void> {
+    const { own, blocks, needed, history } = this.parts;
     this.isScanRequired = false;
     const begunAt = performance.now();
-    const absent = await this.assignedAmong(await needed());
-    for await (const { hash, bytes } of own.list()) if (!isTruncated(hash, bytes)) absent.delete(hash);
-    const current = absent.size > 0 ? await history?.current() : undefined;
-    const [missing, endedAt] = [[...absent], performance.now()];
-    this.onlyOld = new Set(missing.filter((hash) => current?.has(hash) === false));
+    const { stored, lacking } = (this.scanning = { stored: new CompactSet(), lacking: new MissingBlocks() });
+    for await (const { hash, bytes } of own.list()) if (!isTruncated(hash, bytes)) stored.add(hash);
+    const wanted = history === undefined ? lacking.wanted : lacking.wantedForHistory;
+    await visitBlocks(await needed(), (hash) => {
+      if (!stored.has(hash) && blocks.isHome(hash))
+        (this.lacking.nowhere.has(hash) ? lacking.nowhere : wanted).add(hash);
+    });
+    if (history !== undefined && wanted.size > 0)
+      await visitBlocks(await history.current(), (hash) => wanted.delete(hash) && lacking.wanted.add(hash));
+    const endedAt = performance.now();
     this.lastScan = { endedAt, tookMs: endedAt - begunAt };
-    this.wanted = new Set(missing.filter((hash) => !this.nowhere.has(hash)));
-    this.nowhere = new Set(missing.filter((hash) => this.nowhere.has(hash)));
-    return missing;
-  }
-
-  private async assignedAmong(hashes: ReadonlySet<string>): Promise<Set<string>> {
-    const assigned = new Set<string>();
-    let placed = 0;
-    for (const hash of hashes) {
-      if (this.parts.blocks.isHome(hash)) assigned.add(hash);
-      if ((placed += 1) % PLACED_PER_TURN === 0) await nextTurn();
-    }
-    return assigned;
+    this.lacking = lacking;
   }
 
   private async fetch(hashes: readonly string[]): Promise<void> {
     const { blocks, copied } = this.parts;
+    const { lacking } = this;
     let [fetched, tried] = [0, 0];
     try {
       await forEachOf(hashes, AT_ONCE, async (hash) => {
@@ -237,9 +240,9 @@ export class Backfill {
           if (await blocks.copyHere(hash)) {
             this.arrived(hash);
             fetched += 1;
-          } else if (this.wanted.delete(hash)) this.nowhere.add(hash);
+          } else if (lacking.delete(hash)) lacking.nowhere.add(hash);
         } catch (error) {
-          if (!(error instanceof PeersSilentError) && this.nowhere.delete(hash)) this.wanted.add(hash);
+          if (!(error instanceof PeersSilentError) && lacking.nowhere.delete(hash)) lacking.wanted.add(hash);
           // A block that fails must not hold up the others, but in a full store all would fail.
           if (error instanceof BlockStoreFullError) throw error;
         }
@@ -255,8 +258,7 @@ export class Backfill {
   /** Old versions are copied like current ones, but only a retention time makes anybody wait for a copy that has failed. */
   private get isLacking(): boolean {
     const isRetained = this.parts.history?.isRetained() ?? true;
-    for (const hash of this.wanted) if (isRetained || !this.onlyOld.has(hash)) return true;
-    return false;
+    return this.lacking.wanted.size > 0 || (isRetained && this.lacking.wantedForHistory.size > 0);
   }
 
   private get isScanDue(): boolean {

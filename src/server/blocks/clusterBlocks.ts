@@ -1,9 +1,9 @@
-import type { ErrorKind } from '../../protocol/errors.js';
+import { type ErrorKind, ServiceError } from '../../protocol/errors.js';
 import { messageOf } from '../../util/errors.js';
 import { BlockStoreFullError } from './blockStore.js';
 import { isKey, keyOf } from '../../protocol/blocks.js';
 import type { CollectedStore } from './collectedStore.js';
-import { WorkLimit, TooMuchWorkError } from '../../util/concurrency.js';
+import { Budget } from '../../util/budget.js';
 import { copiesIn, homesOf, placementOf, type Placement } from '../../protocol/placement.js';
 import { storeCopies } from './storeCopies.js';
 
@@ -14,6 +14,8 @@ export const HASHES_MAX = 1_000;
 const REPAIRS_MAX = 8;
 /** Limit on concurrent uploads to each newcomer. Its backfill fetches the blocks that are left out. */
 const OFFERS_MAX = 8;
+/** Limit on the blocks that wait to be read, and on those that wait to be stored. One request may hold thousands. */
+const WAITING_MAX = 10_000;
 
 /** The block store of another server, which answers from its own blocks only. */
 export interface BlockPeer {
@@ -83,6 +85,12 @@ export const noBlockEvents: BlockEvents = {
   repaired: () => undefined,
 };
 
+/** The numbers of blocks that are being read and stored for clients. */
+export interface BlockBudgets {
+  readonly blockReads: Budget;
+  readonly blockWrites: Budget;
+}
+
 /** The result of storing a client's block in the cluster. */
 interface ClusterPutResult {
   readonly hash: string;
@@ -102,7 +110,6 @@ export class ClusterBlocks {
   /** The number of uploads in flight to each newcomer. */
   private readonly offers = new Map<number, number>();
   private readonly repairs = new Set<string>();
-  private readonly limit = new WorkLimit();
 
   constructor(
     private readonly self: number,
@@ -110,6 +117,10 @@ export class ClusterBlocks {
     peers: readonly BlockPeer[],
     private readonly events: BlockEvents = noBlockEvents,
     private readonly contact: Contact = fixedMembers,
+    private readonly budgets: BlockBudgets = {
+      blockReads: new Budget(Infinity),
+      blockWrites: new Budget(Infinity),
+    },
   ) {
     this.follow({ holders: [self, ...peers.map(({ id }) => id)], newcomers: [] }, peers);
   }
@@ -128,18 +139,23 @@ export class ClusterBlocks {
   /**
    * Stores a block on a majority of the servers, or on as many as are up; one confirmed member is enough for success.
    *
-   * @throws BlockTooLargeError, BlockStoreFullError, BlocksUnavailableError, TooMuchWorkError
+   * @throws BlockTooLargeError, BlockStoreFullError, BlocksUnavailableError, ServiceError
    */
   put(block: Uint8Array, hash = keyOf(block)): Promise<ClusterPutResult> {
-    return this.limit.run(block.byteLength, () => this.place(block, hash));
+    return inTurn(this.budgets.blockWrites, () => this.place(block, hash));
   }
 
   /**
    * @returns the block, verified; undefined when every server answered that it does not have it
-   * @throws BlocksUnavailableError when a server that did not answer may have it; TooMuchWorkError
+   * @throws BlocksUnavailableError when a server that did not answer may have it; ServiceError
    */
   async get(hash: string): Promise<Uint8Array | undefined> {
-    return isKey(hash) ? this.limit.run(0, () => this.find(hash)) : undefined;
+    return isKey(hash) ? this.reading(() => this.find(hash)) : undefined;
+  }
+
+  /** Runs a read of a block in turn with the others. */
+  reading<Result>(read: () => Promise<Result>): Promise<Result> {
+    return inTurn(this.budgets.blockReads, read);
   }
 
   /**
@@ -316,6 +332,15 @@ export class ClusterBlocks {
   }
 }
 
+async function inTurn<Result>(budget: Budget, work: () => Promise<Result>): Promise<Result> {
+  if (budget.waiting >= WAITING_MAX)
+    throw new ServiceError(
+      'overloaded',
+      `${budget.waiting} calls wait for their turn to store or read a block; try again later`,
+    );
+  return budget.run(1, work);
+}
+
 /** A full store is the reason only if no other server might have taken the block. */
 function whyNotStored(errors: readonly unknown[]): unknown {
   const other = errors.find((error) => !(error instanceof BlockStoreFullError));
@@ -327,8 +352,7 @@ function whyNotStored(errors: readonly unknown[]): unknown {
 /** Maps a block store error to its kind in the error table. */
 export function blockErrorOf(
   error: unknown,
-): Extract<ErrorKind, 'blockStoreFull' | 'blockUnavailable' | 'overloaded'> | undefined {
+): Extract<ErrorKind, 'blockStoreFull' | 'blockUnavailable'> | undefined {
   if (error instanceof BlockStoreFullError) return 'blockStoreFull';
-  if (error instanceof BlocksUnavailableError) return 'blockUnavailable';
-  return error instanceof TooMuchWorkError ? 'overloaded' : undefined;
+  return error instanceof BlocksUnavailableError ? 'blockUnavailable' : undefined;
 }

@@ -219,6 +219,9 @@ const AT_ONCE = 16;
 /** A block that another collection has set aside is left alone for this long: that collection may still be running. */
 const OTHERS_MS = 60 * 60 * 1000;
 
+/** The keys of the blocks that files refer to. */
+export type Marks = Pick<ReadonlySet<string>, 'has'>;
+
 /** One garbage collection of a store that all servers share. */
 export interface SharedCollection {
   readonly id: string;
@@ -226,7 +229,7 @@ export interface SharedCollection {
   /** Blocks that were stored or set aside within this time before the collection are kept. */
   readonly graceMs: number;
   /** The keys of the blocks that files refer to, after a linearizable read. */
-  readonly needed: () => Promise<ReadonlySet<string>>;
+  readonly needed: () => Promise<Marks>;
   /** After this, updates that carry an earlier epoch are refused. */
   readonly raiseEpoch: () => Promise<void>;
   /** Whether the caller has stopped waiting for the result. */
@@ -285,7 +288,7 @@ class SharedSweep {
     return withFailures(this.counts, [moving, settling], ending);
   }
 
-  async setAsideAllBut(files: ReadonlySet<string>): Promise<void> {
+  async setAsideAllBut(files: Marks): Promise<void> {
     const { isDry, graceMs } = this.collection;
     await forEachOf(this.untilAborted(this.store.list(), this.moving), AT_ONCE, async (block) => {
       const { hash, bytes, usedAt } = block;
@@ -300,7 +303,7 @@ class SharedSweep {
   }
 
   /** Restores the blocks that files refer to, and deletes the others once their grace period is over. */
-  async settleAside(files: ReadonlySet<string>): Promise<void> {
+  async settleAside(files: Marks): Promise<void> {
     const { aside, settling } = this;
     const { id, isDry } = this.collection;
     await forEachOf(this.untilAborted(this.allAside(), settling), AT_ONCE, async (block) => {

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { HashList } from '../../protocol/command.js';
+import { CompactSet } from '../../util/compactSet.js';
 import { SLICE_CHARS } from '../../util/slices/sliced.js';
 import type { FileView } from '../stateMachine/fileMetadata.js';
 
@@ -11,25 +12,45 @@ const HEX = /[0-9a-f]{56,64}/gi;
 const BASE64 = /[A-Za-z0-9+/_-]{43}/g;
 
 /**
- * The mark phase: the keys of all blocks that files refer to. Hash lists are opaque, so marking is conservative:
- * anything that looks like a hash counts. A false match keeps an extra block, but never loses one.
+ * The keys of all blocks that files refer to. Hash lists are opaque, so marking is conservative: anything that looks like a
+ * hash counts. A false match keeps an extra block, but never loses one.
  */
 export async function referencedBlocks(files: FileView): Promise<ReadonlySet<string>> {
   const keys = new Set<string>();
-  let turnEndsAt = performance.now() + TURN_MS_MAX;
-  let found = 0;
-  // A single file may have 100,000 hashes, so the time is checked inside it, too.
-  for (const key of keysOfFiles(files)) {
-    if (key !== undefined) keys.add(key);
-    found += 1;
-    if (found % KEYS_PER_LOOK !== 0 || performance.now() < turnEndsAt) continue;
-    await nextTurn();
-    turnEndsAt = performance.now() + TURN_MS_MAX;
-  }
+  await visitBlocks(hashListsOf(files), (key) => keys.add(key));
   return keys;
 }
 
-/** The same for one file, without yielding. */
+/** The same for the mark phase of a server, whose heap could not hold the keys. */
+export async function markBlocks(files: FileView): Promise<Pick<CompactSet, 'has'>> {
+  const keys = new CompactSet();
+  await visitBlocks(hashListsOf(files), (key) => keys.add(key));
+  return keys;
+}
+
+/** Visits the key of each block in these lists, and yields to the event loop in between. A key may come more than once. */
+export async function visitBlocks(
+  hashLists: Iterable<HashList>,
+  visit: (key: string) => unknown,
+): Promise<void> {
+  let turnEndsAt = performance.now() + TURN_MS_MAX;
+  let found = 0;
+  for (const hashList of hashLists)
+    // A single file may have 100,000 hashes, so the time is checked inside it, too.
+    for (const key of keysOf(hashList)) {
+      if (key !== undefined) visit(key);
+      found += 1;
+      if (found % KEYS_PER_LOOK !== 0 || performance.now() < turnEndsAt) continue;
+      await nextTurn();
+      turnEndsAt = performance.now() + TURN_MS_MAX;
+    }
+}
+
+export function* hashListsOf(files: FileView): Generator<HashList, void, undefined> {
+  for (const [, { hashList }] of files) yield hashList;
+}
+
+/** The keys of one file, without yielding. */
 export function blocksOf(hashList: HashList): string[] {
   return [...keysOf(hashList)].filter((key) => key !== undefined);
 }
@@ -38,10 +59,6 @@ const KEYS_PER_LOOK = 64;
 
 /** Undefined marks a part that had no key but still took time. */
 type Keys = Generator<string | undefined, void, undefined>;
-
-function* keysOfFiles(files: FileView): Keys {
-  for (const [, { hashList }] of files) yield* keysOf(hashList);
-}
 
 function* keysOf(hashList: HashList): Keys {
   if (typeof hashList === 'string') yield* keysInText(hashList);

@@ -6,13 +6,11 @@ import type { ReplicatedLog } from '../service/replicatedLog.js';
 import type { ServerSetup } from '../setup.js';
 import type { StateAndStorage } from '../replica/storedState.js';
 import { CHECK_MS, HealthLog } from './healthLog.js';
-import { startMemoryChecks } from './memoryChecks.js';
 import { comparePeerDisks } from './peerDisks.js';
-import type { Budgets } from '../../wire/http/budgets.js';
 
 /**
- * Starts the periodic checks, which measure memory and disk space, compare them with the peers', compact the history if
- * either is short, and log problems. Returns a function that stops them.
+ * Starts the periodic checks, which measure disk space, compare it with the peers', compact the history if it is
+ * short, and log problems. Returns a function that stops them.
  */
 export function startPeriodicChecks(
   { options, log }: ServerSetup,
@@ -21,7 +19,6 @@ export function startPeriodicChecks(
   { proposeOwn }: Pick<ReplicatedLog, 'proposeOwn'>,
   peers: PeerNetwork,
   listener: ConstructorParameters<typeof HealthLog>[0]['listener'],
-  budgets: Budgets,
 ): () => void {
   const { electionMaxMs } = options;
   if (disk !== undefined)
@@ -43,7 +40,6 @@ export function startPeriodicChecks(
     memory,
   });
   memory.compact = historyCompactor(state, proposeOwn, log, 'memory is short');
-  const stopMemoryChecks = startMemoryChecks(memory, node, status.members, budgets);
   const timer = setInterval(() => {
     void disk?.measure();
     if (diskLimit !== undefined)
@@ -55,8 +51,5 @@ export function startPeriodicChecks(
       }).then(() => diskLimit.limitHistory());
     health.check();
   }, CHECK_MS).unref();
-  return () => {
-    clearInterval(timer);
-    stopMemoryChecks();
-  };
+  return () => clearInterval(timer);
 }

@@ -8,7 +8,7 @@ import { LOW_DISK_BYTES } from '../../health/clusterSummary.js';
 import { lookupOptions } from '../../wire/net/lookup.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 import { whyNotReady } from '../../node/readiness.js';
-import type { MemoryLimit } from '../replica/memoryLimit.js';
+import type { MemoryLimit } from '../admission/memoryLimit.js';
 import { largerHeapText, toMiB } from '../../protocol/memory.js';
 import type { DiskWatch } from '../storage/diskSpace.js';
 

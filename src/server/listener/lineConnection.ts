@@ -1,12 +1,14 @@
-import { isUtf8 } from 'node:buffer';
 import type { Socket } from 'node:net';
-import { ClientCall, noCallEvents, writeInSlices, type CallEvents } from '../../wire/http/httpCall.js';
-import { heapTooSmall } from '../../wire/http/requestMemory.js';
-import type { Share } from '../../wire/http/limits.js';
-import { tooMuchUnread } from '../../wire/http/message.js';
+import { ServiceError } from '../../protocol/errors.js';
+import type { Share } from '../../util/budget.js';
 import { sliceQueue } from '../../util/slices/sliceQueue.js';
+import type { Budgets } from '../../wire/budgets.js';
+import { bytesOf } from '../../wire/http/body.js';
+import { type CallEvents, ClientCall, noCallEvents } from '../../wire/http/clientCall.js';
+import { lengthOf, type Piece, writeInSlices } from '../../wire/http/slicedWrite.js';
+import { FREE_REPLY_BYTES, STUCK_MS_MAX } from '../../wire/ticket.js';
 import type { LineApi } from '../api/apis.js';
-import type { Budgets } from '../../wire/http/budgets.js';
+import { type Line, LineBuffer } from './lineBuffer.js';
 
 /** The timeouts of a JSON lines connection, in milliseconds. */
 export interface LineTimeouts {
@@ -24,11 +26,11 @@ export interface LineTimeouts {
 const READ_AHEAD_BYTES = 1_024 * 1_024;
 /** The bytes that a connection may buffer without drawing on the budget shared by all connections. */
 const FREE_BYTES = 16 * 1_024;
+/** Up to this many bytes are always read. For more, the connection waits for memory. */
+const SMALL_BYTES = 128 * 1_024;
 const DISCARD_BYTES_MAX = 16 * 1_024 * 1_024;
 /** A longer message must end with a line feed, because scanning it at every pause would cost too much. */
 const UNENDED_BYTES_MAX = 64 * 1_024;
-/** A reply up to this size is copied into one write. */
-const COPIED_BYTES_MAX = 16 * 1_024;
 const NO_ROOM = 'the server holds too many unfinished lines, and these took the longest';
 const LF = Buffer.from('\n');
 
@@ -46,7 +48,13 @@ export class LineConnection {
   /** No more input is accepted: messages that have arrived are answered, and then the connection ends. */
   private noMore = false;
   private discarded = 0;
-  private readonly share: Share;
+  /** For the first {@link SMALL_BYTES} of the input that is held, and for the rest. */
+  private readonly smallShare: Share;
+  private readonly largeShare: Share;
+  private isAwaitingMemory = false;
+  /** The length of the line that waits to be admitted. */
+  private waitingBytes = 0;
+  private call: ClientCall | undefined;
   /** A final error line that is not the reply to any message. */
   private lastWord: Buffer | undefined;
 
@@ -59,14 +67,22 @@ export class LineConnection {
     private readonly events: CallEvents = noCallEvents,
   ) {
     this.lines = new LineBuffer(surface.lineBytesMax);
-    this.share = budgets.receiving.open(() => this.refuseRest('overloaded', NO_ROOM));
+    const evict = (): void => this.refuseRest('overloaded', NO_ROOM);
+    this.smallShare = budgets.arriving.open({ evict });
+    this.largeShare = budgets.bodies.open({
+      evict,
+      givesUp: (_waitedMs, stuckMs) => stuckMs >= STUCK_MS_MAX,
+      progress: () => (this.busy ? undefined : socket.bytesRead),
+    });
     socket.setTimeout(timeouts.lineIdleMs);
     socket.on('data', (chunk: Buffer) => this.take(chunk));
     socket.once('end', () => this.takeLast());
     socket.once('close', () => {
       clearTimeout(this.quiet);
       this.lines.clear();
-      this.share.hold(0);
+      this.smallShare.release();
+      this.largeShare.release();
+      this.call?.ticket.release();
     });
     socket.once('timeout', () => socket.destroy());
   }
@@ -96,8 +112,30 @@ export class LineConnection {
   }
 
   private account(): void {
-    const { capacity } = this.lines;
-    this.share.hold(capacity > FREE_BYTES ? capacity : 0);
+    if (this.socket.destroyed) return;
+    const { capacity, length } = this.lines;
+    const bytes = capacity + this.waitingBytes;
+    this.smallShare.hold(bytes > FREE_BYTES ? Math.min(bytes, SMALL_BYTES) : 0);
+    // The unused part of a large buffer takes no memory yet.
+    const missingBytes = Math.max(0, length + this.waitingBytes - SMALL_BYTES) - this.largeShare.amount();
+    if (missingBytes < 0) this.largeShare.force(missingBytes);
+    else if (missingBytes > 0 && !this.isAwaitingMemory) this.awaitMemory(this.largeShare.add(missingBytes));
+  }
+
+  private awaitMemory(wait: true | Promise<boolean>): void {
+    if (wait === true) return;
+    this.isAwaitingMemory = true;
+    this.socket.pause();
+    void wait.then((isAdmitted) => {
+      this.isAwaitingMemory = false;
+      if (!isAdmitted) this.refuseRest('overloaded', NO_ROOM);
+      this.account();
+      if (!this.busy) this.resume();
+    });
+  }
+
+  private resume(): void {
+    if (!this.isAwaitingMemory) this.socket.resume();
   }
 
   /**
@@ -105,7 +143,7 @@ export class LineConnection {
    */
   refuseRest(error: 'overloaded' | 'notAllowed', explanation: string): void {
     this.lines.clear();
-    if (this.socket.writableEnded) return;
+    if (!this.socket.writable) return;
     this.noMore = true;
     clearTimeout(this.quiet);
     this.lastWord = failReply(`${error}: ${explanation}`, error, 'notDone');
@@ -125,7 +163,7 @@ export class LineConnection {
     this.busy = true;
     let isPipelined = false;
     for (let line = this.lines.next(); line !== undefined; line = this.lines.next()) {
-      this.account();
+      this.waitingBytes = 'bytes' in line ? line.bytes.length : 0;
       await (isPipelined ? this.serveInTurn(line) : this.serve(line));
       if (this.socket.destroyed) return;
       isPipelined = true;
@@ -136,7 +174,7 @@ export class LineConnection {
       this.end();
       return;
     }
-    this.socket.resume();
+    this.resume();
     if (this.lines.length > 0) this.quiet = setTimeout(() => this.takeUnended(), this.timeouts.quietMs);
   }
 
@@ -165,22 +203,17 @@ export class LineConnection {
     // A client that waits for a reply is not idle, so there is no timeout, unless the socket is half-closed or paused
     // and a disconnect would go unnoticed.
     this.socket.setTimeout(this.noMore || this.socket.isPaused() ? this.timeouts.lineIdleMs : 0);
-    const reply = 'text' in line ? await this.answer(line.text) : this.refusal(line.fault);
+    const reply = 'bytes' in line ? await this.answer(line.bytes) : [this.refusal(line.fault)];
     if (this.socket.destroyed) return;
-    const pieces = [...reply, LF];
-    if (pieces.reduce((sum, { length }) => sum + length, 0) > COPIED_BYTES_MAX) await this.writeLong(pieces);
-    else if (!this.socket.write(Buffer.concat(pieces))) await this.drain();
+    if (lengthOf(reply) > FREE_REPLY_BYTES) await this.writeLong(reply);
+    else if (!this.socket.write(Buffer.concat(reply.map(bytesOf)))) await this.drain();
+    this.call?.ticket.release();
     this.socket.setTimeout(this.timeouts.lineIdleMs);
   }
 
-  /** Writes a long reply in slices, or `overloaded` if the reply budget is exhausted. Resolves like {@link drain}. */
-  private async writeLong(pieces: readonly Uint8Array[]): Promise<void> {
+  /** Writes a long reply in slices. Resolves like {@link drain}. */
+  private async writeLong(pieces: readonly Piece[]): Promise<void> {
     const { socket } = this;
-    const release = this.budgets.replies.open(pieces);
-    if (release === null) {
-      socket.write(Buffer.concat([failReply(`overloaded: ${tooMuchUnread}`, 'overloaded', 'notDone'), LF]));
-      return;
-    }
     socket.setTimeout(this.timeouts.unreadMs);
     socket.pause();
     await new Promise<void>((resolve) => {
@@ -191,8 +224,7 @@ export class LineConnection {
       });
     });
     if (socket.writableNeedDrain) await this.drain();
-    else socket.resume();
-    release();
+    else this.resume();
   }
 
   /** Resolves when the output buffer has drained or the client has disconnected. */
@@ -201,16 +233,24 @@ export class LineConnection {
     // Bytes that the client sends must not count as progress in reading.
     this.socket.pause();
     await drained(this.socket);
-    this.socket.resume();
+    this.resume();
   }
 
-  private async answer(text: string): Promise<readonly Uint8Array[]> {
-    const call = new ClientCall(this.socket, this.events, this.budgets);
+  private async answer(line: Buffer): Promise<readonly Piece[]> {
+    const call = (this.call = new ClientCall(this.socket, this.events, this.budgets));
     try {
-      if (!call.admit(text, 'json'))
-        return [failReply(`overloaded: ${heapTooSmall}`, 'overloaded', 'notDone')];
-      return await this.surface.answer(text, call);
+      try {
+        const wait = call.ticket.admit(line, 'json', true);
+        if (wait !== undefined) await wait;
+      } finally {
+        this.waitingBytes = 0;
+        this.account();
+      }
+      const reply = await this.surface.answer(line.toString(), call);
+      const isShort = Array.isArray(reply) && lengthOf(reply) <= FREE_REPLY_BYTES;
+      return isShort ? (reply as Piece[]) : await call.ticket.collect(reply);
     } catch (error) {
+      if (error instanceof ServiceError) return [failReply(error.message, 'overloaded', 'notDone')];
       call.internalError(error);
       return [failReply('the server could not answer this message', 'internal', 'unknown')];
     } finally {
@@ -218,12 +258,12 @@ export class LineConnection {
     }
   }
 
-  private refusal(fault: 'too long' | 'not UTF-8'): readonly Uint8Array[] {
-    if (fault === 'not UTF-8') return [failReply('the line is not UTF-8', 'invalid', 'notDone')];
+  private refusal(fault: 'too long' | 'not UTF-8'): Buffer {
+    if (fault === 'not UTF-8') return failReply('the line is not UTF-8', 'invalid', 'notDone');
     this.noMore = true;
     this.lines.clear();
     const message = `the line is longer than the ${this.surface.lineBytesMax} bytes that are allowed`;
-    return [failReply(message, 'invalid', 'notDone')];
+    return failReply(message, 'invalid', 'notDone');
   }
 
   /**
@@ -232,7 +272,7 @@ export class LineConnection {
    */
   private end(): void {
     this.socket.setTimeout(this.timeouts.unreadMs);
-    if (this.lastWord !== undefined) this.socket.write(Buffer.concat([this.lastWord, LF]));
+    if (this.lastWord !== undefined) this.socket.write(this.lastWord);
     this.socket.end(() => {
       if (this.socket.destroyed) return;
       const giveUp = setTimeout(() => this.socket.destroy(), this.timeouts.discardMs);
@@ -248,7 +288,7 @@ export class LineConnection {
 }
 
 function failReply(message: string, error: string, outcome: 'notDone' | 'unknown'): Buffer {
-  return Buffer.from(JSON.stringify({ code: 'fail', payload: { message, error, outcome } }));
+  return Buffer.from(`${JSON.stringify({ code: 'fail', payload: { message, error, outcome } })}\n`);
 }
 
 /** Resolves when everything is written, or the connection is gone. */
@@ -263,127 +303,3 @@ function drained(socket: Socket): Promise<void> {
     socket.on('close', done);
   });
 }
-
-/** One non-blank line, or the reason why it is invalid. */
-export type Line = { readonly text: string } | { readonly fault: 'too long' | 'not UTF-8' };
-
-const LINE_FEED = 0x0a;
-const FIRST_BYTES = 1_024;
-const EMPTY = Buffer.alloc(0);
-
-/**
- * Splits a byte stream into lines. It takes linear time however the input is fragmented, and holds at most about twice
- * the pending bytes in memory.
- */
-export class LineBuffer {
-  /** The bytes from `start` to `end` are pending; those before `searched` contain no line feed. */
-  private bytes: Buffer = EMPTY;
-  private start = 0;
-  private searched = 0;
-  private end = 0;
-
-  /** @param lineBytesMax a line may be this long without its line feed; a carriage return counts */
-  constructor(private readonly lineBytesMax: number) {}
-
-  /** The number of pending bytes, including an incomplete last line. */
-  get length(): number {
-    return this.end - this.start;
-  }
-
-  /** The memory held for the waiting bytes, in bytes. */
-  get capacity(): number {
-    return this.bytes.length;
-  }
-
-  /** Appends input. If nothing is pending the chunk is not copied, so the caller must not modify it. */
-  push(chunk: Buffer): void {
-    if (this.length === 0) {
-      this.bytes = chunk;
-      this.start = this.searched = 0;
-      this.end = chunk.length;
-      return;
-    }
-    this.makeRoom(chunk.length);
-    this.end += chunk.copy(this.bytes, this.end);
-  }
-
-  /** Signals the end of input. Pending bytes become a line, unless they are only zero padding after the last line. */
-  pushEnd(): void {
-    const last = this.bytes.subarray(this.start, this.end).findLast((byte) => byte !== 0);
-    if (last !== undefined && last !== LINE_FEED) this.push(LF);
-  }
-
-  /** Removes and returns the next line; undefined if none is complete. A line that is too long clears the buffer. */
-  next(): Line | undefined {
-    for (;;) {
-      const lineFeed = this.bytes.subarray(0, this.end).indexOf(LINE_FEED, this.searched);
-      this.searched = lineFeed < 0 ? this.end : lineFeed;
-      if (this.searched - this.start > this.lineBytesMax) {
-        this.clear();
-        return { fault: 'too long' };
-      }
-      if (lineFeed < 0) return undefined;
-      const line = read(this.bytes.subarray(this.start, lineFeed));
-      this.start = this.searched = lineFeed + 1;
-      if (this.length === 0) this.clear();
-      if (line !== undefined) return line;
-    }
-  }
-
-  /**
-   * Whether the pending partial line has closed every bracket that it opened. If so, it is either a complete message or
-   * can never become one.
-   */
-  looksComplete(): boolean {
-    let depth = 0;
-    let hasClosed = false;
-    let isInString = false;
-    for (let at = this.start; at < this.end; at += 1) {
-      const char = String.fromCharCode(this.bytes[at] ?? 0);
-      if (char === '"') isInString = !isInString;
-      else if (isInString) at += char === '\\' ? 1 : 0;
-      else if (char === '{' || char === '[') depth += 1;
-      else if (char === '}' || char === ']') {
-        depth -= 1;
-        hasClosed = true;
-      }
-    }
-    return hasClosed && depth <= 0;
-  }
-
-  clear(): void {
-    this.bytes = EMPTY;
-    this.start = this.searched = this.end = 0;
-  }
-
-  /** Grows into a new buffer if needed. A pushed chunk is always full, so it is never written to. */
-  private makeRoom(length: number): void {
-    if (this.end + length <= this.bytes.length) return;
-    const grown = Buffer.allocUnsafeSlow(Math.max(FIRST_BYTES, 2 * (this.length + length)));
-    this.bytes.copy(grown, 0, this.start, this.end);
-    this.searched -= this.start;
-    this.end -= this.start;
-    this.start = 0;
-    this.bytes = grown;
-  }
-}
-
-/** Undefined when the line is blank. */
-function read(bytes: Buffer): Line | undefined {
-  if (!isUtf8(bytes)) return { fault: 'not UTF-8' };
-  const text = withoutZeros(bytes.toString());
-  if (/^[ \t\r]*$/.test(text)) return undefined;
-  return { text: text.endsWith('\r') ? text.slice(0, -1) : text };
-}
-
-/** Strips zero bytes around a message: C programs often send a string's terminator, or a whole buffer. */
-function withoutZeros(text: string): string {
-  if (!text.includes('\0')) return text;
-  let from = 0;
-  let to = text.length;
-  while (from < to && PADDING.has(text[from])) from += 1;
-  while (from < to && PADDING.has(text[to - 1])) to -= 1;
-  return from === to ? text : text.slice(from, to);
-}
-
-const PADDING: ReadonlySet<string | undefined> = new Set('\0 \t\r');

@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import type { CallEvents, CountedCall } from '../../wire/http/httpCall.js';
+import type { CallEvents, CountedCall } from '../../wire/http/clientCall.js';
 import { ServiceError, errorKindOf, errorTable } from '../../protocol/errors.js';
 import type { NodeListener, RequestInFlight, WaitingCall } from '../../node/listener.js';
 import type { Configuration } from '../../raft/membership/configuration.js';

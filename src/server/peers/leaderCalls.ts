@@ -1,6 +1,6 @@
 import { InputError } from '../../protocol/inputError.js';
 import { inSlices } from '../../util/slices/inSlices.js';
-import { errorKindOf, errorTable, ServiceError } from '../../protocol/errors.js';
+import { errorKindOf, errorTable, ServiceError, storeLimitIn } from '../../protocol/errors.js';
 import type { LeaderCalls } from '../../node/leaderRouter.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
 import { isUrgent } from '../../node/urgentCommands.js';
@@ -55,7 +55,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
       const params = [carriedByXml(command), this.self];
       return this.forwardTo(leader, (client) =>
         isUrgent(command)
-          ? client.call('forwarded', 'surfstore.propose', params, ATTEMPT_MS)
+          ? client.call('urgent', 'surfstore.propose', params, ATTEMPT_MS)
           : this.batchesOf(client).propose(params, command.length),
       );
     }
@@ -74,11 +74,12 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
   }
 
   readIndex(leader: number): PendingCall<number> {
-    return this.call(leader, 'surfstore.readIndex', [this.self], ATTEMPT_MS, (value) => {
+    const readIndex = (value: ParsedValue): number => {
       const index = typeof value === 'bigint' ? Number(value) : value;
       if (typeof index !== 'number') throw new ServiceError('noLeader', `server ${leader} gave no index`);
       return index;
-    });
+    };
+    return this.call(leader, 'surfstore.readIndex', [this.self], ATTEMPT_MS, readIndex);
   }
 
   /** Probes a peer over a new connection. An unknown id is reported as `silent`, because callers can send any id. */
@@ -139,7 +140,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     params: readonly XmlRpcValue[],
     timeoutMs: number,
     read: (value: ParsedValue) => T,
-    pool: 'forwarded' | 'identity' = 'forwarded',
+    pool: 'urgent' | 'identity' = 'urgent',
   ): PendingCall<T> {
     return this.ask(server, (client) => client.call(pool, methodName, params, timeoutMs), read);
   }
@@ -173,7 +174,13 @@ function errorOf(leader: number, error: Error): Error {
     if (error.faultCode === FAULT_CODES.INVALID_PARAMS) return new InputError(error.faultString);
     const kind = errorKindOf(error.faultCode);
     if (kind === undefined) return error;
-    return new ServiceError(kind, error.faultString.replace(`${errorTable[kind].word}: `, ''));
+    const explanation = error.faultString.replace(`${errorTable[kind].word}: `, '');
+    return new ServiceError(
+      kind,
+      explanation,
+      null,
+      kind === 'overloaded' ? storeLimitIn(explanation) : undefined,
+    );
   }
   const wasSent = !(error instanceof XmlRpcTransportError) || (error.sent && error.status !== MISDIRECTED);
   const explanation = `server ${leader} does not answer: ${error.message}`;

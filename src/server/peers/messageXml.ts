@@ -16,8 +16,8 @@ import { encodeMessage } from './messageCodec.js';
 /** Encoded entries are cached for the other peers: for this long, and short ones up to this many UTF-16 code units. */
 const KEPT_MS = 2_000;
 const KEPT_CHARS_MAX = 256 * 1024;
-/** Capacity of the cache of long entries: as many as one message can hold. */
-const KEPT_LONG_MAX = 16;
+/** The same for the long entries before the newest. */
+const KEPT_LONG_CHARS_MAX = 4 * 1024 * 1024;
 
 /** The cache of recently sent short entries, in encoded form. */
 let kept = new Map<Entry, string>();
@@ -81,8 +81,10 @@ function longEncodedOf(entry: Entry): Promise<readonly Buffer[]> {
   const known = keptLong.get(entry);
   if (known !== undefined) return known;
   const encoded = Promise.resolve(inSlices(jsonAsXml(jsonPieces(entry))));
+  let chars = 0;
+  for (const older of [...keptLong.keys()].reverse())
+    if ((chars += older.command.length) > KEPT_LONG_CHARS_MAX) keptLong.delete(older);
   keptLong.set(entry, encoded);
-  for (const oldest of keptLong.keys()) if (keptLong.size > KEPT_LONG_MAX) keptLong.delete(oldest);
   void encoded.then(() => setTimeout(() => keptLong.delete(entry), KEPT_MS).unref());
   return encoded;
 }

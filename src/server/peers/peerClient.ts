@@ -19,6 +19,8 @@ export const peerHeaders = { [PEER_HEADER]: '1' };
  * and a relayed restart check.
  */
 const DASHBOARD_CONNECTIONS_MAX = 6;
+/** A server has one read index and one batch of renewals in flight, unless the leader is slow to answer. */
+const URGENT_CONNECTIONS_MAX = 4;
 /** Far larger than any sample. */
 const DASHBOARD_BODY_BYTES_MAX = 256 * 1024;
 
@@ -68,10 +70,11 @@ export class PeerClient {
   /** For the dashboard, which ignores `CutLinks` so that it can still reach a partitioned peer. */
   readonly dashboard: XmlRpcClient;
   /**
+   * `urgent` is for read indexes, renewals and pings, which must not wait behind forwarded writes.
    * Each probe opens a new connection, because a refused connection shows that the process has exited. `identity` is for
    * finding out which cluster the peer belongs to, so its requests name none.
    */
-  private readonly pools: Readonly<Record<'forwarded' | 'identity' | 'probe', XmlRpcClient>>;
+  private readonly pools: Readonly<Record<'forwarded' | 'urgent' | 'identity' | 'probe', XmlRpcClient>>;
   private readonly blocks: HttpClient;
   private readonly cutLinks: CutLinks;
   private readonly failed: PeerClientOptions['failed'];
@@ -102,6 +105,11 @@ export class PeerClient {
     });
     this.pools = {
       forwarded: new XmlRpcClient({ ...to, headers: this.recipient, maxSockets: forwardedMax }),
+      urgent: new XmlRpcClient({
+        ...to,
+        headers: headersFor(address.id, cluster, peerHeaders),
+        maxSockets: URGENT_CONNECTIONS_MAX,
+      }),
       identity: new XmlRpcClient({ ...to, maxSockets: 1 }),
       probe: new XmlRpcClient({ ...to, keepAlive: false }),
     };

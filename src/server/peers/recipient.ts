@@ -24,8 +24,10 @@ export function clusterIdOf({ configuration }: Pick<Members, 'configuration'>): 
 export function headersFor(
   id: NodeId,
   cluster: Recipient['cluster'] = () => null,
+  others: Readonly<Record<string, string>> = {},
 ): Readonly<Record<string, string>> {
   return {
+    ...others,
     get [RECIPIENT_HEADER]() {
       return `${id} ${cluster() ?? ''}`.trim();
     },

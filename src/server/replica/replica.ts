@@ -19,7 +19,7 @@ import { BackupRecord } from './backupRecord.js';
 import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
 import { PeerPause } from './peerPause.js';
 import { ElectionLog } from '../../health/electionLog.js';
-import type { MemoryLimit } from './memoryLimit.js';
+import type { MemoryLimit } from '../admission/memoryLimit.js';
 import { MembershipLog } from './membershipLog.js';
 import { snapshotChunkChars } from './snapshotChunkSize.js';
 import { SlowDisks } from './slowDisks.js';
@@ -123,7 +123,12 @@ export function buildReplica(
       {
         roleChanged: changed,
         lifecycleChanged: changed,
-        stateDropped: changed,
+        // A cache must not keep the old state alive beside the new one.
+        stateDropped: () => {
+          memory.guard.dropCaches();
+          changed();
+        },
+        snapshotInstalled: () => memory.guard.dropCaches(),
         applied: () => memory.check(),
       },
     ],

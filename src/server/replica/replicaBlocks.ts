@@ -3,12 +3,18 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { blockLocationOf } from '../../config/bucketLocation.js';
 import { whyNotReady } from '../../node/readiness.js';
+import type { HashList } from '../../protocol/command.js';
 import { codeOf } from '../../util/errors.js';
 import { Backfill } from '../blocks/backfill.js';
 import { MemoryBlockStore, type BlockStore } from '../blocks/blockStore.js';
-import { ClusterBlocks, type BlockEvents, type BlockPeer } from '../blocks/clusterBlocks.js';
+import {
+  ClusterBlocks,
+  type BlockBudgets,
+  type BlockEvents,
+  type BlockPeer,
+} from '../blocks/clusterBlocks.js';
 import { ChangedFiles } from '../blocks/changedFiles.js';
-import { referencedBlocks } from '../blocks/referencedBlocks.js';
+import type { FileView } from '../stateMachine/fileMetadata.js';
 import { ClusterContact } from './clusterContact.js';
 import { CollectedStore } from '../blocks/collectedStore.js';
 import { DirectoryBlockStore } from '../blocks/directoryBlockStore.js';
@@ -47,6 +53,7 @@ export async function openReplicaBlocks(
   replica: Replica,
   peers: () => readonly BlockPeer[],
   metrics: BlockEvents,
+  budgets: BlockBudgets,
 ): Promise<ReplicaBlocks> {
   const { server, log } = setup;
   const { state } = replica;
@@ -76,7 +83,7 @@ export async function openReplicaBlocks(
       log.info({ hash, to }, 'read repair: restored a missing copy of a block');
     },
   };
-  const blocks = new ClusterBlocks(server.id, own, [], events, contact);
+  const blocks = new ClusterBlocks(server.id, own, [], events, contact, budgets);
   const backfill = buildBackfill(setup, replica, own, blocks);
   own.onStored = (hash) => backfill.arrived(hash);
   if (!own.isShared) backfill.start();
@@ -117,6 +124,14 @@ function buildBackfill(
   blocks: ClusterBlocks,
 ): Backfill {
   const changes = new ChangedFiles(state.files);
+  // A look at the files ends when the state is dropped, because it would keep that state alive.
+  function* hashListsOf(view: () => FileView): Generator<HashList, void, undefined> {
+    state.requireContents();
+    for (const [, { hashList }] of view()) {
+      state.requireContents();
+      yield hashList;
+    }
+  }
   const backfill: Backfill = new Backfill({
     own,
     blocks,
@@ -133,14 +148,14 @@ function buildBackfill(
       if (!isChecking && state.lastApplied < status.members.configuration.index)
         throw new Error('the change of the members is not committed yet');
     },
-    needed: () => referencedBlocks(state.requireContents().files.viewWithHistory()),
+    needed: () => Promise.resolve(hashListsOf(() => state.files.viewWithHistory())),
     history: {
-      current: () => referencedBlocks(state.requireContents().files.view()),
+      current: () => Promise.resolve(hashListsOf(() => state.files.view())),
       isRetained: () => state.files.history.retention.forMs > 0,
     },
     changed: () => {
       const files = changes.take();
-      return files && referencedBlocks(files);
+      return files && Promise.resolve(hashListsOf(() => files));
     },
     copied: (count) => log.info({ blocks: count }, 'backfill: fetched missing blocks from peers'),
   });

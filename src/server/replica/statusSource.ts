@@ -4,7 +4,7 @@ import { addressOf } from '../../wire/net/connections.js';
 import type { Members } from '../peers/members.js';
 import type { StateChecksum } from '../stateMachine/stateChecksums.js';
 import type { BackupRecord } from './backupRecord.js';
-import type { MemoryLimit } from './memoryLimit.js';
+import type { MemoryLimit } from '../admission/memoryLimit.js';
 import type { SlowDisks } from './slowDisks.js';
 
 /** How much the state machine holds. */

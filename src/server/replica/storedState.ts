@@ -11,16 +11,45 @@ import type { Storage } from '../../node/storage.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { openDirectory, ownerOf } from '../storage/dataDirectory.js';
 import { processHeap } from '../../process/heap.js';
-import { MemoryLimit } from './memoryLimit.js';
+import type { CommandResult } from '../../protocol/command.js';
+import type { Entry } from '../../raft/types.js';
+import { LoadCheck } from '../admission/loadCheck.js';
+import { MemoryLimit } from '../admission/memoryLimit.js';
 import type { ServerSetup } from '../setup.js';
 
-/** A `ServiceState` that reports when a snapshot begins. */
+/** During a replay, the heap is checked after entries of this length. */
+const CHECKED_CHARS = 128 * 1024;
+
+/** A `ServiceState` that reports when a snapshot begins, and that stops loading when the heap is full. */
 class WatchedState extends ServiceState {
   onSnapshot: (() => void) | undefined;
+  isReplaying = (): boolean => false;
+  private readonly loadCheck = new LoadCheck(processHeap);
+  private uncheckedChars = 0;
 
   override snapshot(chunkChars: number): SnapshotReader {
     this.onSnapshot?.();
     return super.snapshot(chunkChars);
+  }
+
+  override load(): ReturnType<ServiceState['load']> {
+    const loader = super.load();
+    const { loadCheck } = this;
+    return {
+      ...loader,
+      *addInSlices(chunk) {
+        loadCheck.requireRoom();
+        yield* loader.addInSlices?.(chunk) ?? [];
+      },
+    };
+  }
+
+  override apply(entry: Entry): CommandResult {
+    if (this.isReplaying() && (this.uncheckedChars += entry.command.length) >= CHECKED_CHARS) {
+      this.uncheckedChars = 0;
+      this.loadCheck.requireRoom();
+    }
+    return super.apply(entry);
   }
 }
 
@@ -56,6 +85,7 @@ export async function openStorage({ cluster, server, options, log }: ServerSetup
     stateBytesMax: options.stateBytesMax,
     nowMs: () => performance.now(),
   });
+  state.isReplaying = () => memory.node?.isReplaying === true;
   if (dataDir === undefined)
     return {
       openedAt,

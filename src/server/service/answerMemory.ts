@@ -1,17 +1,10 @@
 // Builds a large answer within the memory that all answers share.
-import type { Caller } from '../../node/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { TooLargeError } from '../../protocol/inputError.js';
-import { alwaysInSlices, whenReady } from '../../util/slices/inSlices.js';
+import { inSlices, whenReady } from '../../util/slices/inSlices.js';
 import { checkingEachSlice, type Sliced } from '../../util/slices/sliced.js';
 import type { Reserve } from '../revisions/keyView.js';
-
-/** A caller with its transport's share of that memory. Streams have none, and their answers have only a few keys. */
-interface Recipient extends Caller {
-  readonly answerMemory?:
-    { reserve(bytes: number): boolean; waitFor(bytes: number): Promise<boolean> } | undefined;
-  readonly isOver?: boolean;
-}
+import type { Caller } from './context.js';
 
 const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 /** The memory of an answer is reserved in steps of this size, so a small answer reserves none. */
@@ -25,10 +18,11 @@ const RESERVED_STEP_BYTES = 64 * 1024;
  * @throws TooLargeError; ServiceError if no memory comes free, or if the call ends first
  */
 export function buildAnswer<Answer>(
-  caller: Recipient,
+  caller: Caller,
   build: (reserve: Reserve) => Sliced<Answer>,
   reserved = 0,
 ): Answer | Promise<Answer> {
+  const { ticket } = caller;
   const attempt = { bytes: 0, reserved, fits: true };
   const reserve: Reserve = (bytes) => {
     attempt.bytes += bytes;
@@ -37,25 +31,23 @@ export function buildAnswer<Answer>(
         `an answer can take at most ${ANSWER_BYTES_MAX} bytes; read the range in pages, with a limit`,
       );
     if (attempt.bytes - attempt.reserved < RESERVED_STEP_BYTES) return attempt.fits;
-    // For gRPC, reserving nothing still ends the work for a client that is gone.
-    const added = attempt.fits ? attempt.bytes - attempt.reserved : 0;
-    if (caller.answerMemory?.reserve(added) === false) attempt.fits = false;
+    if (attempt.fits && ticket?.tryReserve(attempt.bytes - attempt.reserved) === false) {
+      attempt.fits = false;
+      ticket.unreserve(attempt.reserved);
+    }
     attempt.reserved = attempt.bytes;
     return attempt.fits;
   };
   const again = async (): Promise<Answer> => {
-    if ((await caller.answerMemory?.waitFor(attempt.bytes)) !== true)
-      throw new ServiceError(
-        'overloaded',
-        'the server holds too many replies that their clients have not read yet; try again later',
-      );
+    await ticket?.reserve(attempt.bytes);
     return buildAnswer(caller, build, attempt.bytes);
   };
   const work = checkingEachSlice(build(reserve), () => requireWaiting(caller));
-  return whenReady(alwaysInSlices(work), (answer) => (attempt.fits ? answer : again()));
+  return whenReady(inSlices(work), (answer) => (attempt.fits ? answer : again()));
 }
 
 /** A call that is over has released its memory, so nothing would limit the answers that are still being built. */
-function requireWaiting({ isOver }: Recipient): void {
-  if (isOver === true) throw new ServiceError('overloaded', 'the call ended before its answer was ready');
+function requireWaiting({ ticket }: Caller): void {
+  if (ticket?.isOpen === false)
+    throw new ServiceError('overloaded', 'the call ended before its answer was ready');
 }

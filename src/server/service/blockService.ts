@@ -2,6 +2,7 @@ import { keyOf } from '../../protocol/blocks.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { InputError } from '../../protocol/inputError.js';
 import type { Right } from '../../util/grants.js';
+import { FREE_REPLY_BYTES } from '../../wire/ticket.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { CollectedStore } from '../blocks/collectedStore.js';
 import type { RequestContext } from './context.js';
@@ -20,7 +21,7 @@ export type BlockScope = 'cluster' | 'local';
 export class BlockService {
   constructor(
     private readonly replica: BlockReplica,
-    private readonly blocks: Pick<ClusterBlocks, 'put' | 'get' | 'has'>,
+    private readonly blocks: Pick<ClusterBlocks, 'put' | 'get' | 'has' | 'reading'>,
     private readonly own: Pick<CollectedStore, 'put' | 'get' | 'has'>,
   ) {}
 
@@ -52,10 +53,21 @@ export class BlockService {
     return scope === 'local' ? { ...(await own.put(block, actual)), copies: 1 } : blocks.put(block, actual);
   }
 
-  /** Undefined if the block is not stored. */
-  get(hash: string, scope: BlockScope, context: RequestContext): Promise<Uint8Array | undefined> {
-    this.admit('read', context);
-    return (scope === 'local' ? this.own : this.blocks).get(hash);
+  /**
+   * Undefined if the block is not stored. The block counts as the caller's reply. Its size is unknown until it has been
+   * read, so a block that does not fit is dropped, and read again when there is room.
+   */
+  async get(hash: string, scope: BlockScope, context: RequestContext): Promise<Uint8Array | undefined> {
+    const { ticket } = context.caller;
+    const keep = (block: Uint8Array | undefined): Uint8Array | number | undefined =>
+      block !== undefined && block.length > FREE_REPLY_BYTES && ticket?.tryKeep(block) === false
+        ? block.length
+        : block;
+    for (;;) {
+      const blockOrSize = await this.read(hash, scope, context).then(keep);
+      if (typeof blockOrSize !== 'number') return blockOrSize;
+      await ticket?.reserve(blockOrSize);
+    }
   }
 
   /** The hashes whose blocks are stored, and the garbage collection epoch in which that was true. */
@@ -68,6 +80,14 @@ export class BlockService {
     // Read the epoch before querying the stores, so that a collection that begins meanwhile invalidates the answer.
     const epoch = this.replica.state.epoch.current;
     return { epoch, stored: await (scope === 'local' ? this.own : this.blocks).has(hashes) };
+  }
+
+  /** As {@link get}, but the block does not count. */
+  read(hash: string, scope: BlockScope, context: RequestContext): Promise<Uint8Array | undefined> {
+    this.admit('read', context);
+    // A peer holds one of its own reads meanwhile, so two servers would wait for each other.
+    if (scope === 'local' && context.caller.ticket?.isPeer !== false) return this.own.get(hash);
+    return scope === 'local' ? this.blocks.reading(() => this.own.get(hash)) : this.blocks.get(hash);
   }
 }
 

@@ -24,7 +24,8 @@ const HASH_BYTES = 100;
 /** A transfer holds about this much in memory, or one block if that is larger. */
 const WINDOW_BYTES = 1024 * 1024;
 const WINDOW_BLOCKS_MAX = 16;
-const TRANSFERS_MAX = 32;
+/** What the socket and the streams of an upload buffer while it waits. */
+const READ_AHEAD_BYTES = 192 * 1024;
 
 interface Upload {
   readonly chunks: AsyncIterable<Buffer>;
@@ -33,17 +34,8 @@ interface Upload {
   readonly ifRevision: number | undefined;
 }
 
-/** A download's share of the memory for replies that clients have not read yet. */
-interface Reservation {
-  /** Returns false if the block does not fit. */
-  add(block: Uint8Array): boolean;
-  release(): void;
-}
-
 /** The contents of files, for clients that do not split them into blocks themselves. */
 export class ContentService {
-  private transfers = 0;
-
   constructor(
     private readonly records: RecordService,
     private readonly blocks: BlockService,
@@ -59,63 +51,49 @@ export class ContentService {
   /** The verified blocks of a file that {@link find} has returned. */
   async *read(
     { hashlist }: FileRecord,
-    held: Reservation,
     context: RequestContext,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const content = contentIn(hashlist) ?? [];
     if ('reason' in content) throw new InputError(`this file has no content: ${content.reason}`);
     const hashes = content.filter((hash) => hash !== EMPTY_BLOCK);
-    const end = this.beginTransfer(hashes.length > 1);
-    try {
-      for (let [at, largest] = [0, 0]; at < hashes.length;) {
-        const part = hashes.slice(at, at + (at === 0 ? 1 : windowOf(largest)));
-        for (const block of await this.readWindow(part, held, context)) {
-          largest = Math.max(largest, block.length);
-          at += 1;
-          yield block;
-        }
-        held.release();
+    for (let [at, largest] = [0, 0]; at < hashes.length;) {
+      const part = hashes.slice(at, at + (at === 0 ? 1 : windowOf(largest)));
+      for (const block of await this.readWindow(part, context)) {
+        largest = Math.max(largest, block.length);
+        at += 1;
+        yield block;
       }
-    } finally {
-      held.release();
-      end();
+      context.caller.ticket?.releaseReply();
     }
   }
 
-  /**
-   * The first of these blocks, and as many of the following ones as fit into memory. The size of a block is unknown
-   * until it has been read, so a block that does not fit is dropped, and read again later.
-   */
-  private async readWindow(
-    hashes: readonly string[],
-    held: Reservation,
-    context: RequestContext,
-  ): Promise<Uint8Array[]> {
+  /** The first of these blocks, and as many of the following ones as fit into memory and into the window. */
+  private async readWindow(hashes: readonly string[], context: RequestContext): Promise<Uint8Array[]> {
+    const { blocks } = this;
     // All reads must settle, or a late one would reserve memory after the release.
     const reads = await Promise.allSettled(
       hashes.map(async (hash, at) => {
-        const block = await this.blocks.get(hash, 'cluster', context);
+        const block = await (at === 0
+          ? blocks.get(hash, 'cluster', context)
+          : blocks.read(hash, 'cluster', context));
         if (block === undefined)
           throw new ServiceError(
             'blockUnavailable',
             'a block of this file is on no server; run surfstore blocks verify',
           );
-        if (at < windowOf(block.length) && held.add(block)) return block;
-        if (at === 0)
-          throw new ServiceError(
-            'overloaded',
-            'this server has no memory left for downloads, because clients have not read their replies yet; try again later',
-          );
-        return undefined;
+        if (at === 0) return block;
+        return at < windowOf(block.length) && context.caller.ticket?.tryKeep(block) !== false
+          ? block
+          : undefined;
       }),
     );
-    const blocks: Uint8Array[] = [];
+    const window: Uint8Array[] = [];
     for (const read of reads) {
       if (read.status === 'rejected') throw read.reason;
       if (read.value === undefined) break;
-      blocks.push(read.value);
+      window.push(read.value);
     }
-    return blocks;
+    return window;
   }
 
   /** Stores the blocks, and only then writes the file, so an interrupted upload changes nothing. */
@@ -133,11 +111,7 @@ export class ContentService {
     // This read fails early without a majority, and makes the epoch current.
     await this.find(name, undefined, context);
     const { epoch } = await this.blocks.stored([], 'local', context);
-    const end = this.beginTransfer(bytes === 0 || bytes > SYNC_BLOCK_BYTES);
-    const hashlist = await untimed(
-      this.store(blocksOf(chunks, blockBytes), blocksMax, context).finally(end),
-      context,
-    );
+    const hashlist = await untimed(this.store({ chunks, bytes }, blockBytes, blocksMax, context), context);
     const steps = [{ file: name, hashlist, ...(ifRevision !== undefined && { ifRevision }) }];
     try {
       return await this.records.transact(steps, epoch, context);
@@ -148,24 +122,34 @@ export class ContentService {
     }
   }
 
+  /** Memory for each block is reserved before the block is read. */
   private async store(
-    blocks: AsyncIterable<Buffer>,
+    { chunks, bytes }: Pick<Upload, 'chunks' | 'bytes'>,
+    blockBytes: number,
     blocksMax: number,
     context: RequestContext,
   ): Promise<string[]> {
+    const { ticket } = context.caller;
+    // A block is in memory twice while it is assembled from its chunks.
+    const heldBytes = 2 * Math.min(blockBytes, bytes || Infinity);
     const hashes: string[] = [];
     const inFlight: Promise<unknown>[] = [];
-    for await (const block of blocks) {
+    await ticket?.reserveBody(heldBytes, READ_AHEAD_BYTES);
+    for await (const block of blocksOf(chunks, blockBytes)) {
       if (hashes.push(keyOf(block)) > blocksMax)
         throw new TooLargeError(
           `without Content-Length, a file can have at most ${blocksMax * SYNC_BLOCK_BYTES} bytes`,
         );
-      const stored = this.blocks.put(block, undefined, 'cluster', context);
+      const stored = this.blocks
+        .put(block, undefined, 'cluster', context)
+        .finally(() => ticket?.releaseBody(heldBytes));
       // The failure is reported when its turn comes.
       stored.catch(() => undefined);
       if (inFlight.push(stored) >= windowOf(block.length)) await inFlight.shift();
+      if (bytes === 0 || hashes.length * blockBytes < bytes) await ticket?.reserveBody(heldBytes);
     }
     await Promise.all(inFlight);
+    ticket?.releaseBody();
     return hashes;
   }
 
@@ -181,20 +165,6 @@ export class ContentService {
       'epochMoved',
       'blocks gc removed blocks during the upload, and nothing was stored; send the file again',
     );
-  }
-
-  /** A transfer of a single block is not counted. Returns the function that ends the transfer. */
-  private beginTransfer(isLong: boolean): () => void {
-    if (!isLong) return () => undefined;
-    if (this.transfers >= TRANSFERS_MAX)
-      throw new ServiceError(
-        'overloaded',
-        `this server is transferring ${TRANSFERS_MAX} files already; try again later`,
-      );
-    this.transfers += 1;
-    return () => {
-      this.transfers -= 1;
-    };
   }
 }
 

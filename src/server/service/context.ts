@@ -1,10 +1,18 @@
 import type { Deadline } from '../../node/deadline.js';
 import type { WhenElsewhere } from '../../node/leaderRouter.js';
-import type { Caller } from '../../node/pendingRequests.js';
+import type { Caller as HangUps } from '../../node/pendingRequests.js';
 import type { Principal } from '../../config/tokensFile.js';
 import { ANONYMOUS } from '../../protocol/authors.js';
 import type { RequestId } from '../../protocol/command.js';
+import { inSlices } from '../../util/slices/inSlices.js';
+import { checkingEachSlice, type Sliced } from '../../util/slices/sliced.js';
+import type { Ticket } from '../../wire/ticket.js';
 import { type AuthorText, encodeAuthor } from '../stateMachine/authorText.js';
+
+/** The source of a call. The server's own short calls have no ticket. */
+export interface Caller extends HangUps {
+  readonly ticket?: Ticket;
+}
 
 /** How long, and for whom, a call waits for the log. */
 export interface WaitContext {
@@ -30,6 +38,17 @@ export interface RequestContext extends WaitContext {
 }
 
 export const NEVER_HANGS_UP: Caller = { onHangUp: () => undefined };
+
+/** As {@link Ticket.run}, for any caller. */
+export function runJob<Result>(
+  { ticket }: Caller,
+  work: Sliced<Result>,
+  check?: () => void,
+): Result | Promise<Result> {
+  return ticket === undefined
+    ? inSlices(check ? checkingEachSlice(work, check) : work)
+    : ticket.run(work, check);
+}
 
 /** For the steps of a long call. They run to their end, and leave no listeners on the call's own caller. */
 export function detached({ principal, note }: RequestContext): RequestContext {

@@ -1,8 +1,10 @@
+import type { Budget } from '../../util/budget.js';
+import { BYTES_PER_MEMBER } from '../../util/compactSet.js';
 import type { Backfill } from '../blocks/backfill.js';
 import type { BlockUsage } from '../blocks/blockStore.js';
 import type { SweepResult, HistoryOutcome, ReplacedVersions } from '../../protocol/blockCollection.js';
-import type { CollectedStore } from '../blocks/collectedStore.js';
-import { referencedBlocks } from '../blocks/referencedBlocks.js';
+import type { CollectedStore, Marks } from '../blocks/collectedStore.js';
+import { markBlocks } from '../blocks/referencedBlocks.js';
 import { type FileMetadata, isTombstone } from '../stateMachine/fileMetadata.js';
 import { PAGE_BYTES, versionsBefore } from '../stateMachine/pastReads.js';
 import type { Revisions } from '../stateMachine/revisions.js';
@@ -10,12 +12,17 @@ import type { RequestContext } from './context.js';
 import { requireLevel } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 
+/** The least that a hash in hex takes of the state. */
+const HASH_BYTES_MIN = 64;
+
 /** The part of a replica that a garbage collection uses. */
 interface CollectingReplica {
   readonly node: { requireRunning(): void };
+  /** The memory for the marks of all sweeps that run at the same time. */
+  readonly scans?: Budget;
   readonly log: Pick<ReplicatedLog, 'proposeIdempotent' | 'linearizableRead'>;
   readonly state: {
-    readonly files: Pick<FileMetadata, 'viewWithHistory' | 'history'>;
+    readonly files: Pick<FileMetadata, 'viewWithHistory' | 'history' | 'bytes'>;
     readonly revisions: Pick<Revisions, 'current' | 'of'>;
     readonly epoch: { readonly current: number };
   };
@@ -116,9 +123,11 @@ export class GarbageCollectionService {
     const isAbandoned = (): boolean => isGone;
     const { keptFrom, droppedVersions } = await this.compact(asked, context);
     const sweep = { ...asked, keptFrom };
-    const result = await (this.isShared
-      ? this.sweepShared(sweep, isAbandoned, context)
-      : this.sweepOwn(sweep, isAbandoned, context));
+    const result = await this.withMemoryForMarks(context, () =>
+      this.isShared
+        ? this.sweepShared(sweep, isAbandoned, context)
+        : this.sweepOwn(sweep, isAbandoned, context),
+    );
     this.requireRunning();
     if (sweep.collection !== undefined) this.onCollected(result.removed, result.removedBytes);
     const { hold } = this.replica.state.files.history.retention;
@@ -150,6 +159,17 @@ export class GarbageCollectionService {
       [last, bytes] = [revision, bytes + change.bytes];
     }
     return { versions, next: null };
+  }
+
+  /** A sweep may take minutes, so the next one waits for as long as its client does. */
+  private withMemoryForMarks(
+    { caller: { ticket } }: RequestContext,
+    sweep: () => Promise<SweepResult>,
+  ): Promise<SweepResult> {
+    const { scans, state } = this.replica;
+    if (scans === undefined || ticket === undefined) return sweep();
+    const hashes = (state.files.bytes + state.files.history.footprint.bytes) / HASH_BYTES_MIN;
+    return ticket.during(scans, Math.ceil(hashes * BYTES_PER_MEMBER), sweep, () => false);
   }
 
   private async compact(
@@ -207,14 +227,10 @@ export class GarbageCollectionService {
    * The referenced blocks after a linearizable read, which includes every accepted update from an earlier epoch.
    * @param check validates the state first
    */
-  private async neededBlocks(
-    context: RequestContext,
-    keptFrom: number,
-    check?: () => void,
-  ): Promise<ReadonlySet<string>> {
+  private async neededBlocks(context: RequestContext, keptFrom: number, check?: () => void): Promise<Marks> {
     const { log, state } = this.replica;
     await log.linearizableRead(context);
     check?.();
-    return referencedBlocks(state.files.viewWithHistory(keptFrom));
+    return markBlocks(state.files.viewWithHistory(keptFrom));
   }
 }

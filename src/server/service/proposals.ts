@@ -1,10 +1,8 @@
 import { BODY_BYTES_LIMIT } from '../../config/flags.js';
 import type { ServerOptions } from '../../config/options.js';
 import { expiredBeforeAsking } from '../../node/leaderRouter.js';
-import type { Caller } from '../../node/pendingRequests.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { TooLargeError, InputError } from '../../protocol/inputError.js';
-import { inSlicesInTurn } from '../../util/slices/inSlices.js';
 import { writeUnlessEscaped } from '../../util/slices/packedJson.js';
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { jsonPieces } from '../../util/slices/writeJson.js';
@@ -15,7 +13,7 @@ import { packCommand } from '../stateMachine/packedCommands.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { bytesOnTheWire } from '../../wire/xml/text.js';
 import { checkClientId, checkKey, checkValue } from './argumentChecks.js';
-import { NEVER_HANGS_UP, type WaitContext } from './context.js';
+import { type Caller, NEVER_HANGS_UP, runJob, type WaitContext } from './context.js';
 import { checkSteps } from './revisionInput.js';
 
 /** Room for the envelope of a message that carries a single entry, and for the author of that entry. */
@@ -62,7 +60,7 @@ export class Proposals {
     author?: AuthorText,
     { caller, deadline }: WaitContext = { caller: NEVER_HANGS_UP },
   ): string | Promise<string> {
-    return inSlicesInTurn(this.encode(command, author), caller, () => {
+    return runJob(caller, this.encode(command, author), () => {
       if (deadline?.leftMs === 0) throw expiredBeforeAsking(deadline.timeoutMs);
     });
   }
@@ -74,7 +72,7 @@ export class Proposals {
    */
   forwarded(text: string, isOlder = false, caller: Caller = NEVER_HANGS_UP): string | Promise<string> {
     const author = isOlder ? UNKNOWN_AUTHOR : authorIn(text);
-    return inSlicesInTurn(this.encodeAnew(text, author), caller);
+    return runJob(caller, this.encodeAnew(text, author));
   }
 
   private *encode(command: Command, author: AuthorText | undefined): Sliced<string> {

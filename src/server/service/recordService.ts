@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isAtLeast } from '../../config/tokensFile.js';
-import type { Caller } from '../../node/pendingRequests.js';
 import { systemClock, systemDefer } from '../../node/clock.js';
 import { Deadline } from '../../node/deadline.js';
 import { TIMEOUT_MS } from '../../protocol/command.js';
@@ -10,6 +9,7 @@ import { type Moment, REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { TooLargeError } from '../../protocol/inputError.js';
 import type { ChangePage, Records, Step, TransactionOutcome, NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
+import { FREE_REPLY_BYTES } from '../../wire/ticket.js';
 import type { Replica } from '../replica/replica.js';
 import { ChangeReader } from '../revisions/changeReader.js';
 import { ChangeWaiters } from '../revisions/changeWaiters.js';
@@ -35,9 +35,6 @@ const TIMELINE_ID_BYTES = 9;
 const OVERDUE_MS_MAX = 250;
 const OVERDUE_POLL_MS = 50;
 
-/** Counts the memory of an answer until its client has read the answer. @throws ServiceError if memory is short */
-export type ReserveMemory = (caller: Caller, bytes: number) => void;
-
 /** Records, the change feed and transactions, on any server. Each method fails with a ServiceError or an InputError. */
 export class RecordService {
   constructor(
@@ -45,7 +42,6 @@ export class RecordService {
     private readonly reader: ChangeReader,
     private readonly log: Pick<ReplicatedLog, 'propose'>,
     private readonly keys: Pick<KeyValueService, 'transact'>,
-    private readonly reserve: ReserveMemory,
     private readonly expiry: Pick<ExpiryTimer, 'overdueMs'>,
   ) {}
 
@@ -57,13 +53,15 @@ export class RecordService {
     requireAnyPrefix(context, 'read');
     for (const name of files) requireName(context, 'read', 'files', name);
     for (const name of keys) requireName(context, 'read', 'keys', name);
+    const objectBytes = (files.length + keys.length) * RECORD_OBJECT_BYTES;
     await this.reader.readWithRevisions(context);
-    const { state } = this;
+    if (objectBytes > FREE_REPLY_BYTES) await context.caller.ticket?.reserve(objectBytes);
+    const state = this.state.requireContents();
     if (at !== undefined) return this.pastRecords({ files, keys }, at, context);
     const bytes =
       files.reduce((sum, name) => sum + state.files.bytesAt(name), 0) +
       keys.reduce((sum, name) => sum + state.keys.bytesAt(name), 0);
-    this.admit(files.length + keys.length, bytes, context);
+    checkSize(files.length + keys.length, bytes);
     return {
       revision: state.revisions.current,
       files: files.map((name) => recordOf(state, 'files', name)) as Records['files'],
@@ -156,24 +154,15 @@ export class RecordService {
     const [files = [], keys = []] = spaces.map((of) =>
       names[of].map((name) => versionAt(state, of, name, revision)),
     );
-    this.admit(
+    checkSize(
       files.length + keys.length,
       [...files, ...keys].reduce((sum, { bytes }) => sum + bytes, 0),
-      context,
     );
     return {
       revision,
       files: files.map(({ record }) => record()),
       keys: keys.map(({ record }) => record()),
     } as Records;
-  }
-
-  private admit(records: number, bytes: number, context: RequestContext): void {
-    if (bytes > RECORDS_BYTES_MAX && records > 1)
-      throw new TooLargeError(
-        `these records take ${bytes} bytes; at most ${RECORDS_BYTES_MAX} are allowed; ask for fewer names`,
-      );
-    this.reserve(context.caller, records * RECORD_OBJECT_BYTES);
   }
 
   private async transactAtHistoryLevel(
@@ -199,7 +188,6 @@ export function buildRecordService(
   replica: Pick<Replica, 'node' | 'state' | 'onChange' | 'status'>,
   log: ReplicatedLog,
   keys: Pick<KeyValueService, 'transact'>,
-  reserve: ReserveMemory,
 ): { readonly records: RecordService; readonly waiters: ChangeWaiters; readonly expiry: ExpiryTimer } {
   const { node, state } = replica;
   const clock = systemClock;
@@ -226,7 +214,14 @@ export function buildRecordService(
     waiters.reconsider();
     expiry.reconsider();
   });
-  return { records: new RecordService(state, reader, log, keys, reserve, expiry), waiters, expiry };
+  return { records: new RecordService(state, reader, log, keys, expiry), waiters, expiry };
+}
+
+function checkSize(records: number, bytes: number): void {
+  if (bytes > RECORDS_BYTES_MAX && records > 1)
+    throw new TooLargeError(
+      `these records take ${bytes} bytes; at most ${RECORDS_BYTES_MAX} are allowed; ask for fewer names`,
+    );
 }
 
 const CONDITION_MEMBERS = ['file', 'key', 'binary_name', 'ifRevision'];

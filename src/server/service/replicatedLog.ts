@@ -1,7 +1,7 @@
 import { UNRESTRICTED } from '../../config/tokensFile.js';
 import { Deadline } from '../../node/deadline.js';
 import { asNotDone, type LeaderRouter, type RoutedResult } from '../../node/leaderRouter.js';
-import { type Caller, waitFor } from '../../node/pendingRequests.js';
+import { waitFor } from '../../node/pendingRequests.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import { ClientSessions, type NumberedCall } from '../../protocol/clientSessions.js';
 import { type CommandResult, type RequestId, TIMEOUT_MS } from '../../protocol/command.js';
@@ -13,19 +13,19 @@ import { whenReady } from '../../util/slices/inSlices.js';
 import type { Command, KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../stateMachine/commandText.js';
 import { requireKnown } from './commandResults.js';
-import { type RequestContext, type WaitContext, authorOf } from './context.js';
-import type { LargeEntries } from './largeEntries.js';
+import { type Caller, type RequestContext, type WaitContext, authorOf } from './context.js';
+import type { LogAdmission } from './logAdmission.js';
 import type { Proposals } from './proposals.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';
 
 interface LogParts {
-  readonly node: Pick<RaftNode<CommandResult>, 'propose' | 'read'>;
+  readonly node: Pick<RaftNode<CommandResult>, 'propose' | 'read' | 'isLeader'>;
   readonly router: Pick<
     LeaderRouter<CommandResult>,
     'propose' | 'read' | 'readAfterWrite' | 'requireLeading'
   >;
   readonly proposals: Proposals;
-  readonly largeEntries?: LargeEntries;
+  readonly admission?: LogAdmission;
   /** Digits unique to this process, used as the prefix of the ids of its own sessions. */
   readonly ownDigits: string;
   /** The index of the last entry that this server has applied. */
@@ -66,7 +66,7 @@ export class ReplicatedLog {
   propose(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
     const { deadline = new Deadline(TIMEOUT_MS), caller } = context;
     const propose = (): Promise<CommandResult> => this.proposeOnce(change, context, deadline);
-    return this.parts.largeEntries?.inTurn(change, { caller, deadline }, propose) ?? propose();
+    return this.parts.admission?.byKeys(change, caller, () => deadline.leftMs === 0, propose) ?? propose();
   }
 
   private async proposeOnce(
@@ -82,12 +82,17 @@ export class ReplicatedLog {
       whenReady(
         this.parts.proposals.textOf(commandOf(change, id), authorOf(context), { caller, deadline }),
         (text) => {
-          const { promise, cancel } = this.parts.router.propose(text, deadline, whenElsewhere);
-          abandon = () => {
-            cancel();
-            abandoned();
+          const propose = (): Promise<RoutedCommand> => {
+            const { promise, cancel } = this.parts.router.propose(text, deadline, whenElsewhere);
+            abandon = () => {
+              cancel();
+              abandoned();
+            };
+            return promise;
           };
-          return promise;
+          return (
+            this.parts.admission?.byLength(text, caller, () => deadline.leftMs === 0, propose) ?? propose()
+          );
         },
       );
     if (request !== undefined) return resultOf(await send(request, () => undefined));
@@ -151,10 +156,13 @@ export class ReplicatedLog {
     context: RequestContext,
     replyAfter?: ReplyAfter,
   ): Promise<CommandResult> {
-    const { node, proposals } = this.parts;
-    const encoded = proposals.textOf(command, authorOf(context), { caller: context.caller });
+    const { node, proposals, admission } = this.parts;
+    const { caller } = context;
     return Promise.resolve(
-      whenReady(encoded, (text) => waitFor(node.propose(text, replyAfter), context.caller)),
+      whenReady(proposals.textOf(command, authorOf(context), { caller }), (text) => {
+        const propose = (): Promise<CommandResult> => waitFor(node.propose(text, replyAfter), caller);
+        return admission?.byLength(text, caller, () => !node.isLeader, propose) ?? propose();
+      }),
     );
   }
 

@@ -1,6 +1,7 @@
 import type { ServerOptions } from '../../config/options.js';
 import { systemClock } from '../../node/clock.js';
 import type { NodeId } from '../../raft/types.js';
+import type { ServerBudgets } from '../admission/budgets.js';
 import { type Replica, randomSessionDigits } from '../replica/replica.js';
 import type { ReplicaBlocks } from '../replica/replicaBlocks.js';
 import { LeaseTimer } from '../revisions/leaseTimer.js';
@@ -14,13 +15,13 @@ import type { WaitContext } from './context.js';
 import { FileService } from './fileService.js';
 import { HistoryService } from './historyService.js';
 import { KeyValueService } from './keyValueService.js';
-import { LargeEntries } from './largeEntries.js';
 import { LeaseService } from './leaseService.js';
+import { LogAdmission } from './logAdmission.js';
 import { MemberService, type MemberParts } from './memberService.js';
 import { Proposals } from './proposals.js';
 import { KeyRangeService } from './keyRangeService.js';
 import { ReplicatedLog } from './replicatedLog.js';
-import { type RecordService, type ReserveMemory, buildRecordService } from './recordService.js';
+import { type RecordService, buildRecordService } from './recordService.js';
 import { WatchService } from './watchService.js';
 
 /** Every operation of the product. A transport parses a request, calls one of these, and writes the answer. */
@@ -41,6 +42,7 @@ export interface Services {
   readonly members: MemberService;
   /** Checks no permissions. Outside the services, only peers and the leader's own tasks use it. */
   readonly log: ReplicatedLog;
+  readonly caches: ServerBudgets['caches'];
   /** The number of calls that wait for a change. */
   readonly waitingReaders: () => number;
   close(): void;
@@ -50,20 +52,25 @@ export interface Services {
 interface ServiceParts extends MemberParts, Pick<ReplicaBlocks, 'blocks' | 'own' | 'backfill' | 'contact'> {
   readonly pingPeer: (server: NodeId) => Promise<boolean>;
   readonly onCollected: (blocks: number, bytes: number) => void;
-  readonly reserve: ReserveMemory;
+  readonly budgets: Pick<ServerBudgets, 'entries' | 'touchedKeys' | 'scans' | 'caches'>;
 }
 
 export function buildServices(replica: Replica, parts: ServiceParts, options: ServerOptions): Services {
   const { node, router, state, levels, salt, status } = replica;
   const { blocks, own, backfill, contact } = parts;
-  const { reserve } = parts;
+  const { budgets } = parts;
   const log = new ReplicatedLog({
     node,
     router,
     proposals: new Proposals(state, options.bodyBytesMax, options.names, (isTooLong) =>
       levels.allowsPacking({ isLeader: node.isLeader, isTooLong }),
     ),
-    largeEntries: new LargeEntries(state.keys),
+    admission: new LogAdmission({
+      budgets,
+      keys: state.keys,
+      limits: options,
+      waitingCalls: () => Math.max(node.waitingCalls, router.waitingCalls),
+    }),
     ownDigits: randomSessionDigits() + randomSessionDigits(),
     lastApplied: () => state.lastApplied,
     opensByEntry: () => levels.canDowngrade,
@@ -71,13 +78,14 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     salt,
   });
   const keys = new KeyValueService(log, state.keys, node);
-  const { records, waiters, expiry } = buildRecordService(replica, log, keys, reserve);
+  const { records, waiters, expiry } = buildRecordService(replica, log, keys);
   const leaseTimer = new LeaseTimer(state, node, log.proposeOwn, systemClock);
   replica.onChange(() => leaseTimer.reconsider());
   const watches = new WatchService(replica, log);
   const collecting = {
     node,
     state,
+    scans: budgets.scans,
     log: {
       proposeIdempotent: log.proposeIdempotent.bind(log),
       linearizableRead: ({ caller }: WaitContext) =>
@@ -107,6 +115,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     cluster: new ClusterService(replica, log, parts.pingPeer, options.electionMinMs),
     members: new MemberService(replica, parts, options),
     log,
+    caches: budgets.caches,
     waitingReaders: () => waiters.size,
     close: () => {
       expiry.close();

@@ -2,7 +2,7 @@ import { systemClock, systemDefer } from '../../node/clock.js';
 import { Deadline } from '../../node/deadline.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { alwaysInSlices } from '../../util/slices/inSlices.js';
+import { inSlices } from '../../util/slices/inSlices.js';
 import type { Replica } from '../replica/replica.js';
 import { errorOf } from '../../util/errors.js';
 import { equivalentRevision } from '../revisions/emptyStart.js';
@@ -76,7 +76,7 @@ export class WatchService {
   async startFor(range: KeyRange, from: number, context: RequestContext): Promise<number> {
     requireRange(context, 'read', range);
     const { state } = this.replica;
-    return alwaysInSlices(state.reading(equivalentRevision(state, from, from === 1 ? range : undefined)));
+    return inSlices(state.reading(equivalentRevision(state, from, from === 1 ? range : undefined)));
   }
 
   /**

@@ -1,4 +1,4 @@
-import { ServiceError } from '../../protocol/errors.js';
+import { storeFull } from '../../protocol/errors.js';
 import type { StateLimit } from '../../node/stateLimit.js';
 import { definitionOf } from '../stateMachine/commandTable.js';
 import { decodeCommand } from '../stateMachine/commandText.js';
@@ -153,7 +153,7 @@ export class DiskLimit {
       return held;
     }
     this.refusals = { count: this.refusals.count + 1, reason };
-    throw new ServiceError('overloaded', reason);
+    throw storeFull('disk', reason);
   }
 
   private refusalOf(

@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Ticket } from '../ticket.js';
 import type { GrpcError } from './status.js';
 
 /** The transport of one call: gRPC, or a gateway that stands in for it. */
@@ -10,8 +11,10 @@ export interface Exchange {
   readonly arrivedAtMs: number;
   /** The client has sent all its messages, although `read` may not have returned them yet. */
   readonly isComplete: boolean;
-  /** Rises while the client reads from its connection. Absent if the transport cuts stalled connections itself. */
+  /** The frames that the client has read late on its connection. Absent if the transport cuts stalled connections itself. */
   readonly progress?: number;
+  /** Present if the transport admits the requests itself. */
+  readonly ticket?: Ticket;
   /** The next message, if it has arrived. @throws GrpcError */
   read(bytesMax: number): Buffer | undefined;
   /** Sends any part of the framed responses. After a result of false, wait for `drained`. */

@@ -1,4 +1,4 @@
-import type { ByteBudget, Share } from '../http/limits.js';
+import type { Budget, Share } from '../../util/budget.js';
 import { GRPC, GrpcError } from './status.js';
 
 /** Each message follows a compression flag and its length in four bytes. */
@@ -26,7 +26,7 @@ export class FrameReader {
   /** @param owner is told when a limit on buffered requests is exceeded; the bytes are lost then */
   constructor(
     private readonly owner: { overflowed(): void },
-    private readonly receiving: ByteBudget,
+    private readonly arriving: Budget,
   ) {}
 
   get length(): number {
@@ -67,14 +67,14 @@ export class FrameReader {
     if (this.length === 0) return;
     // A chunk would keep the whole read buffer of its connection in memory.
     if (this.isBorrowed) this.reallocate(this.length);
-    this.share ??= this.receiving.open(() => this.overflow());
+    this.share ??= this.arriving.open({ evict: () => this.overflow() });
     if (this.length > backlogBytesMax) this.overflow();
     else this.share.hold(this.buffer.length);
   }
 
   clear(): void {
     this.use(NO_BYTES, 0, false);
-    this.share?.hold(0);
+    this.share?.release();
   }
 
   private overflow(): void {

@@ -1,5 +1,6 @@
 // gRPC over HTTP/2 (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
 import type { Socket } from 'node:net';
+import type { Budget } from '../../util/budget.js';
 import { Http2Connection } from '../http2/connection.js';
 import type { Headers } from '../http2/fields.js';
 import { ConnectionError, ERROR } from '../http2/frames.js';
@@ -8,7 +9,6 @@ import type { Http2Stream, StreamListener } from '../http2/stream.js';
 import type { Exchange, ExchangeListener } from './exchange.js';
 import { FrameReader } from './frames.js';
 import { GRPC, GrpcError } from './status.js';
-import type { ByteBudget } from '../http/limits.js';
 
 /** The concurrent calls of all connections. Beyond it, calls without credentials end, and then the busiest connection. */
 const STREAMS_MAX = 20_000;
@@ -36,7 +36,7 @@ export interface Eviction {
 /** What the exchanges of a server share. */
 interface Calls {
   readonly serve: Serve;
-  readonly receiving: ByteBudget;
+  readonly arriving: Budget;
   open: number;
 }
 
@@ -56,9 +56,9 @@ export class GrpcServer {
   constructor(
     serve: Serve,
     private readonly onEvicted: (eviction: Eviction) => void,
-    receiving: ByteBudget,
+    arriving: Budget,
   ) {
-    this.calls = { serve, receiving, open: 0 };
+    this.calls = { serve, arriving, open: 0 };
   }
 
   /** False once {@link close} has taken effect on every connection. */
@@ -160,7 +160,7 @@ class GrpcExchange implements Exchange, StreamListener {
     private readonly calls: Calls,
     private readonly anonymous: Set<GrpcExchange>,
   ) {
-    this.frames = new FrameReader(this, calls.receiving);
+    this.frames = new FrameReader(this, calls.arriving);
     calls.open += 1;
   }
 

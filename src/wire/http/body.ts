@@ -1,7 +1,5 @@
 import { constants, crc32, deflateRaw } from 'node:zlib';
-import type { Inflated } from './inflate.js';
-import type { ServerReply, ServerRequest } from './message.js';
-import type { Budgets } from './budgets.js';
+import type { ServerRequest } from './message.js';
 
 /** The approximate memory overhead of one piece of a body. */
 const PIECE_BYTES = 128;
@@ -9,14 +7,14 @@ const PIECE_BYTES = 128;
 /**
  * Reads the body of a request or response, and calls `done` once, with the body or with `'too large'`. It never buffers
  * more than the limit. Nothing is called if the connection closes first.
- * @param held called with the number of bytes held so far
+ * @param held called with the number of bytes held so far, and the latest chunk
  * @returns a function that stops reading; nothing is called afterwards
  */
 export function readBody(
   message: ServerRequest,
   bytesMax: number,
   done: (body: Buffer | 'too large') => void,
-  held?: (bytes: number) => void,
+  held?: (bytes: number, chunk: Buffer) => void,
 ): () => void {
   const { wholeBody } = message;
   if (wholeBody !== undefined) {
@@ -33,7 +31,7 @@ export function readBody(
     length += chunk.length;
     if (length <= bytesMax) {
       chunks.push(chunk);
-      held?.(length + chunks.length * PIECE_BYTES);
+      held?.(length + chunks.length * PIECE_BYTES, chunk);
       return;
     }
     stop();
@@ -59,59 +57,6 @@ export function codingOf({ headers }: ServerRequest): 'identity' | 'zipped' | un
   const coding = (headers['content-encoding'] ?? 'identity').trim().toLowerCase();
   if (coding === 'identity' || coding === '') return 'identity';
   return coding === 'gzip' || coding === 'x-gzip' || coding === 'deflate' ? 'zipped' : undefined;
-}
-
-/**
- * Reads the body of a request as {@link readBody} does, within a budget that all requests share: `'no room'` when it is
- * evicted. A gzip or deflate body, such as Python sends with `encode_threshold`, is inflated. The limit applies to the
- * body both as sent and as inflated: a decompression bomb costs no more than any other.
- *
- * @param reply the memory of an inflated body is released when this reply closes
- */
-export function readRequestBody(
-  request: ServerRequest,
-  reply: ServerReply,
-  bytesMax: number,
-  { receiving, inflater }: Budgets,
-  done: (body: Inflated | 'no room') => void,
-): void {
-  if (request.wholeBody !== undefined) {
-    readBody(request, bytesMax, done);
-    return;
-  }
-  const share = receiving.open(() => {
-    stop();
-    done('no room');
-  });
-  const release = (): void => share.hold(0);
-  let stop = readBody(
-    request,
-    bytesMax,
-    (body) => {
-      request.off('close', release);
-      if (body === 'too large' || codingOf(request) === 'identity') {
-        release();
-        done(body);
-        return;
-      }
-      // The body counts against the budget until it has been inflated.
-      stop = inflater.inflate(body, bytesMax, (inflated) => {
-        release();
-        done(inflated);
-      });
-      const end = (): void => {
-        request.socket.off('close', end);
-        release();
-        stop();
-      };
-      // A reply that waits behind another one on its connection does not notice that the connection has closed.
-      reply.once('close', end);
-      request.socket.once('close', end);
-      if (request.socket.destroyed) end();
-    },
-    (bytes) => share.hold(bytes),
-  );
-  request.once('close', release);
 }
 
 /** A smaller piece costs more to compress than it saves. */

@@ -275,6 +275,10 @@ class FastRequest implements ServerRequest {
     return this;
   }
 
+  pause(): this {
+    return this;
+  }
+
   resume(): this {
     return this;
   }

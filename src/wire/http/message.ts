@@ -27,9 +27,12 @@ export interface ServerRequest {
   readonly socket: Socket;
   /** The complete body, if it has already arrived; such a request emits no events, and its reply emits no errors. */
   readonly wholeBody?: Buffer;
+  /** Whether the body has arrived. Not set on the fast path. */
+  readonly complete?: boolean;
   readonly on: ListenerMethod;
   readonly once: ListenerMethod;
   readonly off: ListenerMethod;
+  pause(): unknown;
   resume(): unknown;
 }
 
@@ -78,10 +81,6 @@ export const noRoom: Refusal = {
   status: 503,
   reason: 'The server holds too many unfinished requests, and this one took the longest; send it again.',
 };
-
-/** The error for a reply that would exceed the limit on replies that clients have not read yet. */
-export const tooMuchUnread =
-  'the server holds too many replies that their clients have not read yet; try again later';
 
 /** The refusal of a body that is compressed in a way that this server does not know. */
 export function unknownCoding(contentEncoding: string | undefined): Refusal {

@@ -3,6 +3,7 @@ import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { PassThrough } from 'node:stream';
 import { ignore } from '../net/connections.js';
 import type { HttpCall } from './httpCall.js';
+import { splitForWriting } from './slicedWrite.js';
 
 /** The body as it arrives, no faster than it is consumed. The iteration throws if the connection ends first. */
 export function bodyStream(call: HttpCall): AsyncIterable<Buffer> {
@@ -33,9 +34,11 @@ export async function sendStream(
   call.onHangUp(() => resume());
   try {
     for await (const piece of pieces) {
-      if (call.isGone) return;
-      begin();
-      if (!reply.write(piece)) await new Promise<void>((resolve) => reply.once('drain', (resume = resolve)));
+      for (const part of splitForWriting(piece)) {
+        if (call.isGone) return;
+        begin();
+        if (!reply.write(part)) await new Promise<void>((resolve) => reply.once('drain', (resume = resolve)));
+      }
     }
   } catch (error) {
     if (reply.headersSent) call.connection.destroy();

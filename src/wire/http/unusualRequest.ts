@@ -181,10 +181,17 @@ export class UnusualRequest {
   private keepPace(bytes: number): void {
     const { headMs, pauseMs } = this.options;
     if (this.call === null) this.pace ??= new Pace(headMs, () => this.giveUp(lateHead(headMs)));
-    else if (this.pace === undefined) this.pace = new Pace(pauseMs, () => this.giveUp(lateBody(pauseMs)));
+    else if (this.pace === undefined) this.pace = new Pace(pauseMs, this.onLateBody);
     // A body that is being discarded does not extend the deadline, because nothing else limits its size.
     else if (!this.hasBegun) this.pace.received(bytes);
   }
+
+  /** The time does not count while the server leaves the body unread. */
+  private readonly onLateBody = (): void => {
+    const { pauseMs } = this.options;
+    if (this.call?.request.isPaused() === true) this.pace = new Pace(pauseMs, this.onLateBody);
+    else this.giveUp(lateBody(pauseMs));
+  };
 
   private settle(): void {
     if (this.isArriving || this.isOver) return;

@@ -1,8 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { inSlices } from '../../util/slices/inSlices.js';
-import { replyInSlices } from '../http/longReply.js';
-import type { ClientCall, HttpCall } from '../http/httpCall.js';
-import { tooMuchUnread } from '../http/message.js';
+import { bytesOf } from '../http/body.js';
+import type { ClientCall } from '../http/clientCall.js';
+import type { HttpCall } from '../http/httpCall.js';
 import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { decodeLongBody, readStringCall } from './encoding.js';
 import { FAULT_CODES, XmlRpcFault, XmlRpcParseError, type ParsedValue, type XmlRpcValue } from './types.js';
@@ -14,7 +13,7 @@ const NOT_INFLATABLE = 'the body is not compressed as its Content-Encoding says'
 const CONTENT_TYPE = 'text/xml; charset=utf-8';
 
 /** The context of a call, for dispatch functions. */
-export type CallContext = Pick<ClientCall, 'onHangUp' | 'begin' | 'budgets'> & {
+export type CallContext = Pick<ClientCall, 'onHangUp' | 'begin' | 'budgets' | 'ticket'> & {
   /** The connection of the call, which may carry other calls, too. */
   readonly connection: Connection;
 };
@@ -39,16 +38,12 @@ export interface XmlRpcServerOptions {
   readonly dispatch: Dispatch;
   /** The size limit of the body for a request with these headers; a larger one gets HTTP 413. @default 8 MiB */
   readonly bodyBytesMax?: (headers: IncomingHttpHeaders) => number;
-  /** Whether a request with these headers is served even if the heap is short of room. */
-  readonly isAlwaysAdmitted?: (headers: IncomingHttpHeaders) => boolean;
   /** Limits for reading calls. @default CALL_LIMITS */
   readonly limits?: Partial<ParserLimits>;
-  /**
-   * The fault for a reply that would exceed the limit on replies that clients have not read yet.
-   *
-   * @default -32603
-   */
-  readonly tooMuchUnreadFault?: (call: CallContext) => XmlRpcFault;
+  /** The fault for the error with which a request was not admitted. Without a fault, the answer is HTTP 503. */
+  readonly requestFault?: (error: unknown) => XmlRpcFault | undefined;
+  /** The same for an error with which a later wait of the call has ended. Without a fault, the answer is -32603. */
+  readonly waitFault?: (error: unknown, call: CallContext) => XmlRpcFault | undefined;
 }
 
 /**
@@ -62,8 +57,16 @@ export function handleXmlRpc(call: HttpCall, options: XmlRpcServerOptions): void
     return;
   }
   const bytesMax = options.bodyBytesMax?.(call.request.headers) ?? BODY_BYTES_MAX;
-  const format = options.isAlwaysAdmitted?.(call.request.headers) === true ? undefined : 'json';
-  call.readBody({ bytesMax, format }, (body) => {
+  const answersRefusal = (error: unknown): boolean => {
+    const fault = options.requestFault?.(error);
+    // The rest of the body is not read.
+    if (fault !== undefined)
+      call.send(200, CONTENT_TYPE, serializeFault(fault.faultCode, fault.faultString), {
+        Connection: 'close',
+      });
+    return fault !== undefined;
+  };
+  call.readBody({ bytesMax, format: 'json', answersRefusal }, (body) => {
     if (body === 'not inflatable') replyFault(call, FAULT_CODES.NOT_WELL_FORMED, NOT_INFLATABLE);
     else read(call, body, options);
   });
@@ -71,7 +74,9 @@ export function handleXmlRpc(call: HttpCall, options: XmlRpcServerOptions): void
 
 function read(call: HttpCall, body: Buffer, options: XmlRpcServerOptions): void {
   const refuse = (error: unknown): void => {
+    const fault = options.waitFault?.(error, call);
     if (error instanceof XmlRpcParseError) replyFault(call, error.faultCode, error.message);
+    else if (fault !== undefined) replyFault(call, fault.faultCode, fault.faultString);
     else replyFault(call, FAULT_CODES.INTERNAL_ERROR, 'internal error while reading the request');
   };
   let methodCall: MethodCall | Promise<MethodCall>;
@@ -80,7 +85,7 @@ function read(call: HttpCall, body: Buffer, options: XmlRpcServerOptions): void 
     const isUsual = options.limits === undefined && body.length <= SLICE_CHARS;
     methodCall =
       (isUsual ? readStringCall(body, contentType) : null) ??
-      inSlices(callIn(body, contentType, options.limits));
+      call.ticket.run(callIn(body, contentType, options.limits));
   } catch (error) {
     refuse(error);
     return;
@@ -105,14 +110,8 @@ function answer(call: HttpCall, methodCall: MethodCall, options: XmlRpcServerOpt
     const short = shortMethodResponse(value);
     if (short !== null) replyXml(call, short);
     else
-      replyInSlices(call, CONTENT_TYPE, methodResponsePieces(value)[Symbol.iterator](), {
-        fail,
-        overloaded: () => {
-          const { faultCode, faultString } =
-            options.tooMuchUnreadFault?.(call) ??
-            new XmlRpcFault(FAULT_CODES.INTERNAL_ERROR, `overloaded: ${tooMuchUnread}`);
-          replyFault(call, faultCode, faultString);
-        },
+      replyInPieces(call, value).catch((error: unknown) => {
+        if (!call.isGone) fail(options.waitFault?.(error, call) ?? error);
       });
   };
   let result: XmlRpcValue | Promise<XmlRpcValue>;
@@ -124,6 +123,18 @@ function answer(call: HttpCall, methodCall: MethodCall, options: XmlRpcServerOpt
   }
   if (result instanceof Promise) result.then(succeed, fail);
   else succeed(result);
+}
+
+function replyInPieces(call: HttpCall, value: XmlRpcValue): Promise<void> {
+  let isShared = false;
+  function* pieces(): Generator<Uint8Array, void, undefined> {
+    for (const piece of methodResponsePieces(value)) {
+      // Only the bytes that many replies share come as bytes.
+      isShared ||= typeof piece !== 'string';
+      yield bytesOf(piece);
+    }
+  }
+  return call.sendPieces(200, CONTENT_TYPE, pieces(), undefined, () => isShared);
 }
 
 function replyFault(call: HttpCall, faultCode: number, faultString: string): void {

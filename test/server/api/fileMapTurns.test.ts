@@ -1,6 +1,7 @@
 import { connect } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect } from 'chai';
+import { Budget } from '../../../src/util/budget.js';
 import { FileMapXml } from '../../../src/server/api/xmlrpc/fileXml.js';
 import { FileMetadata } from '../../../src/server/stateMachine/fileMetadata.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
@@ -50,7 +51,7 @@ describe('api: a listing over a socket', () => {
   for (const { count, hashesPerFile } of LISTINGS)
     it(`of ${count} files never holds the event loop for ${TURN_MS_MAX} ms, the first time and later`, async () => {
       const files = filesOf(count, hashesPerFile);
-      const fileMap = new FileMapXml();
+      const fileMap = new FileMapXml(new Budget(Infinity));
       const { port } = await startServer(() =>
         Promise.resolve().then(() => fileMap.write(metered(files.list()))),
       );

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
+import { Budget } from '../../../src/util/budget.js';
 import { FileMapXml, hashListFromXml } from '../../../src/server/api/xmlrpc/fileXml.js';
 import { hashListToXml } from '../../../src/protocol/hashListXml.js';
 import type { HashList } from '../../../src/protocol/command.js';
@@ -17,7 +18,7 @@ import { Service } from './service.js';
 
 class Files {
   readonly metadata = new FileMetadata();
-  private readonly xml = new FileMapXml();
+  private readonly xml = new FileMapXml(new Budget(Infinity));
 
   update(name: string, hashList: HashList): void {
     const version = this.metadata.versionOf(name) + 1;

@@ -1,7 +1,7 @@
 import { Socket } from 'node:net';
 import { expect } from 'chai';
 import { ReplicatedLog } from '../../../src/server/service/replicatedLog.js';
-import { ClientCall, noCallEvents } from '../../../src/wire/http/httpCall.js';
+import { ClientCall, noCallEvents } from '../../../src/wire/http/clientCall.js';
 import { JsonMessages } from '../../../src/server/api/jsonLines/jsonMessages.js';
 import { KeyValueService } from '../../../src/server/service/keyValueService.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
@@ -11,7 +11,7 @@ import type { CommandResult } from '../../../src/protocol/command.js';
 import { Members } from '../../../src/server/peers/members.js';
 import { Proposals } from '../../../src/server/service/proposals.js';
 import { Service, servers } from './service.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 const noCalls: LeaderCalls<CommandResult> = {
   propose: () => {
@@ -49,7 +49,7 @@ class Messages {
     const line = typeof message === 'string' ? message : JSON.stringify(message);
     const internalError = (_call: unknown, error: unknown): void => void this.errors.push(error);
     const call = new ClientCall(new Socket(), { ...noCallEvents, internalError }, createBudgets());
-    return JSON.parse(Buffer.concat(await this.messages.answer(line, call)).toString());
+    return JSON.parse([...(await this.messages.answer(line, call))].join(''));
   }
 
   /** The id of a new session. */

@@ -1,9 +1,10 @@
 import { expect } from 'chai';
+import { impatient, occupy, ticketOf } from '../../support/tickets.js';
 import { closeServers, startServer } from '../../support/xmlrpcServer.js';
 import { errorTable } from '../../../src/protocol/errors.js';
 import { FaultTranslator, method } from '../../../src/server/api/xmlrpc/method.js';
 import { XmlRpcApi } from '../../../src/server/api/xmlrpc/xmlrpcApi.js';
-import { OPEN_BYTES_MAX } from '../../../src/wire/http/limits.js';
+import { Budget } from '../../../src/util/budget.js';
 import {
   parseMethodResponse,
   serializeMethodResponse,
@@ -172,34 +173,31 @@ describe('api: system.multicall', () => {
 
   it('counts the blocks that it gathers among the replies that wait for their clients', async () => {
     const block = Buffer.alloc(5_000_000);
+    const budgets = impatient({ replies: new Budget(20_000_000) });
     const waiting: number[] = [];
     const large = method('surfstore.large', 'read', [], 'base64', 'Five megabytes.', () => {
-      waiting.push(nobody.budgets.replies.bytes);
+      waiting.push(budgets.replies.used);
       return Buffer.from(block);
     });
     const surface = new XmlRpcApi([large], new FaultTranslator({ addressOf: () => undefined }));
-    const others = OPEN_BYTES_MAX - 6_000_000;
-    const close = nobody.budgets.replies.open([Buffer.allocUnsafe(others)]);
-    try {
-      const calls = Array<ParsedValue>(2).fill(callOf('large'));
-      const [first, second] = read(await surface.call('system.multicall', [calls], nobody));
-      expect(first).to.deep.equal([block]);
-      expect(second).to.include({ code: 6 });
-      expect(waiting).to.deep.equal([others, others + block.length]);
-      expect(nobody.budgets.replies.bytes).to.equal(others);
-    } finally {
-      close?.();
-    }
+    occupy(budgets.replies, 10_000_000);
+    const caller = { ...nobody, ticket: ticketOf(budgets, { timeoutMs: 0 }) };
+    const calls = Array<ParsedValue>(3).fill(callOf('large'));
+    const [first, ...others] = read(await surface.call('system.multicall', [calls], caller));
+    expect(first).to.deep.equal([block]);
+    for (const other of others) expect(other).to.include({ code: 6 });
+    expect(waiting).to.deep.equal([10_000_000, 10_000_000 + block.toString('base64').length]);
   });
 
   it('does not say that nothing was done if it has written, and its reply does not fit into memory', async () => {
-    const { dispatch, tooMuchUnreadFault } = service.surface;
-    const { port } = await startServer(dispatch, { tooMuchUnreadFault }, nobody.budgets);
+    const { dispatch, waitFault } = service.surface;
+    const budgets = impatient({});
+    const { port } = await startServer(dispatch, { waitFault }, budgets);
     const client = new XmlRpcClient({ host: '127.0.0.1', port, keepAlive: false });
     const reads = Array<ParsedValue>(500).fill(callOf('getfileinfomap'));
     const faultOf = (calls: ParsedValue[]): Promise<unknown> =>
       client.call('system.multicall', [calls as XmlRpcValue]).catch((fault: unknown) => fault);
-    const close = nobody.budgets.replies.open([{ length: OPEN_BYTES_MAX }]);
+    occupy(budgets.replies, -1);
     try {
       expect(await faultOf(reads)).to.include({ faultCode: errorTable.overloaded.code });
       expect(await faultOf([callOf('updatefile', 'a', 1, ['h']), ...reads])).to.include({
@@ -207,7 +205,6 @@ describe('api: system.multicall', () => {
       });
       expect(service.files.versionOf('a')).to.equal(1);
     } finally {
-      close?.();
       await closeServers();
     }
   });

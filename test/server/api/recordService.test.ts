@@ -15,7 +15,6 @@ describe('transactions while removals are overdue', () => {
       { isEnabled: true, readWithRevisions: () => Promise.resolve() } as unknown as ChangeReader,
       { propose: () => Promise.reject(new Error('not used')) },
       { transact: (steps) => Promise.resolve({ applied: true, revision: written.push(steps.length) }) },
-      () => undefined,
       expiry,
     );
     const write = (timeoutMs: number, ...keys: string[]) =>

@@ -4,7 +4,7 @@ import { hashListFromXml } from '../../../src/server/api/xmlrpc/fileXml.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { serializeValue, type ParsedValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { enableRevisions } from '../stateMachine/revisedStates.js';
-import { parsedValues, Service, nobody } from './service.js';
+import { parsedValues, Service } from './service.js';
 
 /** Plain objects as structs, at any depth. */
 function toXml(value: unknown): ParsedValue {
@@ -71,10 +71,8 @@ describe('api: records, changes and transactions', () => {
         toXml({ steps: [{ key: 'k', value: `"${character.repeat(16 * 1024)}"` }] }),
       );
       const calls = Array<unknown>(1_000).fill({ methodName: 'getrecords', params: [{ keys: ['k'] }] });
-      const heldBytes = nobody.budgets.replies.bytes;
       const results = await service.call('system.multicall', toXml(calls));
       expect(Buffer.byteLength(serializeValue(results)) / 2 ** 20).to.be.within(16, 17);
-      expect(nobody.budgets.replies.bytes).to.be.at.most(heldBytes);
     });
 
   it('sends a key that XML cannot carry as base64, and accepts it so', async () => {

@@ -41,8 +41,9 @@ import {
   type XmlRpcValue,
 } from '../../../src/wire/xmlrpc/index.js';
 import { ManualTicker } from '../../support/manualParts.js';
+import { ticketOf } from '../../support/tickets.js';
 import { xmlText } from '../../support/xmlrpcArbitraries.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 export const servers: readonly LeaderAddress[] = [
   { id: 0, host: 'localhost', port: 9000 },
@@ -214,7 +215,7 @@ export class Service {
         whyNotAllNew: () => Promise.resolve(undefined),
         pingPeer: () => Promise.resolve(true),
         onCollected: () => undefined,
-        reserve: () => undefined,
+        budgets: createBudgets(),
       },
       serverOptions,
     );
@@ -276,6 +277,9 @@ export const nobody: CallContext = {
   onHangUp: () => undefined,
   begin: () => undefined,
   budgets: createBudgets(),
+  get ticket() {
+    return ticketOf();
+  },
   connection: { once: () => undefined },
 };
 

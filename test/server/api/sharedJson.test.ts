@@ -1,21 +1,22 @@
 import { expect } from 'chai';
-import { SharedJson } from '../../../src/server/api/http/sharedJson.js';
+import { isListOfStrings, SharedJson } from '../../../src/server/api/http/sharedJson.js';
 import { bytesOf } from '../../../src/wire/http/body.js';
 import { KeyValue } from '../../../src/server/stateMachine/keyValue.js';
 import type { JsonValue } from '../../../src/protocol/command.js';
-import { OpenReplies } from '../../../src/wire/http/limits.js';
+import { ticketOf } from '../../support/tickets.js';
+import { Budget } from '../../../src/util/budget.js';
 
-const replies = new OpenReplies();
+const caches = new Budget(Infinity);
 
-async function textOf(shared: SharedJson, value: JsonValue): Promise<string> {
-  return Buffer.concat((await shared.of(value, replies)).json.map(bytesOf)).toString();
+function textOf(shared: SharedJson, value: JsonValue): string {
+  return Buffer.concat(Array.from(shared.of(value, caches), bytesOf)).toString();
 }
 
 const words = (count: number, word = 'item'): string[] =>
   Array.from({ length: count }, (_, k) => `${word} ${k}`);
 
 describe('api: the JSON of values', () => {
-  it('is that of the value, short or long, and tells whether it is a list of strings', async () => {
+  it('is that of the value, short or long, and tells whether it is a list of strings', () => {
     const shared = new SharedJson();
     const values: readonly (readonly [JsonValue, boolean])[] = [
       [null, false],
@@ -33,10 +34,10 @@ describe('api: the JSON of values', () => {
       [words(10_000), true],
       [[...words(10_000), 7], false],
     ];
-    for (const [value, isListOfStrings] of values) {
+    for (const [value, isList] of values) {
       const json = JSON.stringify(value);
-      expect(await textOf(shared, value)).to.equal(json);
-      expect((await shared.of(value, replies)).isListOfStrings, json.slice(0, 40)).to.equal(isListOfStrings);
+      expect(textOf(shared, value)).to.equal(json);
+      expect(isListOfStrings(value), json.slice(0, 40)).to.equal(isList);
     }
   });
 
@@ -44,15 +45,15 @@ describe('api: the JSON of values', () => {
     const shared = new SharedJson();
     const one = words(50_000);
     const other = words(50_000, 'other');
-    const readers = await Promise.all(
-      [one, other, one, other, one].map(async (value) => shared.of(value, replies)),
-    );
-    expect(readers[2]?.json).to.equal(readers[0]?.json);
-    expect(readers[4]?.json).to.equal(readers[0]?.json);
-    expect(readers[3]?.json).to.equal(readers[1]?.json);
-    expect(readers[1]?.json).not.to.equal(readers[0]?.json);
-    const again = await shared.of(other, replies);
-    expect((await shared.of(other, replies)).json).to.equal(again.json);
+    const read = (value: JsonValue) => ticketOf().collect(shared.of(value, caches));
+    const readers = await Promise.all([one, other, one, other, one].map(read));
+    expect(readers[2]).to.have.ordered.members(readers[0] ?? []);
+    expect(readers[4]).to.have.ordered.members(readers[0] ?? []);
+    expect(readers[3]).to.have.ordered.members(readers[1] ?? []);
+    const again = await read(other);
+    expect((await read(other))[0]).to.equal(again[0]);
+    caches.evictAll();
+    expect((await read(other))[0], 'after the caches were dropped').not.to.equal(again[0]);
   });
 
   it('leaves the event loop to others while many long values are read at once', async () => {
@@ -64,22 +65,22 @@ describe('api: the JSON of values', () => {
       turning = setImmediate(count);
     };
     let turning = setImmediate(count);
-    await Promise.all(values.map(async (value) => shared.of(value, replies)));
+    await Promise.all(values.map((value) => ticketOf().collect(shared.of(value, caches))));
     clearImmediate(turning);
     expect(turns).to.be.greaterThan(5);
   });
 
-  it('a long list is the same object for all its readers until it changes', async () => {
+  it('a long list is the same object for all its readers until it changes', () => {
     const keys = new KeyValue();
     const shared = new SharedJson();
     keys.put({ key: 'k', value: words(50_000) });
     const before = keys.get('k');
     expect(keys.get('k')).to.equal(before);
-    const json = await textOf(shared, before ?? null);
+    const json = textOf(shared, before ?? null);
     keys.append({ key: 'k', items: ['last'] });
     const after = keys.get('k') ?? null;
     expect(after).not.to.equal(before);
     expect(before).to.have.length(50_000);
-    expect(await textOf(shared, after)).to.equal(`${json.slice(0, -1)},"last"]`);
+    expect(textOf(shared, after)).to.equal(`${json.slice(0, -1)},"last"]`);
   });
 });

@@ -4,7 +4,7 @@ import { Backfill } from '../../../src/server/blocks/backfill.js';
 import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
 import { ChangedFiles } from '../../../src/server/blocks/changedFiles.js';
 import { BlocksUnavailableError, PeersSilentError } from '../../../src/server/blocks/clusterBlocks.js';
-import { referencedBlocks } from '../../../src/server/blocks/referencedBlocks.js';
+import { hashListsOf, referencedBlocks } from '../../../src/server/blocks/referencedBlocks.js';
 import { FileMetadata } from '../../../src/server/stateMachine/fileMetadata.js';
 
 const WAIT_MS = 60_000;
@@ -27,10 +27,10 @@ describe('a backfill that follows the changed files', () => {
       own: new MemoryBlockStore(),
       blocks: { isHome: () => true, copyHere: (hash) => (asked.push(hash), copy()) },
       catchUp: () => catchUp(),
-      needed: () => ((scans += 1), referencedBlocks(files.view())),
+      needed: () => ((scans += 1), Promise.resolve(hashListsOf(files.view()))),
       changed: () => {
         const changed = changes.take();
-        return changed && referencedBlocks(changed);
+        return changed && Promise.resolve(hashListsOf(changed));
       },
       copied: () => undefined,
     });

@@ -6,6 +6,7 @@ import { BlockStoreFullError, MemoryBlockStore } from '../../../src/server/block
 import { keyOf } from '../../../src/protocol/blocks.js';
 import {
   BlocksUnavailableError,
+  PeersSilentError,
   ClusterBlocks,
   noBlockEvents,
   PeerUnavailableError,
@@ -240,6 +241,27 @@ describe('the backfill of a server', () => {
     expect(copied, 'the second look finds nothing to do').to.have.lengthOf(1);
   });
 
+  it('fetches more blocks than it can list, each once, and remembers those that no server has', async () => {
+    const hashes = Array.from({ length: 40_000 }, (_, number) => number.toString(16).padStart(64, '0'));
+    const files = Array.from({ length: 400 }, (_, number) => hashes.slice(100 * number, 100 * number + 100));
+    let copy = (hash: string): Promise<boolean> => Promise.resolve(hash.endsWith('0'));
+    const asked: string[] = [];
+    const backfill = new Backfill({
+      own: new MemoryBlockStore(),
+      blocks: { isHome: () => true, copyHere: (hash) => (asked.push(hash), copy(hash)) },
+      needed: () => Promise.resolve(files),
+      copied: () => undefined,
+    });
+    await backfill.look();
+    expect(asked.sort()).to.deep.equal(hashes);
+    expect([backfill.missing, backfill.hasAllBlocks]).to.deep.equal([37_500, true]);
+    files.forEach((file, at) => (files[at] = file.filter((hash) => !hash.endsWith('0'))));
+    copy = () => Promise.reject(silence);
+    const silence = new PeersSilentError([]);
+    await backfill.look();
+    expect([backfill.missing, backfill.hasAllBlocks]).to.deep.equal([37_500, true]);
+  });
+
   it('stops counting a lost block as soon as it is stored again', async () => {
     const own = new World(3).store(0);
     const block = Buffer.from('lost');
@@ -285,7 +307,8 @@ describe('the backfill of a server', () => {
   });
 
   it('fetches the blocks of an upload that ends after the pass within a second, and later slows down again', async () => {
-    const [needed, fetched] = [new Set(['early']), new Set<string>()];
+    const [early, late] = [keyOf(Buffer.from('early')), keyOf(Buffer.from('late'))];
+    const [needed, fetched] = [new Set([early]), new Set<string>()];
     let [nowMs, passes] = [0, 0];
     const backfill = new Backfill({
       own: new World(3).store(0),
@@ -311,9 +334,9 @@ describe('the backfill of a server', () => {
     try {
       await backfill.runPass();
       await wait(30);
-      needed.add('late');
+      needed.add(late);
       await wait(1);
-      expect([...fetched]).to.deep.equal(['early', 'late']);
+      expect([...fetched]).to.deep.equal([early, late]);
       await wait(60);
       passes = 0;
       await wait(120);

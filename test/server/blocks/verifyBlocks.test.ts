@@ -45,7 +45,7 @@ describe('the verification of blocks', () => {
         },
       },
       servers,
-      new Map([['file', { hashList: [...blocks.keys()] }]]),
+      [[{ name: 'file', hashList: [...blocks.keys()] }]],
       { repair, from, blockSize: 100 },
     );
 

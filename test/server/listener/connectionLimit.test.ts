@@ -7,7 +7,7 @@ import type { Route } from '../../../src/server/api/apis.js';
 import { XmlRpcClient, type XmlRpcFault } from '../../../src/wire/xmlrpc/index.js';
 import { exchangeRaw, until, type RawConnection } from '../../support/xmlrpcServer.js';
 import { closeListeners, freePort, linesOf, rawTo } from './listeners.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 const PEER_HEADER = 'surfstore-peer';
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { LineBuffer, type Line } from '../../../src/server/listener/lineConnection.js';
+import { LineBuffer, type Line } from '../../../src/server/listener/lineBuffer.js';
 
 /** The lines taken out when the chunks arrive one after another. */
 function linesOf(chunks: readonly (Buffer | string)[], lineBytesMax = 100): (string | Line)[] {
@@ -9,7 +9,7 @@ function linesOf(chunks: readonly (Buffer | string)[], lineBytesMax = 100): (str
   for (const chunk of chunks) {
     buffer.push(Buffer.from(chunk));
     for (let line = buffer.next(); line !== undefined; line = buffer.next()) {
-      lines.push('text' in line ? line.text : line);
+      lines.push('bytes' in line ? line.bytes.toString() : line);
     }
   }
   return lines;
@@ -46,7 +46,7 @@ describe('api: bytes are cut into lines', () => {
     const buffer = new LineBuffer(5);
     buffer.push(Buffer.from('1\n23'));
     expect(buffer.length).to.equal(4);
-    expect(buffer.next()).to.deep.equal({ text: '1' });
+    expect(buffer.next()).to.deep.equal({ bytes: Buffer.from('1') });
     expect(buffer.length).to.equal(2);
     buffer.push(Buffer.from('4567'));
     expect(buffer.next()).to.deep.equal({ fault: 'too long' });
@@ -67,7 +67,7 @@ describe('api: bytes are cut into lines', () => {
     const after = process.memoryUsage();
     expect(after.arrayBuffers - before.arrayBuffers).to.be.lessThan(40_000_000);
     buffer.push(Buffer.from('\n'));
-    expect(buffer.next()).to.deep.equal({ text: 'x'.repeat(count) });
+    expect(buffer.next()).to.deep.equal({ bytes: Buffer.alloc(count, 'x') });
   });
 
   it('the same lines, however the stream is split and whenever lines are taken out', () => {
@@ -85,7 +85,7 @@ describe('api: bytes are cut into lines', () => {
           const taken: string[] = [];
           const take = (): boolean => {
             const line = buffer.next();
-            if (line !== undefined) taken.push('text' in line ? line.text : line.fault);
+            if (line !== undefined) taken.push('bytes' in line ? line.bytes.toString() : line.fault);
             return line !== undefined;
           };
           for (let start = 0; start < bytes.length;) {

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { noCallEvents, type Caller } from '../../../src/wire/http/httpCall.js';
+import { noCallEvents, type Caller } from '../../../src/wire/http/clientCall.js';
 import type { LineApi } from '../../../src/server/api/apis.js';
-import { ByteBudget, OPEN_BYTES_MAX } from '../../../src/wire/http/limits.js';
+import { Budget } from '../../../src/util/budget.js';
 import { until } from '../../support/xmlrpcServer.js';
 import {
   closeListeners,
@@ -17,7 +17,7 @@ import {
   writeByBytes,
   closeWithin,
 } from './listeners.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 const echo = (line: string): Promise<string> => Promise.resolve(`answer to ${line}`);
 
@@ -41,8 +41,8 @@ class Desk {
     await until(() => this.asked.at(-1) === line);
   }
 
-  reply(text: string): void {
-    this.replies.at(-1)?.(text);
+  reply(text: string, at = -1): void {
+    this.replies.at(at)?.(text);
   }
 }
 
@@ -380,30 +380,19 @@ describe('api: a connection of JSON lines', () => {
       const long = Buffer.alloc(10_000_000, 'x');
       const surface: LineApi = {
         lineBytesMax: 1_000,
-        answer: (line) => Promise.resolve([line === '{1}' ? long : Buffer.from(long)]),
+        answer: (line) => Promise.resolve([line === '{1}' ? long : Buffer.from(long), '\n']),
       };
-      const budgets = createBudgets();
-      const port = await portOf(surface, {}, [], budgets);
-      const others = OPEN_BYTES_MAX - 15_000_000;
-      const close = budgets.replies.open([Buffer.allocUnsafe(others)]);
-      try {
-        const sharing = Array.from({ length: 5 }, () => socketTo(port));
-        for (const socket of sharing) socket.pause().write('{1}\n');
-        await until(() => budgets.replies.bytes > others + long.length);
-        const late = rawTo(port, '{2}\n');
-        const refusal = failure(
-          'overloaded: the server holds too many replies that their clients have not read yet; try again later',
-          'overloaded',
-        );
-        await until(() => late.received() === refusal);
-        for (const socket of sharing) socket.destroy();
-        await until(() => budgets.replies.bytes === others);
-        late.socket.write('{2}\n');
-        await until(() => late.received().length === refusal.length + long.length + 1);
-        await until(() => budgets.replies.bytes === others);
-      } finally {
-        close?.();
-      }
+      const replies = new Budget(15_000_000);
+      const port = await portOf(surface, {}, [], createBudgets({ replies }));
+      const sharing = Array.from({ length: 5 }, () => socketTo(port));
+      for (const socket of sharing) socket.pause().write('{1}\n');
+      await until(() => replies.used >= long.length);
+      const late = rawTo(port, '{2}\n');
+      await until(() => replies.waiting === 1);
+      expect(replies.used).to.be.below(long.length + 10);
+      for (const socket of sharing) socket.destroy();
+      await until(() => late.received().length === long.length + 1);
+      await until(() => replies.used === 0);
     });
 
     it('a client that sends more than is read ahead and goes away is noticed like one that closed its half', async () => {
@@ -433,18 +422,18 @@ describe('api: a connection of JSON lines', () => {
     });
 
     it('connections together hold no more unfinished lines than there is room for', async () => {
-      const receiving = new ByteBudget(1_000_000);
+      const arriving = new Budget(1_000_000);
       const port = await portOf(
         linesOf(echo, { lineBytesMax: 1_000_000 }),
         {},
         [],
-        createBudgets({ receiving }),
+        createBudgets({ arriving }),
       );
       const clients = Array.from({ length: 12 }, () => rawTo(port, `{"${'x'.repeat(200_000)}`));
       const refused = (): number =>
         clients.filter(({ received }) => received().includes('overloaded')).length;
-      await until(() => refused() >= 8);
-      expect(receiving.bytes).to.be.at.most(1_000_000);
+      await until(() => refused() >= 5);
+      expect(arriving.used).to.be.at.most(1_000_000);
       expect(clients.map(({ received }) => received())).to.include(
         failure(
           'overloaded: the server holds too many unfinished lines, and these took the longest',
@@ -454,29 +443,43 @@ describe('api: a connection of JSON lines', () => {
       const other = rawTo(port, `{"${'y'.repeat(200_000)}"}\n`);
       await until(() => other.received().startsWith('answer to {"yyy'));
       await closeListeners();
-      await until(() => receiving.bytes === 0);
+      await until(() => arriving.used === 0);
     });
 
     it('a message that waits keeps its answer when there is no room for those behind it', async () => {
       const desk = new Desk();
-      const receiving = new ByteBudget(600_000);
+      const arriving = new Budget(200_000);
       const port = await portOf(
         { ...desk.surface, lineBytesMax: 1_000_000 },
         {},
         [],
-        createBudgets({ receiving }),
+        createBudgets({ arriving }),
       );
       const first = rawTo(port, '{1}\n');
       await desk.next('{1}');
       first.socket.write('{2}\n'.repeat(50_000));
-      await until(() => receiving.bytes > 190_000);
-      rawTo(port, `{"${'x'.repeat(700_000)}`);
-      // Only one that is alone may have more than there is room for.
-      await until(() => receiving.bytes > 600_000);
-      desk.reply('one');
+      await until(() => arriving.used > 130_000);
+      const second = rawTo(port, `{"${'x'.repeat(700_000)}`);
+      await new Promise((resolve) => second.socket.write('"}\n', resolve));
+      await until(() => desk.asked.length === 2);
+      desk.reply('one', 0);
       await first.closed;
       expect(first.received()).to.match(/^one\n\{"code":"fail".*"overloaded","outcome":"notDone"\}\}\n$/);
-      expect(desk.asked).to.deep.equal(['{1}']);
+      expect(desk.asked).to.not.include('{2}');
+    });
+
+    it('long lines wait unread for their memory, and are all answered', async () => {
+      const bodies = new Budget(1_000_000);
+      const lengths = linesOf((line) => Promise.resolve(String(line.length)), { lineBytesMax: 4_000_000 });
+      const port = await portOf(lengths, {}, [], createBudgets({ bodies }));
+      const clients = Array.from({ length: 12 }, () => rawTo(port, `{${'x'.repeat(1_999_999)}\n`));
+      let mostBytes = 0;
+      await until(() => {
+        mostBytes = Math.max(mostBytes, bodies.used);
+        return clients.every(({ received }) => received() === '2000000\n');
+      });
+      expect(mostBytes).to.be.below(4_000_000);
+      expect(bodies.used).to.equal(0);
     });
 
     it('what a client sends while its message waits stays with the client', async () => {

@@ -1,11 +1,11 @@
 import { connect, type Socket, type SocketConstructorOpts } from 'node:net';
 import { HttpListener, ListenError } from '../../../src/server/listener/listener.js';
-import type { ClientCall } from '../../../src/wire/http/httpCall.js';
+import type { ClientCall } from '../../../src/wire/http/clientCall.js';
 import type { LineApi, Apis } from '../../../src/server/api/apis.js';
 import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch.js';
 import { freePorts } from '../../../lab/cluster/ports.js';
 import { connectRaw, type RawConnection } from '../../support/xmlrpcServer.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 const listeners: HttpListener[] = [];
 const sockets: Socket[] = [];
@@ -27,7 +27,7 @@ export function linesOf(
 ): LineApi {
   return {
     lineBytesMax: 1_000,
-    answer: (line, call) => answer(line, call).then((text) => [Buffer.from(text)]),
+    answer: (line, call) => answer(line, call).then((text) => [Buffer.from(`${text}\n`)]),
     ...more,
   };
 }

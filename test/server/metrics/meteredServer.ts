@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { pino } from 'pino';
 import { HttpListener } from '../../../src/server/listener/listener.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 import { assembleApis, type AssembledApis } from '../../../src/server/assembly.js';
 import { parseClusterFile, serverOf } from '../../../src/config/clusterFile.js';
 import { Members } from '../../../src/server/peers/members.js';
@@ -65,7 +66,7 @@ export class MeteredServer {
     };
     const network = new PeerNetwork(setup, new Members(0, cluster.servers), { forwardedMax: 1 });
     network.leaderCalls.pingPeer = () => Promise.resolve(true);
-    this.served = await assembleApis(setup, replica, network, this.metrics);
+    this.served = await assembleApis(setup, replica, network, this.metrics, createBudgets());
     this.front = new HttpListener(this.served.apis);
     this.node.start();
     this.port = await listen(this.front);

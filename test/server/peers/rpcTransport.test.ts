@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { createServer as createHttpServer, type ServerResponse } from 'node:http';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
-import { noCallEvents, HttpCall } from '../../../src/wire/http/httpCall.js';
+import { noCallEvents } from '../../../src/wire/http/clientCall.js';
+import { HttpCall } from '../../../src/wire/http/httpCall.js';
 import { expect } from 'chai';
 import { HttpListener, ListenError } from '../../../src/server/listener/listener.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
@@ -18,7 +19,7 @@ import {
 import { closePeerClients, peerAt } from '../../support/peerClients.js';
 import { closeServers, listen, startServer, until } from '../../support/xmlrpcServer.js';
 import { requests } from './requests.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 const back = { from: 1, to: 0, term: 3 };
 const responses: Readonly<Record<RequestMessage['type'], ResponseMessage>> = {

@@ -1,22 +1,23 @@
 import { Socket } from 'node:net';
 import { expect } from 'chai';
-import { Deadline } from '../../../src/node/deadline.js';
 import { KeyView } from '../../../src/server/revisions/keyView.js';
 import { BATCH_BYTES } from '../../../src/server/revisions/largeRevision.js';
 import { RetainedChanges } from '../../../src/server/revisions/retainedChanges.js';
 import { type EventPage, WatchHub } from '../../../src/server/revisions/watchHub.js';
 import { buildAnswer } from '../../../src/server/service/answerMemory.js';
 import { NEVER_HANGS_UP } from '../../../src/server/service/context.js';
-import { LargeEntries } from '../../../src/server/service/largeEntries.js';
+import { LogAdmission } from '../../../src/server/service/logAdmission.js';
+import { defaultOptions } from '../../../src/config/options.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
+import { ticketOf } from '../../support/tickets.js';
 import type { KeyRange } from '../../../src/server/stateMachine/keyRange.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { ClientCall, noCallEvents } from '../../../src/wire/http/httpCall.js';
-import { OpenReplies, UnfinishedReply } from '../../../src/wire/http/limits.js';
+import { ClientCall, noCallEvents } from '../../../src/wire/http/clientCall.js';
+import { Budget } from '../../../src/util/budget.js';
 import { counted } from '../../support/slices.js';
 import { stateWithHistory } from '../stateMachine/revisedStates.js';
 import { apply, put } from '../stateMachine/serviceStates.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 const MIB = 2 ** 20;
 const ALL = { key: 'k', end: 'l' };
@@ -160,20 +161,27 @@ describe('a revision that deletes many keys', () => {
   });
 
   it('is proposed only when no other such command is in flight, while small commands pass', async () => {
-    const entries = new LargeEntries(filled(20_000).keys);
+    const { keys } = filled(20_000);
+    const budgets = createBudgets();
+    const admission = new LogAdmission({ budgets, keys, limits: defaultOptions, waitingCalls: () => 0 });
     const started: string[] = [];
     const finish = new Map<string, (value: undefined) => void>();
-    const propose = (name: string, command: Command, timeoutMs = 10_000): Promise<unknown> =>
-      entries.inTurn(command, { caller: NEVER_HANGS_UP, deadline: new Deadline(timeoutMs) }, () => {
-        started.push(name);
-        return name === 'first' ? new Promise((resolve) => finish.set(name, resolve)) : Promise.resolve();
-      });
+    const propose = (name: string, command: Command): Promise<unknown> =>
+      admission.byKeys(
+        command,
+        { ...NEVER_HANGS_UP, ticket: ticketOf(budgets) },
+        () => name === 'late',
+        () => {
+          started.push(name);
+          return name === 'first' ? new Promise((resolve) => finish.set(name, resolve)) : Promise.resolve();
+        },
+      );
     const compare = [{ ...ALL, target: 'version', is: '=', operand: '1' } as const];
     const calls = [
       propose('first', removeAll),
       propose('second', { type: 'kvTxn', compare, success: [], failure: [] }),
     ];
-    expect(await propose('late', removeAll, 1).catch((error: unknown) => error)).to.include({
+    expect(await propose('late', removeAll).catch((error: unknown) => error)).to.include({
       kind: 'overloaded',
     });
     await propose('small', put('k', 1));
@@ -206,14 +214,14 @@ describe('the building of an answer', () => {
 describe('concurrent reads that do not fit into memory together', () => {
   it('are all answered, one after another', async () => {
     const state = filled(5_000);
-    const replies = new OpenReplies(3 * MIB);
+    const replies = new Budget(3 * MIB);
     const read = async (): Promise<number> => {
-      const answerMemory = new UnfinishedReply(replies);
-      const { keys } = await buildAnswer({ ...NEVER_HANGS_UP, answerMemory }, (reserve) =>
+      const ticket = ticketOf(createBudgets({ replies }));
+      const { keys } = await buildAnswer({ ...NEVER_HANGS_UP, ticket }, (reserve) =>
         new KeyView(state, state.revisions.current, reserve).read({ ...ALL, revision: 0 }),
       );
-      expect(replies.bytes).to.be.within(MIB, 3 * MIB);
-      answerMemory.release();
+      expect(replies.used).to.be.within(MIB, (3 * MIB * 9) / 8);
+      ticket.release();
       return keys.length;
     };
     expect(await Promise.all(Array.from({ length: 50 }, read))).to.deep.equal(Array(50).fill(5_000));

@@ -1,17 +1,17 @@
 import { expect } from 'chai';
 import { FrameReader } from '../../../src/wire/grpc/frames.js';
-import { framed } from '../../support/rawGrpc.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { framed } from '../../../lab/cluster/rawGrpc.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
-const { receiving } = createBudgets();
+const { arriving } = createBudgets();
 
 describe('the reader of gRPC frames', () => {
   it('returns the same messages however the bytes are split, and then holds no memory', () => {
     const messages = ['first', '', 'a longer third message', 'x'].map((text) => Buffer.from(text));
     const bytes = Buffer.concat(messages.map(framed));
-    const before = receiving.bytes;
+    const before = arriving.used;
     for (let size = 1; size <= bytes.length; size += 1) {
-      const reader = new FrameReader({ overflowed: () => expect.fail() }, receiving);
+      const reader = new FrameReader({ overflowed: () => expect.fail() }, arriving);
       const read: Buffer[] = [];
       for (let at = 0; at < bytes.length; at += size) {
         reader.add(bytes.subarray(at, at + size));
@@ -19,13 +19,13 @@ describe('the reader of gRPC frames', () => {
         reader.retain();
       }
       expect(read).to.deep.equal(messages);
-      expect(receiving.bytes).to.equal(before);
+      expect(arriving.used).to.equal(before);
     }
   });
 
   it('drops a backlog of more than 8 MiB', () => {
     let overflows = 0;
-    const reader = new FrameReader({ overflowed: () => void (overflows += 1) }, receiving);
+    const reader = new FrameReader({ overflowed: () => void (overflows += 1) }, arriving);
     for (let count = 0; count < 9; count += 1) {
       reader.add(Buffer.alloc(2 ** 20));
       reader.retain();

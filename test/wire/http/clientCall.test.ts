@@ -1,7 +1,7 @@
 import { Socket } from 'node:net';
 import { expect } from 'chai';
-import { ClientCall, type CallEvents } from '../../../src/wire/http/httpCall.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { ClientCall, type CallEvents } from '../../../src/wire/http/clientCall.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 describe('http: a call of a client', () => {
   let told: string[] = [];

@@ -6,7 +6,7 @@ import type { Route } from '../../../src/server/api/apis.js';
 import type { HttpCall } from '../../../src/wire/http/httpCall.js';
 import { until } from '../../support/xmlrpcServer.js';
 import { closeListeners, listenerOf, listen, rawTo } from '../../server/listener/listeners.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 /** Long, and hard to compress into nothing. */
 const pieces = Array.from({ length: 40 }, (_, piece) =>
@@ -22,7 +22,7 @@ const routes: readonly Route[] = [
   {
     needs: {},
     matches: (path) => path === '/pieces',
-    handle: (call) => void call.sendPieces(200, 'text/plain', pieces, true),
+    handle: (call) => void call.sendPieces(200, 'text/plain', pieces, undefined, () => true),
   },
   {
     needs: {},
@@ -66,12 +66,12 @@ describe('http: a reply in pieces that many share', () => {
   it('is held while its clients read, and let go of when they have, or have gone', async () => {
     const slow = Array.from({ length: 4 }, () => rawTo(port, 'GET /large HTTP/1.1\r\nHost: a\r\n\r\n'));
     for (const { socket } of slow) socket.pause();
-    await until(() => budgets.replies.bytes > 0);
+    await until(() => budgets.replies.used > 0);
     await get(port, {});
-    expect(budgets.replies.bytes).to.equal(20_000);
+    expect(budgets.replies.used).to.equal(20_000);
     for (const { socket } of slow.slice(2)) socket.resume();
     for (const { socket } of slow.slice(0, 2)) socket.destroy();
-    await until(() => budgets.replies.bytes === 0);
+    await until(() => budgets.replies.used === 0);
   });
 
   it('holds nothing for a client that has gone before it is made', async () => {
@@ -83,7 +83,7 @@ describe('http: a reply in pieces that many share', () => {
     await until(() => late !== undefined);
     client.socket.destroy();
     await until(() => late?.isGone === true);
-    expect(late?.sendPieces(200, 'text/plain', large)).to.equal(true);
-    expect(budgets.replies.bytes).to.equal(0);
+    expect(await late?.sendPieces(200, 'text/plain', large).catch(String)).to.include('overloaded');
+    expect(budgets.replies.used).to.equal(0);
   });
 });

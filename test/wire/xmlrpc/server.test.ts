@@ -1,5 +1,6 @@
 import { createServer } from 'node:http';
-import { noCallEvents, HttpCall } from '../../../src/wire/http/httpCall.js';
+import { noCallEvents } from '../../../src/wire/http/clientCall.js';
+import { HttpCall } from '../../../src/wire/http/httpCall.js';
 import { expect } from 'chai';
 import {
   handleXmlRpc,
@@ -21,7 +22,7 @@ import {
   startServer,
   until,
 } from '../../support/xmlrpcServer.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 const echo: Dispatch = (methodName, params) => [methodName, ...(params as XmlRpcValue[])];
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { expect } from 'chai';
-import { OPEN_BYTES_MAX } from '../../../src/wire/http/limits.js';
+import { Budget } from '../../../src/util/budget.js';
 import {
   parseMethodResponse,
   PrebuiltXml,
@@ -19,7 +19,7 @@ import {
   startServer,
   until,
 } from '../../support/xmlrpcServer.js';
-import { createBudgets } from '../../../src/wire/http/budgets.js';
+import { impatient, occupy } from '../../support/tickets.js';
 
 const call = post(serializeMethodCall('surfstore.getfileinfomap', []));
 const closingCall = post(serializeMethodCall('surfstore.getfileinfomap', []), ['Connection: close']);
@@ -118,7 +118,7 @@ describe('XML-RPC server: large answers', () => {
     });
   });
 
-  it('a response is abandoned as soon as it would exceed the limit on unread responses', async () => {
+  it('a response stops growing at the limit on unread responses, and is abandoned at its timeout', async () => {
     let made = 0;
     const pieces = function* (): Generator<Buffer, void, undefined> {
       for (let piece = 0; piece < 40; piece += 1) {
@@ -126,18 +126,14 @@ describe('XML-RPC server: large answers', () => {
         yield Buffer.alloc(100_000, 'x');
       }
     };
-    const budgets = createBudgets();
-    const tooMuchUnreadFault = () => new XmlRpcFault(17, 'no room');
-    const { port } = await startServer(() => new PrebuiltXml(pieces), { tooMuchUnreadFault }, budgets);
-    const close = budgets.replies.open([Buffer.allocUnsafe(OPEN_BYTES_MAX - 1_000_000)]);
-    try {
-      expect((await exchangeRaw(port, closingCall)).text).to.include('<int>17</int>');
-      expect(made).to.equal(11);
-      expect(budgets.replies.bytes).to.equal(OPEN_BYTES_MAX - 1_000_000);
-    } finally {
-      close?.();
-    }
+    const budgets = impatient({ replies: new Budget(2_000_000) });
+    const waitFault = () => new XmlRpcFault(17, 'no room');
+    const { port } = await startServer(() => new PrebuiltXml(pieces), { waitFault }, budgets);
+    const others = occupy(budgets.replies, 1_000_000);
+    expect((await exchangeRaw(port, closingCall)).text).to.include('<int>17</int>');
+    expect([made, budgets.replies.used]).to.deep.equal([11, 1_000_000]);
+    others.release();
     expect((await exchangeRaw(port, closingCall)).text.length).to.be.greaterThan(4_000_000);
-    await until(() => budgets.replies.bytes === 0);
+    await until(() => budgets.replies.used === 0);
   });
 });

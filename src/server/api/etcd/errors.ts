@@ -65,6 +65,6 @@ export function etcdErrorOf(error: unknown): GrpcError | undefined {
   if (error instanceof InputError) return new GrpcError(GRPC.invalidArgument, error.message);
   if (!(error instanceof ServiceError)) return undefined;
   if (error.outcome === 'unknown') return etcdError('timedOut');
-  const name = error.isStoreFull ? 'noSpace' : BY_KIND[error.kind];
+  const name = error.storeLimit === undefined ? BY_KIND[error.kind] : 'noSpace';
   return name === undefined ? new GrpcError(GRPC.unavailable, error.message) : etcdError(name);
 }

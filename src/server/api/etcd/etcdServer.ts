@@ -4,7 +4,9 @@ import { SlotMap } from '../../../util/slotMap.js';
 import type { Exchange } from '../../../wire/grpc/exchange.js';
 import { type Eviction, GrpcServer } from '../../../wire/grpc/server.js';
 import { GRPC, GrpcError } from '../../../wire/grpc/status.js';
-import type { CallEvents, HttpCall } from '../../../wire/http/httpCall.js';
+import type { CallEvents } from '../../../wire/http/clientCall.js';
+import type { HttpCall } from '../../../wire/http/httpCall.js';
+import type { ServerBudgets } from '../../admission/budgets.js';
 import type { DenialLog } from '../../peers/denialLog.js';
 import type { Replica } from '../../replica/replica.js';
 import type { Services } from '../../service/services.js';
@@ -22,11 +24,10 @@ import type { Endpoint, EtcdCall } from './transport/call.js';
 import { GatewayExchange } from './transport/gateway.js';
 import { encodeJson, encodeJsonResult } from './transport/jsonResponses.js';
 import { signatureOf } from './transport/schema.js';
+import { SlowStreams } from './transport/slowStreams.js';
 import { StreamCall } from './transport/streamCall.js';
 import { UnaryCall } from './transport/unaryCall.js';
 import { unimplemented } from './unimplemented.js';
-import type { Budgets } from '../../../wire/http/budgets.js';
-import { addEtcdBudgets } from './transport/etcdBudgets.js';
 
 /** As in etcd, this is above the limit on requests, which has an error of its own. */
 const MESSAGE_BYTES_MAX = 2 * 1024 * 1024;
@@ -67,14 +68,15 @@ export class EtcdServer implements EtcdApi {
     services: Services,
     events: CallEvents,
     private readonly access: Access | undefined,
-    limits: { readonly bodyBytesMax: number; readonly budgets: Budgets },
+    limits: { readonly bodyBytesMax: number; readonly budgets: ServerBudgets },
     private readonly reports: EtcdReports,
   ) {
-    const budgets = addEtcdBudgets(limits.budgets);
+    const { budgets } = limits;
+    const streams = new SlowStreams(budgets.streams);
     this.grpc = new GrpcServer(
       (path, exchange) => this.serveGrpc(path, exchange),
       reports.evicted,
-      budgets.receiving,
+      budgets.arriving,
     );
     this.parts = etcdParts(replica, services);
     this.pages = new EtcdPages(replica.status, services.cluster);
@@ -88,6 +90,7 @@ export class EtcdServer implements EtcdApi {
         messageBytesMax,
         events,
         budgets,
+        streams,
         calls: this.calls,
       };
       this.ofGrpc.set(shared.grpcPath, { ...shared, surface: 'etcd', encode: encodeFrame });

@@ -1,4 +1,4 @@
-import { alwaysInSlices } from '../../../util/slices/inSlices.js';
+import { inSlices } from '../../../util/slices/inSlices.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import { answerBytesOf, type KeyVersion } from '../../revisions/keyView.js';
 import { ObstacleError } from '../../service/keyRangeService.js';
@@ -36,7 +36,7 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
       { compare: [], success: [action], failure: [] },
       context,
     );
-    return alwaysInSlices(responseTo(answers[0] as ActionAnswer, header(revision)));
+    return inSlices(responseTo(answers[0] as ActionAnswer, header(revision)));
   };
   return [
     {
@@ -47,7 +47,7 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
         const answer = await ranges.read(rangeQueryIn(request), context, {
           serializable: request.serializable,
         });
-        return alwaysInSlices(responseTo(answer, header(answer.revision)));
+        return inSlices(responseTo(answer, header(answer.revision)));
       },
     },
     {
@@ -76,7 +76,7 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
         const answer = await ranges.transact(txnIn(request), context, {
           serializable: isSerializable(request),
         });
-        return alwaysInSlices(txnResponse(answer, header(answer.revision)));
+        return inSlices(txnResponse(answer, header(answer.revision)));
       },
     },
     {

@@ -5,7 +5,6 @@ import { InputError } from '../../../protocol/inputError.js';
 import { BLOCK_BYTES_MAX, isKey } from '../../../protocol/blocks.js';
 import { HASHES_MAX } from '../../blocks/clusterBlocks.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
-import { tooMuchUnread } from '../../../wire/http/message.js';
 import { type BlockService, type BlockScope, blockNotFound } from '../../service/blockService.js';
 import type { RequestContext } from '../../service/context.js';
 import { readJson, sendJson, queryOf, answerError, jsonObjectIn } from './jsonCall.js';
@@ -99,7 +98,7 @@ export class BlocksHttp implements Route {
     try {
       this.blocks.admit('write', context);
       const store = begin();
-      call.readBody({ bytesMax: BLOCK_BYTES_MAX }, (body) => {
+      call.readBody({ bytesMax: BLOCK_BYTES_MAX, format: 'block' }, (body) => {
         done(body, store).catch((error: unknown) => answerError(call, error));
       });
     } catch (error) {
@@ -154,15 +153,13 @@ export class BlocksHttp implements Route {
       call.text(416, `the block has ${size} bytes`, { 'Content-Range': `bytes */${size}` });
       return;
     }
-    const part = range === undefined ? block : block.subarray(range.from, range.to + 1);
-    const isSent =
-      range === undefined
-        ? call.sendPieces(200, BYTES, [part], false, common)
-        : call.sendPieces(206, BYTES, [part], false, {
-            ...common,
-            'Content-Range': `bytes ${range.from}-${range.to}/${size}`,
-          });
-    if (!isSent) call.text(503, `overloaded: ${tooMuchUnread}`);
+    if (range === undefined) await call.sendPieces(200, BYTES, [block], common);
+    else
+      // A copy, because a part would keep the whole block in memory.
+      await call.sendPieces(206, BYTES, [Buffer.from(block.subarray(range.from, range.to + 1))], {
+        ...common,
+        'Content-Range': `bytes ${range.from}-${range.to}/${size}`,
+      });
   }
 
   private async stored(

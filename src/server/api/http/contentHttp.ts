@@ -1,7 +1,6 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { Principal } from '../../../config/tokensFile.js';
 import { Deadline } from '../../../node/deadline.js';
-import { ServiceError } from '../../../protocol/errors.js';
 import { checkFileName } from '../../../protocol/fileInput.js';
 import type { Moment } from '../../../protocol/history.js';
 import { InputError } from '../../../protocol/inputError.js';
@@ -12,10 +11,9 @@ import {
   TTL_MS_MAX,
   type TransactionOutcome,
 } from '../../../protocol/records.js';
+import { partsOfText, SLICE_CHARS } from '../../../util/slices/sliced.js';
 import { codingOf } from '../../../wire/http/body.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
-import { UnfinishedReply } from '../../../wire/http/limits.js';
-import { tooMuchUnread } from '../../../wire/http/message.js';
 import { bodyStream, sendStream } from '../../../wire/http/streams.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
 import { checkKey, checkRange } from '../../service/argumentChecks.js';
@@ -137,17 +135,17 @@ export class ContentHttp implements Route {
   private async sendValue(call: HttpCall, { value, encoding, revision }: KeyRecord): Promise<void> {
     const headers = headersOf(revision);
     if (typeof value !== 'string')
-      sendJsonPieces(call, 200, (await this.shared.of(value, call.budgets.replies)).json, headers);
-    else if (
-      !call.sendPieces(
+      sendJsonPieces(call, 200, this.shared.of(value, call.budgets.caches), headers);
+    else {
+      const pieces =
+        value.length <= SLICE_CHARS ? [Buffer.from(value, encoding)] : bytesInParts(value, encoding);
+      await call.sendPieces(
         200,
         encoding === undefined ? 'text/plain; charset=utf-8' : BYTES,
-        [Buffer.from(value, encoding)],
-        false,
+        pieces,
         headers,
-      )
-    )
-      throw new ServiceError('overloaded', tooMuchUnread);
+      );
+    }
   }
 
   private async file(call: HttpCall, principal: Principal): Promise<void> {
@@ -181,11 +179,7 @@ export class ContentHttp implements Route {
         'Content-Disposition': 'attachment',
       };
       if (!call.answersPrecondition(own))
-        await sendStream(
-          call,
-          own,
-          method === 'HEAD' ? [] : contents.read(record, new UnfinishedReply(call.budgets.replies), context),
-        );
+        await sendStream(call, own, method === 'HEAD' ? [] : contents.read(record, context));
     }
   }
 }
@@ -220,6 +214,10 @@ function expiryIn(query: URLSearchParams): Pick<KeyStep, 'lease' | 'ttl_ms'> {
   if (lease !== null && ttlMs !== null) throw new InputError('give either lease or ttl_ms, not both');
   if (lease !== null) return { lease: checkLeaseId(lease) };
   return ttlMs === null ? {} : { ttl_ms: checkRange('ttl_ms', Number(ttlMs), TTL_MS_MIN, TTL_MS_MAX) };
+}
+
+function* bytesInParts(text: string, encoding: 'base64' | undefined): Generator<Buffer, void, undefined> {
+  for (const part of partsOfText(text)) yield Buffer.from(part, encoding);
 }
 
 function answerWrite(call: HttpCall, outcome: TransactionOutcome): void {

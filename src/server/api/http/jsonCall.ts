@@ -2,9 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { InputError, TooLargeError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
-import { inSlices, whenReady } from '../../../util/slices/inSlices.js';
-import { replyInSlices } from '../../../wire/http/longReply.js';
-import { mediaTypeOf, tooMuchUnread } from '../../../wire/http/message.js';
+import { mediaTypeOf } from '../../../wire/http/message.js';
 import { textOfUtf8 } from '../../../wire/http/utf8.js';
 import { type RequestId, TIMEOUT_MS } from '../../../protocol/command.js';
 import { ServiceError, type ErrorKind, errorTable } from '../../../protocol/errors.js';
@@ -38,11 +36,14 @@ export function readJson(call: HttpCall, bytesMax: number, done: (text: string) 
       call.text(400, 'The body is not compressed as its Content-Encoding says.');
       return;
     }
-    if (!isUtf8(body)) call.text(400, 'The body is not UTF-8.');
-    else
-      void whenReady(inSlices(textOfUtf8(body)), (text) =>
-        done(text.startsWith(BYTE_ORDER_MARK) ? text.slice(1) : text),
-      );
+    if (!isUtf8(body)) {
+      call.text(400, 'The body is not UTF-8.');
+      return;
+    }
+    const take = (text: string): void => done(text.startsWith(BYTE_ORDER_MARK) ? text.slice(1) : text);
+    const text = call.ticket.run(textOfUtf8(body));
+    if (text instanceof Promise) text.then(take, (error: unknown) => answerFailure(call, error));
+    else take(text);
   });
 }
 
@@ -93,37 +94,40 @@ export function sendJson(call: HttpCall, status: number, value: unknown): void {
 
 /** Answers with stored data of any size, or with `overloaded`. The value must not change afterwards. */
 export function sendLongJson(call: HttpCall, value: unknown): void {
-  if (isShort(value)) sendJson(call, 200, value);
-  else
-    replyInSlices(call, JSON_TYPE, linePieces(value), {
-      overloaded: () => call.text(503, `overloaded: ${tooMuchUnread}`),
-      fail: (error) => answerFailure(call, error),
-    });
+  sendJsonPieces(call, 200, jsonLine(value));
 }
 
-function* linePieces(value: unknown): Generator<string, void, undefined> {
-  yield* jsonPieces(value);
-  yield '\n';
+/** The JSON of a value, and a line feed. The pieces of a long value are produced on demand. */
+export function jsonLine(value: unknown): Iterable<string | Uint8Array> {
+  return isShort(value) ? [`${JSON.stringify(value)}\n`] : linePieces(value);
 }
 
-/** Answers with JSON that is already encoded, and perhaps shared with other replies. */
+function* linePieces(value: unknown): Generator<Buffer, void, undefined> {
+  for (const piece of jsonPieces(value)) yield Buffer.from(piece);
+  yield Buffer.from('\n');
+}
+
+/** Answers with JSON that is encoded already or on demand, and perhaps shared with other replies. */
 export function sendJsonPieces(
   call: HttpCall,
   status: number,
-  pieces: readonly (string | Uint8Array)[],
+  pieces: Iterable<string | Uint8Array>,
   headers?: OutgoingHttpHeaders,
 ): void {
   if (isShortText(pieces)) call.send(status, JSON_TYPE, pieces.join(''), headers);
-  else if (!call.sendPieces(status, JSON_TYPE, pieces, false, headers))
-    call.text(503, `overloaded: ${tooMuchUnread}`);
+  else
+    call.sendPieces(status, JSON_TYPE, pieces, headers).catch((error: unknown) => answerFailure(call, error));
 }
 
 /** Text up to this length is sent as a single string. */
 const SENT_CHARS = 4 * 1024;
 
-function isShortText(pieces: readonly (string | Uint8Array)[]): boolean {
+function isShortText(pieces: Iterable<string | Uint8Array>): pieces is string[] {
   let chars = 0;
-  return pieces.every((piece) => typeof piece === 'string' && (chars += piece.length) <= SENT_CHARS);
+  return (
+    Array.isArray(pieces) &&
+    pieces.every((piece) => typeof piece === 'string' && (chars += piece.length) <= SENT_CHARS)
+  );
 }
 
 /** The request id in the header Idempotency-Key, if it is there. @throws InputError */

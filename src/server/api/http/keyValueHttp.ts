@@ -2,7 +2,6 @@ import type { Principal } from '../../../config/tokensFile.js';
 import { Deadline } from '../../../node/deadline.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
-import { inSlices } from '../../../util/slices/inSlices.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import type { KeyStep } from '../../../protocol/records.js';
 import type { RequestContext } from '../../service/context.js';
@@ -15,6 +14,7 @@ import {
   requestIdOf,
   sendJson,
   sendJsonPieces,
+  sendLongJson,
   timeoutIn,
   decoded,
 } from './jsonCall.js';
@@ -108,9 +108,8 @@ export class KeyValueHttp implements Route {
     else {
       const revision = this.records.revisionOfKey(key, context);
       const headers = revision === undefined ? undefined : entityTag(revision);
-      const rendered = this.shared.of(value, call.budgets.replies);
-      const { json, isListOfStrings } = rendered instanceof Promise ? await rendered : rendered;
-      if (isListOfStrings) sendJsonPieces(call, 200, [...json, '\n'], headers);
+      if (isListOfStrings(value))
+        sendJsonPieces(call, 200, this.shared.of(value, call.budgets.caches, '', '\n'), headers);
       else
         call.text(
           400,
@@ -129,7 +128,7 @@ export class KeyValueHttp implements Route {
     const page = isLocal(query)
       ? this.service.listLocal(asked, context)
       : await this.service.list(asked, context);
-    sendJsonPieces(call, 200, [JSON.stringify(page), '\n']);
+    sendLongJson(call, page);
   }
 
   private async openSession(call: HttpCall, principal: Principal, query: string): Promise<void> {
@@ -140,7 +139,7 @@ export class KeyValueHttp implements Route {
   private async change(call: HttpCall, principal: Principal, text: string): Promise<void> {
     const { key, query } = targetOf(call);
     const context = writeContextOf(call, principal, query);
-    const change = inSlices(changeOf(text));
+    const change = call.ticket.run(changeOf(text));
     const { type, strings } = change instanceof Promise ? await change : change;
     const ifRevision = conditionOf(call);
     if (ifRevision !== undefined) {

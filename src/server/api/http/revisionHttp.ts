@@ -1,7 +1,6 @@
 import type { Principal } from '../../../config/tokensFile.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
-import { inSlices } from '../../../util/slices/inSlices.js';
 import type { Route, RequestLevels } from '../apis.js';
 import { type JsonOperation, runOperation } from '../jsonOperations.js';
 import { answerFailure, jsonObjectOf, readJson, requestIdOf, sendLongJson } from './jsonCall.js';
@@ -44,7 +43,7 @@ export class RevisionHttp implements Route {
   ): Promise<void> {
     if ((call.request.url?.length ?? 0) > call.path.length + 1)
       throw new InputError('this call takes no query; put its parameters, such as timeout_ms, into the body');
-    const body = inSlices(jsonObjectOf(text, operation.example));
+    const body = call.ticket.run(jsonObjectOf(text, operation.example));
     const given = body instanceof Promise ? await body : body;
     const header = operation.members.includes('request') ? requestIdOf(call) : undefined;
     const result = await runOperation(operation, given, principal, call, header);

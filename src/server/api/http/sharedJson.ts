@@ -1,61 +1,64 @@
-import { type OpenReplies, UnfinishedReply } from '../../../wire/http/limits.js';
-import { tooMuchUnread } from '../../../wire/http/message.js';
-import { sliceQueue } from '../../../util/slices/sliceQueue.js';
+import type { JsonValue } from '../../../protocol/command.js';
+import type { Budget } from '../../../util/budget.js';
 import { isShort } from '../../../util/slices/values.js';
 import { jsonPieces } from '../../../util/slices/writeJson.js';
-import type { JsonValue } from '../../../protocol/command.js';
-import { ServiceError } from '../../../protocol/errors.js';
 
-/** The JSON of a value, in pieces. */
-interface RenderedValue {
-  readonly json: readonly (string | Buffer)[];
-  readonly isListOfStrings: boolean;
+/** The JSON of a long value, as far as its fastest reader has needed it. */
+interface Rendering {
+  readonly value: JsonValue;
+  readonly made: Buffer[];
+  readonly rest: Iterator<string, void>;
+  readers: number;
 }
 
 /**
  * Serializes values for readers. A long value is the same object until it changes, and many clients may read long
- * values at once. So each is serialized once for all its readers, in slices between other work.
+ * values at once. So each is serialized once for all its readers, and the last one stays cached.
  */
 export class SharedJson {
-  private readonly inFlight = new Map<JsonValue, Promise<RenderedValue>>();
-  /** The most recently serialized long value. */
-  private last: { readonly value: JsonValue; readonly rendered: RenderedValue } | undefined;
+  private readonly inFlight = new Map<JsonValue, Rendering>();
+  private last: { readonly rendering: Rendering; release(): void } | undefined;
 
-  /** Returns synchronously for a short value. Rejects with `overloaded` at the limit on unread replies. */
-  of(value: JsonValue, replies: OpenReplies): RenderedValue | Promise<RenderedValue> {
-    if (isShort(value)) return { json: [JSON.stringify(value)], isListOfStrings: isListOfStrings(value) };
-    if (this.last?.value === value) return this.last.rendered;
-    const known = this.inFlight.get(value);
-    if (known !== undefined) return known;
-    const rendered = this.render(value, replies);
-    const forget = (): boolean => this.inFlight.delete(value);
-    this.inFlight.set(value, rendered);
-    rendered.then(forget, forget);
-    return rendered;
+  /** The JSON of the value between two texts. The pieces of a long value are produced on demand. */
+  of(value: JsonValue, caches: Budget, before = '', after = ''): Iterable<string | Buffer> {
+    return isShort(value)
+      ? [before + JSON.stringify(value) + after]
+      : this.longPieces(value, caches, before, after);
   }
 
-  private render(value: JsonValue, replies: OpenReplies): Promise<RenderedValue> {
-    const pieces = jsonPieces(value);
-    const json: Buffer[] = [];
-    const held = new UnfinishedReply(replies);
-    return new Promise((resolve, reject) => {
-      sliceQueue.begin(() => {
-        const piece = pieces.next();
-        if (piece.done !== true) {
-          const bytes = Buffer.from(piece.value);
-          json.push(bytes);
-          if (held.add(bytes)) return true;
-          held.release();
-          reject(new ServiceError('overloaded', tooMuchUnread));
-          return false;
-        }
-        held.release();
-        const rendered = { json, isListOfStrings: isListOfStrings(value) };
-        this.last = { value, rendered };
-        resolve(rendered);
-        return false;
-      });
-    });
+  private *longPieces(
+    value: JsonValue,
+    caches: Budget,
+    before: string,
+    after: string,
+  ): Generator<string | Buffer, void, undefined> {
+    const known = this.last?.rendering.value === value ? this.last.rendering : this.inFlight.get(value);
+    const rendering = known ?? { value, made: [], rest: jsonPieces(value), readers: 0 };
+    const { made, rest } = rendering;
+    rendering.readers += 1;
+    if (known === undefined) this.inFlight.set(value, rendering);
+    try {
+      yield before;
+      for (let at = 0; ; at += 1) {
+        const next = at < made.length ? undefined : rest.next();
+        if (next?.done === true) break;
+        if (next !== undefined) made.push(Buffer.from(next.value));
+        yield made[at] ?? '';
+      }
+      this.keep(rendering, caches);
+      yield after;
+    } finally {
+      if ((rendering.readers -= 1) === 0) this.inFlight.delete(value);
+    }
+  }
+
+  private keep(rendering: Rendering, caches: Budget): void {
+    const bytes = rendering.made.reduce((sum, { length }) => sum + length, 0);
+    if (this.last?.rendering === rendering || bytes > caches.capacity) return;
+    this.last?.release();
+    const share = caches.open({ evict: () => (this.last = undefined) });
+    this.last = { rendering, release: () => share.release() };
+    share.hold(bytes);
   }
 }
 

@@ -3,9 +3,8 @@ import { UNRESTRICTED } from '../../../config/tokensFile.js';
 import { Deadline } from '../../../node/deadline.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { addressOf } from '../../../wire/net/connections.js';
-import { bytesOf } from '../../../wire/http/body.js';
-import type { ClientCall, HttpCall } from '../../../wire/http/httpCall.js';
-import { inSlices } from '../../../util/slices/inSlices.js';
+import type { ClientCall } from '../../../wire/http/clientCall.js';
+import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { errorTable, ServiceError, type LeaderAddress } from '../../../protocol/errors.js';
 import { parseJson } from '../../../util/slices/parseJson.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
@@ -14,7 +13,7 @@ import type { KeyQuery } from '../../stateMachine/sortedKeys.js';
 import type { Members } from '../../peers/members.js';
 import { type Access, type Needs, refuse } from '../access.js';
 import { whenElsewhereOf } from '../forwarding.js';
-import { readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
+import { jsonLine, readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
 import {
   checkKey,
   checkKeyQuery,
@@ -103,38 +102,27 @@ export class JsonMessages implements Route {
     }
     readJson(call, this.parts.bodyBytesMax, (text) => {
       const read = messageOf(text, () => requestIdOf(call));
-      void this.reply(read, call, 'messages').then(async ({ status, reply, refusal }) => {
-        if (refusal !== undefined) {
-          refuse(call, refusal);
-          return;
-        }
-        const json = await this.jsonOf(reply, call);
-        if (!call.isGone) sendJsonPieces(call, status, [...json, '\n']);
+      void this.reply(read, call, 'messages').then(({ status, reply, refusal }) => {
+        if (refusal !== undefined) refuse(call, refusal);
+        else if (!call.isGone) sendJsonPieces(call, status, this.lineOf(reply, call));
       });
     });
   }
 
   /** Answers one line. */
-  async answer(line: string, call: ClientCall): Promise<readonly Uint8Array[]> {
+  async answer(line: string, call: ClientCall): Promise<Iterable<string | Uint8Array>> {
     const { reply } = await this.reply(messageOf(line), call, 'lines');
-    return (await this.jsonOf(reply, call)).map(bytesOf);
+    return this.lineOf(reply, call);
   }
 
-  /** The reply as JSON. A long value is serialized once for all its readers. */
-  private async jsonOf(reply: JsonReply, call: ClientCall): Promise<readonly (string | Uint8Array)[]> {
+  /** The reply as a line of JSON. A long value is serialized once for all its readers. */
+  private lineOf(reply: JsonReply, { budgets }: ClientCall): Iterable<string | Uint8Array> {
     if (reply.code !== 'success' || reply.payload === undefined || !('value' in reply.payload))
-      return [JSON.stringify(reply)];
+      return jsonLine(reply);
     const { key, value, encoding } = reply.payload;
     const head = `{"code":"success","payload":{"key":${JSON.stringify(key)},"value":`;
-    try {
-      return [
-        head,
-        ...(await this.shared.of(value, call.budgets.replies)).json,
-        encoding === undefined ? '}}' : `,"encoding":"${encoding}"}}`,
-      ];
-    } catch (error) {
-      return [JSON.stringify(failureOf(call, error, key))];
-    }
+    const tail = encoding === undefined ? '}}\n' : `,"encoding":"${encoding}"}}\n`;
+    return this.shared.of(value, budgets.caches, head, tail);
   }
 
   private async reply(
@@ -142,8 +130,11 @@ export class JsonMessages implements Route {
     call: ClientCall,
     surface: 'messages' | 'lines',
   ): Promise<{ status: 200 | 400; reply: JsonReply; refusal: ServiceError | undefined }> {
-    const attempted = inSlices(attempt(read));
-    const { message, error } = attempted instanceof Promise ? await attempted : attempted;
+    const attempted = call.ticket.run(attempt(read));
+    const { message, error } =
+      attempted instanceof Promise
+        ? await attempted.catch((refusal: unknown) => ({ message: undefined, error: refusal }))
+        : attempted;
     call.begin(surface, message?.type ?? 'none');
     let refusal: ServiceError | undefined;
     const reply =

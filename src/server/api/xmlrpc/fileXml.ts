@@ -1,4 +1,5 @@
 import type { Principal } from '../../../config/tokensFile.js';
+import type { Budget, Share } from '../../../util/budget.js';
 import { SLICE_CHARS } from '../../../util/slices/sliced.js';
 import type { HashList } from '../../../protocol/command.js';
 import type { FileList, StoredFile } from '../../stateMachine/fileMetadata.js';
@@ -24,16 +25,27 @@ interface Piece {
   readonly records: readonly StoredFile[];
   /** One buffer, unless the files are long. */
   readonly bytes: readonly Buffer[];
+  readonly length: number;
 }
 
 /**
  * The response of getfileinfomap: a struct of file name -> [version, hash list]. All replies share the cached bytes,
  * and a group of files is serialized again only when one of them is updated. The output is emitted in pieces, so that a
- * long listing never delays a heartbeat.
+ * long listing never delays a heartbeat. Of a map that is larger than the budget, only a part is cached.
  */
 export class FileMapXml {
   /** By position in the list: files keep theirs, and new ones come last. */
-  private pieces: Piece[] = [];
+  private pieces: (Piece | undefined)[] = [];
+  private readonly share: Share;
+
+  constructor(private readonly caches: Budget) {
+    this.share = caches.open({ evict: () => this.clear() });
+  }
+
+  clear(): void {
+    this.pieces = [];
+    this.share.release();
+  }
 
   /**
    * @param files the contents of the listing, fixed even if it is serialized later
@@ -52,7 +64,7 @@ export class FileMapXml {
       if (known !== undefined && isOf(known, files, from)) yield* known.bytes;
       else yield* this.makePiece(files, position);
     }
-    this.pieces.length = count;
+    for (const piece of this.pieces.splice(count)) this.share.force(-(piece?.length ?? 0));
     yield CLOSING;
   }
 
@@ -65,18 +77,26 @@ export class FileMapXml {
       bytes.push(part);
       yield part;
     }
-    this.pieces[position] = { records: made.map(([, record]) => record), bytes };
+    const length = bytes.reduce((sum, part) => sum + part.length, 0);
+    const others = this.share.amount() - (this.pieces[position]?.length ?? 0);
+    const fits = others + length <= this.caches.capacity;
+    this.pieces[position] = fits ? { records: made.map(([, record]) => record), bytes, length } : undefined;
+    this.share.hold(fits ? others + length : others);
   }
 }
 
 /** Writes file maps with two caches: one for the whole map, and one for the limited token that has listed last. */
-export function fileMapWriter(): (files: FileList, bytes: number, filteredFor?: Principal) => PrebuiltXml {
-  const whole = new FileMapXml();
-  let last: { readonly principal: Principal; readonly xml: FileMapXml } | undefined;
+export function fileMapWriter(
+  caches: Budget,
+): (files: FileList, bytes: number, filteredFor?: Principal) => PrebuiltXml {
+  const whole = new FileMapXml(caches);
+  const filtered = new FileMapXml(caches);
+  let last: Principal | undefined;
   return (files, bytes, principal) => {
     if (principal === undefined) return whole.write(files, bytes);
-    if (last?.principal !== principal) last = { principal, xml: new FileMapXml() };
-    return last.xml.write(files, bytes);
+    if (last !== principal) filtered.clear();
+    last = principal;
+    return filtered.write(files, bytes);
   };
 }
 

@@ -2,7 +2,6 @@
 import { nameOfBytes } from '../../../protocol/binaryNames.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { STEPS_MAX, type NamedRecord } from '../../../protocol/records.js';
-import { inSlices } from '../../../util/slices/inSlices.js';
 import { parseJson } from '../../../util/slices/parseJson.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import type { ParsedValue, XmlRpcValue } from '../../../wire/xmlrpc/index.js';
@@ -27,7 +26,7 @@ export function revisionMethods(operations: readonly JsonOperation[]): Method[] 
       'struct',
       `${operation.help} ${COMMON}`,
       async ([given], { principal, caller }) =>
-        xmlOf(await runOperation(operation, await inSlices(membersOf(given)), principal, caller)),
+        xmlOf(await runOperation(operation, await caller.ticket.run(membersOf(given)), principal, caller)),
     ),
   );
 }

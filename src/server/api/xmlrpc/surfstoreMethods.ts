@@ -34,13 +34,13 @@ export interface MethodsForPeers {
 
 /** The table of XML-RPC methods, including those that the course assignment specifies. */
 export function surfstoreMethods(
-  { files, cluster, blocks }: Services,
+  { files, cluster, blocks, caches }: Services,
   members: Members,
   options: ServerOptions,
   forPeers: MethodsForPeers,
 ): Method[] {
   return [
-    ...metadataMethods(files, cluster),
+    ...metadataMethods(files, cluster, caches),
     ...forgettingMethods(files),
     ...forPeers.reports,
     ...leadershipMethods(cluster, members),
@@ -54,8 +54,8 @@ function routed(context: RequestContext): RequestContext {
   return whenElsewhereOf(context.caller) === 'forward' ? { ...context, whenElsewhere: 'forward' } : context;
 }
 
-function metadataMethods(files: FileService, cluster: ClusterService): Method[] {
-  const toXml = fileMapWriter();
+function metadataMethods(files: FileService, cluster: ClusterService, caches: Services['caches']): Method[] {
+  const toXml = fileMapWriter(caches);
   return [
     method('surfstore.ping', 'open', [], 'boolean', 'True: the server is there, crashed or not.', () => true),
     method(

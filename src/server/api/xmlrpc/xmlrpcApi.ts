@@ -1,8 +1,7 @@
 import { isAtLeast, UNRESTRICTED } from '../../../config/tokensFile.js';
+import { errorOf } from '../../../util/errors.js';
 import { inSlices } from '../../../util/slices/inSlices.js';
-import { UnfinishedReply } from '../../../wire/http/limits.js';
-import { UNCOUNTED_BYTES } from '../../../wire/http/longReply.js';
-import { tooMuchUnread } from '../../../wire/http/message.js';
+import { FREE_REPLY_BYTES } from '../../../wire/ticket.js';
 import { errorKindOf, errorTable, ServiceError } from '../../../protocol/errors.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import {
@@ -71,13 +70,16 @@ export class XmlRpcApi implements MethodDirectory {
     return this.invoke(found, params, call);
   };
 
-  /** For a reply that does not fit into memory. `overloaded` would tell the client that nothing was done. */
-  readonly tooMuchUnreadFault = (call: CallContext): XmlRpcFault =>
-    this.faultOf(
-      this.writing.has(call)
-        ? new ServiceError('timedOut', `the calls were made, but their results are lost: ${tooMuchUnread}`)
-        : new ServiceError('overloaded', tooMuchUnread),
-    );
+  /** Clients expect HTTP 503 for a request that is refused before it is parsed. */
+  readonly requestFault = (error: unknown): XmlRpcFault | undefined =>
+    error instanceof ServiceError && error.kind !== 'overloaded' ? this.faultOf(error) : undefined;
+
+  /** After a write, the error itself would tell the client that nothing was done. */
+  readonly waitFault = (error: unknown, call: CallContext): XmlRpcFault | undefined => {
+    if (!(error instanceof ServiceError)) return undefined;
+    const lost = `the calls were made, but their results are lost: ${error.explanation}`;
+    return this.faultOf(this.writing.has(call) ? new ServiceError('timedOut', lost) : error);
+  };
 
   private invoke(
     method: Method,
@@ -236,70 +238,48 @@ async function multicall(
 ): Promise<XmlRpcValue> {
   checkCount(calls);
   const results: XmlRpcValue[] = [];
-  const reply = new MulticallReply(new UnfinishedReply(context.budgets.replies));
-  // A call that is cancelled never settles.
-  context.onHangUp(() => reply.close());
+  let bytes = 0;
+  let reservedBytes = 0;
+  /** Once this is set, no further call is made. */
+  let refusal: unknown;
   for (const item of calls) {
     try {
       const { name, params } = readCall(item);
-      if (directory.find(name).name === MULTICALL) {
+      const found = directory.find(name);
+      if (found.name === MULTICALL) {
         throw new XmlRpcFault(FAULT_CODES.INVALID_REQUEST, 'a multicall cannot hold a multicall');
       }
-      reply.requireRoom();
+      if (bytes > MULTICALL_BYTES_MAX)
+        refusal ??= new ServiceError(
+          'overloaded',
+          'the results of this multicall are too large; send the rest in another',
+        );
+      if (refusal !== undefined) throw errorOf(refusal);
       const result = await directory.call(name, params, context);
-      // Only a read may be refused after it was made.
-      if (!(await inSlices(reply.add(result))) && levelOf(directory.find(name).needs) === 'read')
-        reply.requireRoom();
+      bytes += await inSlices(measure(result));
+      if (bytes - reservedBytes > FREE_REPLY_BYTES) {
+        await context.ticket.reserve(bytes - reservedBytes)?.catch((error: unknown) => (refusal = error));
+        reservedBytes = bytes;
+        // Only a read may be refused after it was made.
+        if (refusal !== undefined && levelOf(found.needs) === 'read') throw errorOf(refusal);
+      }
       results.push([result]);
     } catch (error) {
       results.push(structOf(directory.faultOf(error)));
     }
   }
-  reply.close();
   return results;
 }
 
-/** Counts the results of a multicall by their encoded size, also towards the limit that all replies share. */
-class MulticallReply {
-  private bytes = 0;
-  private isRefused = false;
-
-  constructor(private held: UnfinishedReply | undefined) {}
-
-  /** @throws ServiceError if no further call may be made */
-  requireRoom(): void {
-    if (this.isRefused) throw new ServiceError('overloaded', tooMuchUnread);
-    if (this.bytes > MULTICALL_BYTES_MAX)
-      throw new ServiceError(
-        'overloaded',
-        'the results of this multicall are too large; send the rest in another',
-      );
+/** The size of a result once it is encoded. */
+function* measure(result: XmlRpcValue): Sliced<number> {
+  if (result instanceof Uint8Array) return Math.ceil(result.length / 3) * 4;
+  let bytes = 0;
+  for (const piece of serializeValuePieces([result])) {
+    if (bytes > 0) yield;
+    bytes += Buffer.byteLength(piece);
   }
-
-  /** Returns false if the shared limit leaves no room for the result. */
-  *add(result: XmlRpcValue): Sliced<boolean> {
-    // A block is held as it is until the reply is written.
-    if (result instanceof Uint8Array) return this.hold(result, Math.ceil(result.length / 3) * 4);
-    let isFirst = true;
-    for (const piece of serializeValuePieces([result])) {
-      if (!isFirst) yield;
-      isFirst = false;
-      const length = Buffer.byteLength(piece);
-      if (!this.hold(typeof piece === 'string' ? { length } : piece, length)) return false;
-    }
-    return true;
-  }
-
-  close(): void {
-    this.held?.release();
-    this.held = undefined;
-  }
-
-  private hold(piece: { readonly length: number }, encodedBytes: number): boolean {
-    this.bytes += encodedBytes;
-    this.isRefused = this.bytes > UNCOUNTED_BYTES && this.held?.add(piece) === false;
-    return !this.isRefused;
-  }
+  return bytes;
 }
 
 /** Concurrent proposals are batched in the log, so many of these calls take little longer than one. */

@@ -3,12 +3,15 @@ import { expect } from 'chai';
 import protobuf, { type Service, type Type } from 'protobufjs';
 import { root } from '../../../../lab/cluster/program.js';
 import { LongList } from '../../../../src/server/api/etcd/method.js';
+import { createBudgets } from '../../../../src/server/admission/budgets.js';
 import { encoded, encodeFrame } from '../../../../src/server/api/etcd/transport/binaryMessages.js';
 import { requestsIn } from '../../../../src/server/api/etcd/transport/jsonRequests.js';
 import { encodeJson } from '../../../../src/server/api/etcd/transport/jsonResponses.js';
 import type { Encode } from '../../../../src/server/api/etcd/transport/pieces.js';
 import { schema, signatureOf } from '../../../../src/server/api/etcd/transport/schema.js';
-import { framed } from '../../../support/rawGrpc.js';
+import { framed } from '../../../../lab/cluster/rawGrpc.js';
+
+const { eventBatches } = createBudgets();
 
 /** Fields of Status that the package does not have yet. */
 const NEWER_FIELDS = ['storageVersion', 'dbSizeQuota'];
@@ -37,7 +40,7 @@ function methodOf(service: Service, name: string): unknown {
 }
 
 function piecesOf(encode: Encode, type: Type, response: object): Buffer[] {
-  return [...encode(type, response)].filter((piece) => piece !== undefined);
+  return [...encode(type, response, eventBatches)].filter((piece) => piece !== undefined);
 }
 
 /** The same response with its keys and events in batches. */

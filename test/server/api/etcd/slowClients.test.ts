@@ -9,14 +9,14 @@ import { signatureOf } from '../../../../src/server/api/etcd/transport/schema.js
 import { UnaryCall } from '../../../../src/server/api/etcd/transport/unaryCall.js';
 import { SlotMap } from '../../../../src/util/slotMap.js';
 import { GrpcServer } from '../../../../src/wire/grpc/server.js';
-import { noCallEvents } from '../../../../src/wire/http/httpCall.js';
+import { noCallEvents } from '../../../../src/wire/http/clientCall.js';
 import { FLAG, FRAME, INT31_MAX, PREFACE, SETTING } from '../../../../src/wire/http2/frames.js';
 import { encodeFields } from '../../../../src/wire/http2/hpack.js';
 import { ignore } from '../../../../src/wire/net/connections.js';
-import { frameOf } from '../../../support/rawGrpc.js';
+import { frameOf } from '../../../../lab/cluster/rawGrpc.js';
 import { closeListeners, closeOf, listen, listenerOf, socketTo } from '../../listener/listeners.js';
-import { createBudgets } from '../../../../src/wire/http/budgets.js';
-import { addEtcdBudgets } from '../../../../src/server/api/etcd/transport/etcdBudgets.js';
+import { createBudgets } from '../../../../src/server/admission/budgets.js';
+import { SlowStreams } from '../../../../src/server/api/etcd/transport/slowStreams.js';
 
 const VALUE = Buffer.alloc(1_500_000);
 
@@ -28,7 +28,8 @@ describe('a slow client of gRPC', () => {
     encode: encodeFrame,
     messageBytesMax: 1024,
     events: noCallEvents,
-    budgets: addEtcdBudgets(createBudgets()),
+    budgets: createBudgets(),
+    streams: new SlowStreams(createBudgets().streams),
     calls: new SlotMap<EtcdCall>(),
   };
   let grpc: GrpcServer;
@@ -38,7 +39,7 @@ describe('a slow client of gRPC', () => {
     grpc = new GrpcServer(
       (_path, exchange) => new UnaryCall(endpoint, exchange, UNRESTRICTED, false),
       ignore,
-      endpoint.budgets.receiving,
+      endpoint.budgets.arriving,
     );
     peer = new RawPeer();
   });

@@ -9,7 +9,7 @@ import { until } from '../../../../lab/cluster/waiting.js';
 import { exchangeRaw, type RawConnection } from '../../../support/xmlrpcServer.js';
 import { closeListeners, listen, rawTo } from '../listeners.js';
 import { ALL_TOKENS, basic, bearer, GuardedServer, requestText, tokenOf } from './guardedServer.js';
-import { createBudgets } from '../../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../../src/server/admission/budgets.js';
 
 const PATIENCE_MS = 60_000;
 const PUT = '{"type": "put", "payload": {"key": "k", "value": "v"}}\n';

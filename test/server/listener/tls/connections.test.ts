@@ -26,7 +26,7 @@ import { XmlRpcClient, XmlRpcFault, type XmlRpcServerOptions } from '../../../..
 import { until } from '../../../../lab/cluster/waiting.js';
 import { closeListeners, closeOf, linesOf, listen, socketTo } from '../listeners.js';
 import { DAY_MS, errorOf, removeFolders, TestFolder } from './folders.js';
-import { createBudgets } from '../../../../src/wire/http/budgets.js';
+import { createBudgets } from '../../../../src/server/admission/budgets.js';
 
 const closing: { close(): unknown }[] = [];
 const warnings: string[] = [];

@@ -1,4 +1,5 @@
 import protobuf, { type Type } from 'protobufjs';
+import type { Budget } from '../../../../util/budget.js';
 import { errorOf } from '../../../../util/errors.js';
 import { PREFIX_BYTES } from '../../../../wire/grpc/frames.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
@@ -50,8 +51,8 @@ export function encoded(type: Type, message: object): Buffer {
 /** Reused, because a new writer would grow its buffer several times for each response. */
 let idleWriter: protobuf.Writer | undefined;
 
-export const encodeFrame: Encode = (type, response) => {
-  if (!isShort(response)) return longFrame(type, response);
+export const encodeFrame: Encode = (type, response, recent) => {
+  if (!isShort(response)) return longFrame(type, response, recent);
   const writer = idleWriter ?? protobuf.Writer.create();
   idleWriter = undefined;
   const frame = type.encode(response, writer.bool(false).fixed32(0)).finish() as Buffer;
@@ -63,7 +64,7 @@ export const encodeFrame: Encode = (type, response) => {
 const eventBatches = new SharedBatches((type, events) => encoded(type, { events }));
 
 /** A frame begins with its length, so long events are measured first, and encoded again when they are sent. */
-function* longFrame(type: Type, response: object): PieceStream {
+function* longFrame(type: Type, response: object, recent: Budget): PieceStream {
   const events = longEventsOf(response);
   const pieces = yield* longMessage(
     type,
@@ -71,14 +72,14 @@ function* longFrame(type: Type, response: object): PieceStream {
   );
   let length = lengthOf(pieces);
   for (const batch of events?.batches ?? []) {
-    length += eventBatches.lengthOf(type, batch);
+    length += eventBatches.lengthOf(type, batch, recent);
     yield;
   }
   const prefix = Buffer.alloc(PREFIX_BYTES);
   prefix.writeUInt32BE(length, 1);
   yield prefix;
   yield* pieces;
-  for (const batch of events?.batches ?? []) yield eventBatches.bytesOf(type, batch);
+  for (const batch of events?.batches ?? []) yield eventBatches.bytesOf(type, batch, recent);
 }
 
 const encodedEvent = oncePerEvent((type, event) => type.encode({ events: [event] }).finish() as Buffer);

@@ -2,18 +2,21 @@ import type { Principal } from '../../../../config/tokensFile.js';
 import { Deadline } from '../../../../node/deadline.js';
 import { ServiceError } from '../../../../protocol/errors.js';
 import type { SlotMap } from '../../../../util/slotMap.js';
+import type { Terms } from '../../../../wire/budgets.js';
 import { deadlineOf, type Exchange, type ExchangeListener } from '../../../../wire/grpc/exchange.js';
 import { BACKLOG_BYTES_MAX, PREFIX_BYTES } from '../../../../wire/grpc/frames.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
-import type { CallEvents, Caller } from '../../../../wire/http/httpCall.js';
-import { UNCOUNTED_BYTES } from '../../../../wire/http/longReply.js';
+import type { CallEvents, Caller } from '../../../../wire/http/clientCall.js';
+import { PAYLOAD_BYTES_MAX } from '../../../../wire/http2/frames.js';
+import { type Client, Ticket } from '../../../../wire/ticket.js';
+import type { ServerBudgets } from '../../../admission/budgets.js';
 import { noteIn } from '../../notes.js';
-import { etcdError, etcdErrorOf } from '../errors.js';
+import { etcdErrorOf } from '../errors.js';
 import type { EtcdContext, EtcdMethod } from '../method.js';
 import { decodeRequest } from './binaryMessages.js';
 import type { Encode } from './pieces.js';
 import type { Signature } from './schema.js';
-import type { EtcdBudgets } from './etcdBudgets.js';
+import type { SlowStreams } from './slowStreams.js';
 
 /** A method as one transport serves it. */
 export interface Endpoint extends Signature {
@@ -23,7 +26,8 @@ export interface Endpoint extends Signature {
   readonly encode: Encode;
   readonly messageBytesMax: number;
   readonly events: CallEvents;
-  readonly budgets: EtcdBudgets;
+  readonly budgets: ServerBudgets;
+  readonly streams: SlowStreams;
   /** The calls of all endpoints whose exchanges are not closed yet. */
   readonly calls: SlotMap<EtcdCall>;
 }
@@ -37,11 +41,12 @@ const UNREAD_MS = 60_000;
 const OUTCOMES = new Map(Object.entries(GRPC).map(([name, code]) => [code, name]));
 
 /** What unary calls and streams have in common. A call is also the context and the caller that its method gets. */
-export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext {
+export abstract class EtcdCall implements ExchangeListener, Caller, Client, EtcdContext {
   readonly surface: string;
   readonly method: string;
   startedAt = 0;
   readonly caller: Caller = this;
+  readonly ticket: Ticket;
   deadline: Deadline | undefined;
   readonly requiresLeader: boolean;
   readonly isSecure: boolean;
@@ -49,11 +54,13 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   /** The outcome is decided, although the client may not have read it yet. */
   protected isSettled = false;
   protected unreadSince: number | undefined;
-  private progress: number | undefined;
+  /** A request has been read, and waits to be admitted. */
+  protected isAwaitingMemory = false;
+  private admitted: Buffer | undefined;
+  private lastProgress: number | undefined;
   /** The client's own deadline, on the clock of `performance.now`. */
   private readonly clientDeadlineMs: number;
   private readonly slot: number;
-  private releaseRequest: (() => void) | null = null;
   private listeners: (() => void)[] | 'hung up' = [];
 
   constructor(
@@ -62,6 +69,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
     readonly principal: Principal,
     readonly isAnonymous: boolean,
   ) {
+    this.ticket = exchange.ticket ?? new Ticket(endpoint.budgets, this);
     this.surface = endpoint.surface;
     this.method = endpoint.method.name;
     this.requiresLeader = exchange.metadata['hasleader'] === 'true';
@@ -88,9 +96,23 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
     else this.listeners.push(listener);
   }
 
+  /** The client's deadline ends a wait by canceling the call. */
+  terms(): Terms {
+    return {};
+  }
+
+  progress(): number | undefined {
+    const frames = this.isSettled ? this.exchange.progress : undefined;
+    return frames === undefined ? undefined : frames * PAYLOAD_BYTES_MAX;
+  }
+
+  evict(): void {
+    this.exchange.abort();
+  }
+
   closed(): void {
     this.endpoint.calls.take(this.slot);
-    this.releaseRequest?.();
+    this.ticket.release();
     if (this.isSettled) return;
     this.isSettled = true;
     this.endpoint.events.abandoned(this);
@@ -106,19 +128,15 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   private checkProgress(now: number): void {
     const { progress } = this.exchange;
     if (progress === undefined) return;
-    if (progress !== this.progress) this.unreadSince = now;
-    this.progress = progress;
+    if (progress !== this.lastProgress) this.unreadSince = now;
+    this.lastProgress = progress;
     if (now - (this.unreadSince ??= now) > UNREAD_MS) this.exchange.abort();
   }
 
   /** @throws GrpcError, InputError */
   protected nextRequest(): object | undefined {
-    const bytes = this.exchange.read(this.endpoint.messageBytesMax);
-    if (bytes !== undefined && bytes.length > UNCOUNTED_BYTES) {
-      this.releaseRequest?.();
-      this.releaseRequest = reserveFor(bytes, this.endpoint.budgets);
-      if (this.releaseRequest === null) throw etcdError('tooManyRequests');
-    }
+    const bytes = this.admitted ?? this.readAdmitted();
+    this.admitted = undefined;
     if (bytes === undefined) return undefined;
     const leftMs = this.clientDeadlineMs - performance.now();
     if (leftMs <= 0) throw deadlineExceeded();
@@ -126,8 +144,24 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
     return decodeRequest(this.endpoint.request, bytes);
   }
 
+  /** The next message, if it need not wait. Otherwise `readable` is called again when it has been admitted. */
+  private readAdmitted(): Buffer | undefined {
+    const { exchange, endpoint } = this;
+    const bytes = this.isAwaitingMemory ? undefined : exchange.read(endpoint.messageBytesMax);
+    const wait = bytes && exchange.ticket === undefined ? this.ticket.admit(bytes, 'value') : undefined;
+    if (wait === undefined) return bytes;
+    this.isAwaitingMemory = true;
+    const proceed = (): void => {
+      this.isAwaitingMemory = false;
+      this.admitted = bytes;
+      this.readable();
+    };
+    wait.then(proceed, (error: unknown) => this.cancel(this.statusOf(error)));
+    return undefined;
+  }
+
   protected settle(status?: GrpcError): void {
-    this.releaseRequest?.();
+    this.ticket.answered();
     this.isSettled = true;
     this.endpoint.events.answered(this, OUTCOMES.get(status?.code ?? GRPC.ok) ?? '');
   }
@@ -152,14 +186,6 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
         this.endpoint.events.internalError(this, error);
       }
   }
-}
-
-function reserveFor(request: Buffer, { largeRequests, requests }: EtcdBudgets): (() => void) | null {
-  const releases = [largeRequests.open([{ length: request.length }]), requests.reserve(request, 'value')];
-  const release = (): void => releases.forEach((releaseOne) => releaseOne?.());
-  if (!releases.includes(null)) return release;
-  release();
-  return null;
 }
 
 function deadlineExceeded(): GrpcError {

@@ -2,11 +2,12 @@ import { type IncomingHttpHeaders, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Type } from 'protobufjs';
 import { NOTE_HEADER } from '../../../../protocol/authors.js';
+import type { Share } from '../../../../util/budget.js';
 import type { Exchange, ExchangeListener } from '../../../../wire/grpc/exchange.js';
 import { messageTooLarge } from '../../../../wire/grpc/frames.js';
 import { GRPC, type GrpcError } from '../../../../wire/grpc/status.js';
 import type { HttpCall } from '../../../../wire/http/httpCall.js';
-import type { Share } from '../../../../wire/http/limits.js';
+import type { Ticket } from '../../../../wire/ticket.js';
 import { requestsIn } from './jsonRequests.js';
 
 const JSON_TYPE = 'application/json';
@@ -29,6 +30,7 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
 export class GatewayExchange implements Exchange {
   readonly metadata: IncomingHttpHeaders;
   readonly connection: Socket;
+  readonly ticket: Ticket;
   readonly arrivedAtMs = performance.now();
   isComplete = false;
   private requests: Iterator<Buffer, undefined> | undefined;
@@ -41,7 +43,8 @@ export class GatewayExchange implements Exchange {
   ) {
     const { headers } = call.request;
     this.connection = call.connection;
-    this.share = call.budgets.receiving.open(() => this.abort());
+    this.ticket = call.ticket;
+    this.share = call.budgets.arriving.open({ evict: () => this.abort() });
     this.metadata = {
       authorization: headers.authorization,
       token: headers['grpc-metadata-token'],
@@ -67,7 +70,8 @@ export class GatewayExchange implements Exchange {
       }
       this.requests = requestsIn(body.toString().trim() || (this.isStream ? '' : '{}'), type);
       this.isComplete = true;
-      this.share.hold(2 * body.length);
+      // A stream reads its requests one by one, for as long as it lasts.
+      if (this.isStream) this.share.hold(2 * body.length);
       listener.readable();
     };
     if ((headers['content-length'] ?? headers['transfer-encoding']) === undefined) take(Buffer.alloc(0));
@@ -117,6 +121,6 @@ export class GatewayExchange implements Exchange {
 
   private dropBody(): void {
     this.requests = undefined;
-    this.share.hold(0);
+    this.share.release();
   }
 }

@@ -1,5 +1,6 @@
 // Responses as etcd's gateway writes them: no zero values, 64-bit numbers as strings, bytes in Base64, enums by name.
 import protobuf, { type Field, type Type } from 'protobufjs';
+import type { Budget } from '../../../../util/budget.js';
 import { LongList } from '../method.js';
 import {
   type Encode,
@@ -18,11 +19,11 @@ export const encodeJson = encoderBetween('', '');
 export const encodeJsonResult = encoderBetween('{"result":', '}\n');
 
 function encoderBetween(before: string, after: string): Encode {
-  function* long(type: Type, response: object): PieceStream {
+  function* long(type: Type, response: object, recent: Budget): PieceStream {
     const pieces = new Pieces();
     let length = before.length + after.length;
     pieces.add(Buffer.from(before));
-    for (const part of partsOf(type, response)) {
+    for (const part of partsOf(type, response, recent)) {
       length += part.length;
       if (!pieces.add(typeof part === 'string' ? Buffer.from(part) : part)) continue;
       if (length > ONE_CHUNK_BYTES) yield* pieces.take();
@@ -31,8 +32,10 @@ function encoderBetween(before: string, after: string): Encode {
     pieces.add(Buffer.from(after));
     yield* length > ONE_CHUNK_BYTES ? pieces.flush() : [Buffer.concat(pieces.flush())];
   }
-  return (type, response) =>
-    isShort(response) ? [Buffer.from(before + messageText(type, response) + after)] : long(type, response);
+  return (type, response, recent) =>
+    isShort(response)
+      ? [Buffer.from(before + messageText(type, response) + after)]
+      : long(type, response, recent);
 }
 
 function presentFields({ fieldsArray }: Type, message: object): Field[] {
@@ -66,7 +69,7 @@ const eventBatches = new SharedBatches((type, events) =>
   Buffer.from(events.map((event) => messageText(type, event)).join()),
 );
 
-function* partsOf(type: Type, message: object): Generator<string | Buffer> {
+function* partsOf(type: Type, message: object, recent: Budget): Generator<string | Buffer> {
   yield '{';
   for (const [position, field] of presentFields(type, message).entries()) {
     const { name, repeated, resolvedType } = field;
@@ -75,14 +78,15 @@ function* partsOf(type: Type, message: object): Generator<string | Buffer> {
     if (value instanceof LongList)
       for (const [at, batch] of value.batches.entries()) {
         if (at > 0) yield ',';
-        if (name === 'events') yield eventBatches.bytesOf(resolvedType as Type, batch);
+        if (name === 'events') yield eventBatches.bytesOf(resolvedType as Type, batch, recent);
         else yield listText(field, batch());
       }
     else
       for (const [at, item] of ((repeated ? value : [value]) as object[]).entries()) {
         if (at > 0) yield ',';
         if (name === 'events') yield encodedEvent(resolvedType as Type, item);
-        else if (resolvedType instanceof protobuf.Type && !isShort(item)) yield* partsOf(resolvedType, item);
+        else if (resolvedType instanceof protobuf.Type && !isShort(item))
+          yield* partsOf(resolvedType, item, recent);
         else yield valueText(field, item);
       }
     if (repeated) yield ']';

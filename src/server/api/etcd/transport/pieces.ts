@@ -1,6 +1,6 @@
 // What the two encodings of long responses have in common.
 import type { Type } from 'protobufjs';
-import { ByteBudget } from '../../../../wire/http/limits.js';
+import type { Budget } from '../../../../util/budget.js';
 import { type Batch, LongList } from '../method.js';
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -8,16 +8,17 @@ export type Fields = Readonly<Record<string, unknown>>;
 /** The pieces of a long response, each encoded on demand. `undefined` ends a slice that has not completed a piece. */
 export type PieceStream = Generator<Buffer | undefined, void, undefined>;
 
-/** Encodes and frames a response. Long responses may share pieces. */
-export type Encode = (type: Type, response: object) => Buffer[] | PieceStream;
+/**
+ * Encodes and frames a response. Long responses may share pieces.
+ * @param recent holds the encodings of the latest batches of events. A watcher that is further behind encodes them again.
+ */
+export type Encode = (type: Type, response: object, recent: Budget) => Buffer[] | PieceStream;
 
 const SHORT_BYTES = 8 * 1024;
 const FIELD_BYTES = 16;
 /** The objects around a piece, and the pool of buffers that a short piece keeps in memory. */
 const PIECE_OVERHEAD_BYTES = 8 * 1024;
 const PIECE_BYTES = 64 * 1024;
-/** The encodings of the latest batches of events. A watcher that is further behind encodes its batches again. */
-const recentBatches = new ByteBudget(32 * 1024 * 1024);
 
 /** Whether a message is encoded in one step. */
 export function isShort(message: object): boolean {
@@ -61,22 +62,22 @@ export class SharedBatches {
 
   constructor(private readonly encode: (type: Type, events: readonly object[]) => Buffer) {}
 
-  lengthOf(type: Type, batch: Batch): number {
-    return (this.known.get(batch) ?? this.bytesOf(type, batch)).length;
+  lengthOf(type: Type, batch: Batch, recent: Budget): number {
+    return (this.known.get(batch) ?? this.bytesOf(type, batch, recent)).length;
   }
 
-  bytesOf(type: Type, batch: Batch): Buffer {
+  bytesOf(type: Type, batch: Batch, recent: Budget): Buffer {
     const known = this.known.get(batch)?.bytes;
     if (known !== undefined) return known;
     const bytes = this.encode(type, batch());
-    this.known.set(batch, recent(bytes));
+    this.known.set(batch, keep(bytes, recent));
     return bytes;
   }
 }
 
-function recent(bytes: Buffer): { readonly length: number; bytes: Buffer | undefined } {
-  const entry: ReturnType<typeof recent> = { length: bytes.length, bytes };
-  recentBatches.open(() => (entry.bytes = undefined)).hold(PIECE_OVERHEAD_BYTES + entry.length);
+function keep(bytes: Buffer, recent: Budget): { readonly length: number; bytes: Buffer | undefined } {
+  const entry: ReturnType<typeof keep> = { length: bytes.length, bytes };
+  recent.open({ evict: () => (entry.bytes = undefined) }).hold(PIECE_OVERHEAD_BYTES + entry.length);
   return entry;
 }
 

@@ -1,4 +1,5 @@
 import { ServiceError } from '../../../../protocol/errors.js';
+import type { Share } from '../../../../util/budget.js';
 import type { GrpcError } from '../../../../wire/grpc/status.js';
 import { sliceQueue } from '../../../../util/slices/sliceQueue.js';
 import type { EtcdContext, Inlet, Outlet } from '../method.js';
@@ -20,7 +21,7 @@ interface LongResponse {
 
 /** A call with any number of responses. Its caller hangs up however it ends. */
 export class StreamCall extends EtcdCall implements Outlet {
-  private readonly budget = this.endpoint.budgets.streams;
+  private readonly budget = this.endpoint.streams;
   private inlet: Inlet | undefined;
   private input: 'ready' | 'busy' | 'ended' = 'ready';
   private requests = 0;
@@ -28,9 +29,9 @@ export class StreamCall extends EtcdCall implements Outlet {
   private isEncoding = false;
   /** Something was held back because the streams were crowded. */
   private needsRoom = false;
-  private releases: (() => void)[] = [];
-  /** For the piece of a long response that was written last. */
-  private releasePiece: (() => void) | undefined;
+  /** For the responses that wait to be written, and for the piece of a long response that was written last. */
+  private queuedShare: Share | undefined;
+  private pieceShare: Share | undefined;
   private isBlocked = false;
   private isFinished = false;
   private status: GrpcError | undefined;
@@ -52,7 +53,7 @@ export class StreamCall extends EtcdCall implements Outlet {
       while (this.input === 'ready' && !this.isSettled && !this.isBusy) {
         const request = this.nextRequest();
         if (request !== undefined) this.receive(request);
-        else if (this.exchange.isComplete) {
+        else if (this.exchange.isComplete && !this.isAwaitingMemory) {
           this.input = 'ended';
           this.inlet?.end?.();
         } else return;
@@ -87,7 +88,7 @@ export class StreamCall extends EtcdCall implements Outlet {
     if (behind.delete(this)) behind.set(this, { sinceMs: performance.now() });
     sliceQueue.add(() => {
       this.isBlocked = false;
-      this.releasePiece?.();
+      this.pieceShare?.release();
       this.resume();
       return false;
     });
@@ -117,9 +118,11 @@ export class StreamCall extends EtcdCall implements Outlet {
   private receive(request: object): void {
     const result = this.inlet?.receive(request as never);
     const endsSlice = (this.requests += 1) % REQUESTS_PER_SLICE === 0;
+    if (!(result instanceof Promise)) this.ticket.endWork();
     if (!(result instanceof Promise) && !endsSlice) return;
     this.input = 'busy';
     const proceed = (): false => {
+      this.ticket.endWork();
       this.input = 'ready';
       this.readable();
       return false;
@@ -131,7 +134,11 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   private encode(response: object): void {
     if (this.isFinished) return;
-    const encoding = this.endpoint.encode(this.endpoint.response, response);
+    const encoding = this.endpoint.encode(
+      this.endpoint.response,
+      response,
+      this.endpoint.budgets.eventBatches,
+    );
     const batches = longEventsOf(response)?.batches.length;
     if (batches !== undefined && !Array.isArray(encoding)) {
       this.budget.listedBatches += batches;
@@ -142,21 +149,19 @@ export class StreamCall extends EtcdCall implements Outlet {
     const pieces = Array.isArray(encoding) ? encoding : [...encoding].filter((piece) => piece !== undefined);
     pushAll(this.unsent, pieces);
     this.write();
-    const release = this.isBusy ? this.count(pieces) : undefined;
-    if (release !== undefined) this.releases.push(release);
+    if (this.isBusy) this.count((this.queuedShare ??= this.budget.unread.open()), pieces);
   }
 
   /** At the limit on unread bytes, the slowest streams are aborted. Their clients reconnect and resume. */
-  private count(pieces: readonly Buffer[]): (() => void) | undefined {
+  private count(share: Share, pieces: readonly Buffer[]): void {
     const { behind, unread } = this.budget;
     if (!behind.has(this)) behind.set(this, { sinceMs: performance.now() });
+    for (const piece of pieces) share.force(piece);
     for (const slowest of behind.keys()) {
-      const release = unread.open(pieces, behind.size === 1 ? unread.bytes : 0);
-      if (release !== null) return release;
+      if (unread.used <= unread.capacity || behind.size === 1) return;
       slowest.abort();
-      if (slowest === this) break;
+      if (slowest === this) return;
     }
-    return undefined;
   }
 
   private write(): void {
@@ -185,7 +190,7 @@ export class StreamCall extends EtcdCall implements Outlet {
         this.budget.listedBatches -= batches;
       } else if (piece !== undefined && !this.exchange.write(piece)) {
         this.isBlocked = true;
-        this.releasePiece = this.count([piece]);
+        this.count((this.pieceShare ??= this.budget.unread.open()), [piece]);
       }
       return done !== true && !this.isBlocked;
     } catch (error) {
@@ -227,9 +232,8 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   private release(): void {
     this.budget.behind.delete(this);
-    this.releasePiece?.();
-    for (const release of this.releases) release();
-    this.releases = [];
+    this.pieceShare?.release();
+    this.queuedShare?.release();
   }
 
   private guarded(work: () => unknown): void {

@@ -1,21 +1,15 @@
+import { ServiceError } from '../../../../protocol/errors.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
-import { type AnswerMemory, UnfinishedReply } from '../../../../wire/http/limits.js';
-import { UNCOUNTED_BYTES } from '../../../../wire/http/longReply.js';
-import { alwaysInSlices } from '../../../../util/slices/inSlices.js';
-import type { Sliced } from '../../../../util/slices/sliced.js';
 import { sliceQueue } from '../../../../util/slices/sliceQueue.js';
 import { etcdError } from '../errors.js';
 import { EtcdCall } from './call.js';
-import { lengthOf, type PieceStream } from './pieces.js';
 
 /** Otherwise a client without a token could hold calls open for ever. */
 const REQUEST_MS_MAX = 300_000;
 
 /** A call with one request and one response. Its caller never hangs up after the response. */
-export class UnaryCall extends EtcdCall implements AnswerMemory {
-  readonly answerMemory: AnswerMemory = this;
+export class UnaryCall extends EtcdCall {
   private hasRequest = false;
-  private held: UnfinishedReply | undefined;
   private unsent: Buffer[] | undefined;
 
   readable(): void {
@@ -24,7 +18,8 @@ export class UnaryCall extends EtcdCall implements AnswerMemory {
     try {
       const request = this.nextRequest();
       if (request === undefined) {
-        if (this.exchange.isComplete) throw new GrpcError(GRPC.internal, 'the call has no request');
+        if (this.exchange.isComplete && !this.isAwaitingMemory)
+          throw new GrpcError(GRPC.internal, 'the call has no request');
         return;
       }
       this.hasRequest = true;
@@ -55,58 +50,32 @@ export class UnaryCall extends EtcdCall implements AnswerMemory {
   }
 
   override closed(): void {
-    this.held?.release();
     this.unsent = undefined;
     super.closed();
   }
 
-  reserve(bytes: number): boolean {
-    this.requireClient();
-    return (this.held ??= new UnfinishedReply(this.endpoint.budgets.replies)).reserve(bytes);
-  }
-
-  async waitFor(bytes: number): Promise<boolean> {
-    this.requireClient();
-    return (this.held ??= new UnfinishedReply(this.endpoint.budgets.replies)).waitFor(bytes);
-  }
-
-  /** Stops the work on a response that nobody waits for. */
-  private requireClient(): void {
-    if (this.isSettled) throw new GrpcError(GRPC.canceled, 'context canceled');
-  }
-
   private answer(response: object): void {
     if (this.isSettled) return;
+    const { encode, response: type, budgets } = this.endpoint;
     try {
-      const encoding = this.endpoint.encode(this.endpoint.response, response);
-      const pieces = Array.isArray(encoding) ? encoding : alwaysInSlices(this.collect(encoding));
-      if (Array.isArray(pieces)) this.send(pieces);
-      else pieces.then((all) => this.send(all)).catch((error: unknown) => this.fail(error));
+      const encoding = encode(type, response, budgets.eventBatches);
+      if (Array.isArray(encoding)) this.send(encoding);
+      else
+        this.ticket.collect(encoding).then(
+          (pieces) => this.send(pieces),
+          // "Too many requests" tells a client that nothing was done, which is certain only for a read.
+          (error: unknown) =>
+            this.fail(
+              error instanceof ServiceError && this.method !== 'KV/Range' ? etcdError('timedOut') : error,
+            ),
+        );
     } catch (error) {
       this.fail(error);
     }
   }
 
-  private *collect(stream: PieceStream): Sliced<Buffer[]> {
-    const pieces: Buffer[] = [];
-    yield;
-    for (const piece of stream) {
-      this.requireClient();
-      if (piece !== undefined) pieces.push(piece);
-      yield;
-    }
-    return pieces;
-  }
-
   private send(pieces: Buffer[]): void {
     if (this.isSettled) return;
-    const reserved = this.held?.bytes ?? 0;
-    const unreserved = lengthOf(pieces) - reserved;
-    // Base64 may make an answer larger than the memory that it was granted. It exists now, and is not refused for that.
-    if (unreserved > 0 && unreserved < reserved) this.held?.exceed(unreserved);
-    // "Too many requests" tells a client that nothing was done, which is certain only for a read.
-    else if (unreserved > UNCOUNTED_BYTES && !this.reserve(unreserved))
-      throw etcdError(this.method === 'KV/Range' ? 'tooManyRequests' : 'timedOut');
     this.settle();
     this.unsent = pieces;
     if (this.writePiece()) sliceQueue.begin(() => this.writePiece());
@@ -124,7 +93,7 @@ export class UnaryCall extends EtcdCall implements AnswerMemory {
   private fail(error: unknown): void {
     if (this.isSettled) return;
     const status = this.statusOf(error);
-    this.held?.release();
+    this.ticket.release();
     this.settle(status);
     this.exchange.fail(status);
   }

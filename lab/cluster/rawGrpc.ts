@@ -8,7 +8,7 @@ import {
   type OutgoingHttpHeaders,
   type SecureClientSessionOptions,
 } from 'node:http2';
-import { atEnd } from '../../lab/cluster/cluster.js';
+import { atEnd } from './cluster.js';
 import { signatureOf } from '../../src/server/api/etcd/transport/schema.js';
 import { ignore } from '../../src/wire/net/connections.js';
 

@@ -1,6 +1,6 @@
 import type { RaftNode } from '../../node/raftNode.js';
 import { StateLimit } from '../../node/stateLimit.js';
-import { ServiceError } from '../../protocol/errors.js';
+import { storeFull } from '../../protocol/errors.js';
 import type { MemorySample } from '../../protocol/sample.js';
 import type { MemoryReport } from '../peers/messageCodec.js';
 import type { Heap } from '../../process/heap.js';
@@ -63,7 +63,12 @@ export class MemoryLimit {
   compact: ((excessBytes: number) => Promise<void>) | undefined;
   isVoter: (server: number) => boolean = () => true;
   /** Set once the node exists. */
-  node: Pick<RaftNode<unknown>, 'bytesSinceSnapshot' | 'takeSnapshot' | 'isLoadingSnapshot'> | undefined;
+  node:
+    | Pick<
+        RaftNode<unknown>,
+        'bytesSinceSnapshot' | 'takeSnapshot' | 'isLoadingSnapshot' | 'isReplaying' | 'uncommittedBytes'
+      >
+    | undefined;
   private readonly stateLimit: StateLimit;
   private readonly reports = new Map<number, ServerReport>();
   /** The function that ends each backup, oldest first, and the history of the state that the backup reads. */
@@ -149,10 +154,36 @@ export class MemoryLimit {
     if (this.backups.size > 0) this.limitBackups(isPinning);
   }
 
-  /** The heap that requests may take while they are served. @param outsideBytes the buffers that are not on the heap */
-  computeRoom(outsideBytes: number): number {
-    const freeBytes = this.freeBytesBelow(REQUESTS_UP_TO_SHARE, outsideBytes);
-    return Math.max(REQUESTS_SHARE_MIN * this.parts.heap.bytesMax, freeBytes);
+  get heapBytesMax(): number {
+    return this.parts.heap.bytesMax;
+  }
+
+  /** What the heap holds apart from the calls in progress, by the account or by the last measurement. */
+  get lastingBytes(): number {
+    const { account, guard } = this;
+    return (
+      Math.max(account.bytes * (1 + account.paddingShare), guard.measuredBytes) - account.transientBytes()
+    );
+  }
+
+  /**
+   * The heap that all requests together may take now.
+   * @param requestBytes what they have reserved so far
+   */
+  computeRoom(requestBytes: number): number {
+    const leastBytes = REQUESTS_SHARE_MIN * this.heapBytesMax;
+    // Entries stay in the log when their clients have given up, and may take two bytes for each character.
+    const uncommittedBytes = this.node?.uncommittedBytes ?? 0;
+    const answerBytes = this.account.transientBytes() - requestBytes;
+    const freeBytes = this.freeBytesBelow(REQUESTS_UP_TO_SHARE) - answerBytes - uncommittedBytes;
+    return Math.max(2 * uncommittedBytes > leastBytes ? 0 : leastBytes, freeBytes);
+  }
+
+  /** The heap that a request can get once the other calls have ended. */
+  get requestBytesMax(): number {
+    const passingBytes = this.account.pinnedBytes + (this.node?.uncommittedBytes ?? 0);
+    const freeBytes = this.freeBytesBelow(REQUESTS_UP_TO_SHARE, passingBytes);
+    return Math.max(REQUESTS_SHARE_MIN * this.heapBytesMax, freeBytes);
   }
 
   /** Starts a snapshot if the heap needs the memory that it would free. Call periodically, outside the node's steps. */
@@ -182,7 +213,7 @@ export class MemoryLimit {
     const reason = this.findRefusal(command);
     if (reason === undefined) return held;
     this.refusals = { count: this.refusals.count + 1, reason };
-    throw new ServiceError('overloaded', reason);
+    throw storeFull('memory', reason);
   }
 
   /** Without a data directory, only a snapshot frees the log, and the removed values that the last snapshot holds. */
@@ -202,11 +233,14 @@ export class MemoryLimit {
     return Math.max(DECODED_SHARE_MIN * this.parts.heap.bytesMax, freeBytes) / DECODED_BYTES_PER_CHAR;
   }
 
-  /** What can be added until the account reaches this share of the heap, or the measured heap becomes short. */
-  private freeBytesBelow(share: number, outsideBytes = 0): number {
+  /**
+   * What can be added, beside the calls in progress, until the account reaches this share of the heap, or the measured
+   * heap becomes short.
+   */
+  private freeBytesBelow(share: number, ignoredBytes = 0): number {
     const { account, guard } = this;
-    const paddedBytes = (account.bytes - account.excessBytes - outsideBytes) * (1 + account.paddingShare);
-    return Math.min(share * this.parts.heap.bytesMax - paddedBytes, guard.headroomBytes + outsideBytes);
+    const heldBytes = account.bytes - account.transientBytes() - account.excessBytes - ignoredBytes;
+    return Math.min(share * this.heapBytesMax - heldBytes * (1 + account.paddingShare), guard.headroomBytes);
   }
 
   /** Followers and clients recognize these texts: see `classifyRefusal`. */

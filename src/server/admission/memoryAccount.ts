@@ -6,6 +6,8 @@ import type { ServiceState } from '../stateMachine/serviceState.js';
 const MIB = 1024 * 1024;
 /** The heap of a server with an empty store. */
 const PROGRAM_BYTES = 24 * MIB;
+/** The young generation up to Node.js 22. */
+const YOUNG_BYTES = 48 * MIB;
 const SESSION_BYTES = 200;
 /** The applied entries that a durable server keeps on its heap. */
 const LOG_TAIL_BYTES = 16 * MIB;
@@ -35,8 +37,10 @@ interface AccountParts {
 
 /** Estimates what the heap of this server holds, and how much data it can hold. All figures are local. */
 export class MemoryAccount {
-  /** The log entries on the heap, and the requests and replies under way. Set once the node exists. */
-  bufferBytes: () => number = () => 0;
+  /** The log entries on the heap. Set once the node exists. */
+  logBytes: () => number = () => 0;
+  /** What the calls in progress have reserved of the heap. Most of them take less. */
+  transientBytes: () => number = () => 0;
   private readonly layout: typeof DURABLE;
   /** The estimate for state and history at the last measurement, and by how much it was too high. */
   private measurement = { dataBytes: 0, excessBytes: 0 };
@@ -45,9 +49,9 @@ export class MemoryAccount {
     this.layout = parts.isDurable ? DURABLE : IN_MEMORY;
   }
 
-  /** The sum of the program, the state, the histories, the buffers and the pinned values. */
+  /** The sum of the program, the state, the histories, the log, the calls in progress and the pinned values. */
   get bytes(): number {
-    return PROGRAM_BYTES + this.stateBytes + this.historyBytes + this.bufferBytes() + this.pinnedBytes;
+    return PROGRAM_BYTES + this.stateBytes + this.historyBytes + this.bufferBytes + this.pinnedBytes;
   }
 
   /**
@@ -68,8 +72,13 @@ export class MemoryAccount {
   /** @param heapBytes the heap after a full collection. Garbage and pinned values in it only lessen the correction. */
   correct(heapBytes: number): void {
     const dataBytes = this.stateBytes + this.historyBytes;
-    const otherBytes = PROGRAM_BYTES + Math.min(this.bufferBytes(), LOG_TAIL_BYTES);
-    const excessBytes = dataBytes - Math.max(0, heapBytes - otherBytes);
+    const otherBytes = PROGRAM_BYTES + Math.min(this.logBytes(), LOG_TAIL_BYTES);
+    const certainBytes = dataBytes - Math.max(0, heapBytes - otherBytes);
+    // A correction that the calls in progress could hide stays in force, or a large read would discard versions.
+    const excessBytes = Math.max(
+      certainBytes,
+      Math.min(this.excessBytes, certainBytes + this.transientBytes()),
+    );
     this.measurement = { dataBytes, excessBytes };
   }
 
@@ -101,8 +110,8 @@ export class MemoryAccount {
   }
 
   /**
-   * The smallest heap into which a full store and full histories fit. The default limit and budgets are not held against
-   * a server until its state has grown.
+   * The smallest heap into which a full store and full histories fit. Unless an operator has raised the limit or a
+   * budget, the present state stands for the full store.
    */
   get heapBytesNeeded(): number {
     const { state, stateBytesMax } = this.parts;
@@ -122,9 +131,13 @@ export class MemoryAccount {
     const { bytes, stateBytes, historyBytes, pinnedBytes, spareBytes, heapBytesNeeded } = this;
     return {
       ...{ bytes, stateBytes, historyBytes, pinnedBytes, spareBytes, heapBytesNeeded },
-      bufferBytes: this.bufferBytes(),
+      bufferBytes: this.bufferBytes,
       heapBytesMax: this.parts.heap.bytesMax,
     };
+  }
+
+  private get bufferBytes(): number {
+    return this.logBytes() + this.transientBytes();
   }
 
   private get capacityBytes(): number {
@@ -141,8 +154,13 @@ export class MemoryAccount {
   private computeLimit(heapBytes: number): number {
     const { stateBytesMax, heap, isDurable, state } = this.parts;
     if (stateBytesMax !== undefined) return stateBytesMax;
-    const youngBytes = heap.totalBytesMax - heap.bytesMax;
-    const basic = Math.max(4 * MIB, Math.floor((heapBytes + youngBytes - 64 * MIB) / 4));
+    const quarterWith = (youngBytes: number): number =>
+      Math.max(4 * MIB, Math.floor((heapBytes + youngBytes - 64 * MIB) / 4));
+    // A larger young generation holds no data, so it raises the limit only as far as the capacity allows.
+    const basic = Math.min(
+      quarterWith(heap.totalBytesMax - heap.bytesMax),
+      Math.max(quarterWith(YOUNG_BYTES), this.computeCapacity(heapBytes)),
+    );
     // Below this level, the state may reach a server that keeps its whole log on the heap.
     if (!isDurable || !state.level.has('largeState')) return basic;
     return Math.max(basic, Math.floor(STATE_SHARE * this.computeCapacity(heapBytes)));

@@ -1,7 +1,5 @@
 import { isAscii } from 'node:buffer';
 
-/** Smaller requests are bounded by the limits on calls and on the uncommitted log. */
-const UNCOUNTED_BYTES = 4096;
 /** A value is on the heap as a request, a command, a decoded command, and a message to each follower. */
 const COPIES = 6;
 /** Other text may take two bytes per character, and binary values become Base64. */
@@ -16,35 +14,13 @@ for (const [character, bytes] of Object.entries({ '{': 112, '[': 96, ':': 48, ',
 /** A search for the end of a string costs as much as reading many bytes, so searches are at least this far apart. */
 const BYTES_BETWEEN_SEARCHES = 256;
 
-export const heapTooSmall =
-  "the server's heap has no room for a request of this size now; send it again, split it, or give the server a larger heap";
+/** `json` also stands for other formats that can contain JSON. A `block` stays outside the heap. */
+export type RequestFormat = 'json' | 'value' | 'block';
 
-/** `json` also stands for other formats that can contain JSON. */
-export type RequestFormat = 'json' | 'value';
-
-/** Admits complete requests only while the heap has room for all that is made from them. */
-export class RequestMemory {
-  /** The free heap, in bytes. Only a server limits it. */
-  roomBytes: () => number = () => Infinity;
-  private heldBytes = 0;
-
-  /** @returns a function to call, once or more, when the request is over; null if there is no room */
-  reserve(request: Buffer | string, format: RequestFormat): (() => void) | null {
-    if (request.length <= UNCOUNTED_BYTES) return releaseNothing;
-    const body = typeof request === 'string' ? Buffer.from(request) : request;
-    let bytes = body.length * (isAscii(body) ? COPIES : COPIES_BEYOND_ASCII);
-    if (format === 'json') bytes += estimateStructure(body);
-    if (this.heldBytes + bytes > this.roomBytes()) return null;
-    this.heldBytes += bytes;
-    return () => {
-      this.heldBytes -= bytes;
-      bytes = 0;
-    };
-  }
-}
-
-function releaseNothing(): void {
-  // Nothing was reserved.
+/** The heap that a request, and all that is made from it, takes while it is served. */
+export function estimateHeapBytes(request: Buffer, format: RequestFormat): number {
+  const bytes = request.length * (isAscii(request) ? COPIES : COPIES_BEYOND_ASCII);
+  return format === 'json' ? bytes + estimateStructure(request) : bytes;
 }
 
 /** `{}` takes three characters in a list, and twenty times as many bytes on the heap. */

@@ -27,6 +27,8 @@ export class HeapGuard {
   isFull = false;
   /** The heap after the last full collection; 0 before the first. */
   measuredBytes = 0;
+  /** Drops all caches, which may keep replaced data alive. Set once the server has any. */
+  dropCaches: () => void = () => undefined;
   /** What the heap certainly holds beyond the account. Negative only while the heap is short although the account is higher. */
   private unaccountedBytes = 0;
   /** The last reading minus the account at that time. */
@@ -37,15 +39,19 @@ export class HeapGuard {
 
   constructor(
     private readonly heap: Heap,
-    private readonly account: Pick<MemoryAccount, 'bytes' | 'pinnedBytes' | 'paddingShare' | 'correct'>,
+    private readonly account: Pick<
+      MemoryAccount,
+      'bytes' | 'pinnedBytes' | 'transientBytes' | 'paddingShare' | 'correct'
+    >,
     private readonly nowMs: () => number,
   ) {}
 
-  /** By how much the data may grow until memory is short. Pinned values do not count, because they go by themselves. */
+  /** By how much the data may grow until memory is short. Pinned values and calls do not count, because they end. */
   get headroomBytes(): number {
     const { account } = this;
     if (this.unaccountedBytes === 0) return Infinity;
-    return SHORT * this.heap.usableBytes - (account.bytes - account.pinnedBytes + this.unaccountedBytes);
+    const lastingBytes = account.bytes - account.pinnedBytes - account.transientBytes();
+    return SHORT * this.heap.usableBytes - (lastingBytes + this.unaccountedBytes);
   }
 
   get isCritical(): boolean {
@@ -93,6 +99,7 @@ export class HeapGuard {
   }
 
   private collect(): void {
+    this.dropCaches();
     const startedAtMs = this.nowMs();
     this.heap.collect();
     this.forcedAtMs = this.nowMs();

@@ -5,7 +5,7 @@ import { classifyRefusal } from '../../../src/protocol/errors.js';
 import { historiesAtRisk } from '../../../src/server/health/retentionRisk.js';
 import type { Heap } from '../../../src/process/heap.js';
 import { historyCompactor } from '../../../src/server/replica/historyCompaction.js';
-import { MemoryLimit } from '../../../src/server/replica/memoryLimit.js';
+import { MemoryLimit } from '../../../src/server/admission/memoryLimit.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
@@ -23,14 +23,14 @@ describe('the memory limit', () => {
   let nowMs: number;
   let heap: { liveBytes: number; garbageBytes: number; slackBytes: number; collections: number };
 
-  function start(heapMiB: number, isDurable = true, stateBytesMax?: number): void {
+  function start(heapMiB: number, isDurable = true, stateBytesMax?: number, youngMiB = 48): void {
     state = new ServiceState();
     nowMs = 0;
     heap = { liveBytes: 0, garbageBytes: 0, slackBytes: 0, collections: 0 };
     const fake: Heap = {
       bytesMax: heapMiB * MIB,
       usableBytes: heapMiB * MIB,
-      totalBytesMax: (heapMiB + 48) * MIB,
+      totalBytesMax: (heapMiB + youngMiB) * MIB,
       read: () => ({ usedBytes: heap.liveBytes + heap.garbageBytes, slackBytes: heap.slackBytes }),
       collect: () => {
         heap.garbageBytes = 0;
@@ -85,6 +85,14 @@ describe('the memory limit', () => {
         reachCapacityLevel();
         expect(Math.floor(limit.account.stateBytesMax / MIB)).to.equal(after);
       });
+
+    it('stays within the capacity with the larger young generation of Node.js 24', () => {
+      const limitsMiB = [128, 4096].map((heapMiB) => {
+        start(heapMiB, true, undefined, 192);
+        return limit.account.stateBytesMax / MIB;
+      });
+      expect(limitsMiB).to.deep.equal([56, 1056]);
+    });
 
     it('leaves room for the default budgets, and names the smallest heap that fits a larger one', () => {
       const sampleWith = (heapMiB: number, budgetMiB: number) => {
@@ -314,6 +322,25 @@ describe('the memory limit', () => {
       expect(limit.computeRoom(0)).to.equal(63 * MIB);
       collected(91);
       expect(limit.computeRoom(0)).to.equal(4 * MIB);
+    });
+
+    it('leaves requests nothing while entries of clients that have left fill the heap', () => {
+      limit.node = { uncommittedBytes: 32 * MIB, bytesSinceSnapshot: 0 } as never;
+      limit.account.logBytes = () => 32 * MIB;
+      expect([limit.computeRoom(0), limit.requestBytesMax]).to.deep.equal([0, 63 * MIB]);
+    });
+
+    it('drops the caches before it acts on a measurement', () => {
+      limit.guard.dropCaches = () => (heap.liveBytes = 40 * MIB);
+      collected(95);
+      expect([limit.isFull, limit.guard.headroomBytes > 20 * MIB]).to.deep.equal([false, true]);
+    });
+
+    it('does not let the calls in progress shorten the history', () => {
+      const { historyBytesMax } = limit;
+      limit.account.transientBytes = () => 60 * MIB;
+      collected(87);
+      expect(limit.historyBytesMax).to.be.at.least(historyBytesMax);
     });
 
     it('never ends a backup that pins nothing', () => {

@@ -1,0 +1,107 @@
+/**
+ * `npm run check -- overload`: bursts and stalled clients of every operation, on three servers with a given heap. It exits
+ * with 1 if a server aborts or exceeds its memory, a read discards versions, a lock is lost, or an election happens.
+ */
+import { Command, Option } from 'commander';
+import { FREE_REPLY_BYTES, FREE_REQUEST_BYTES } from '../../src/wire/ticket.js';
+import { runAndCleanUp } from '../cluster/interrupts.js';
+import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
+import { Prng } from '../kit/prng.js';
+import type { Operation } from './operations.js';
+import { Overload, type Round } from './overload.js';
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+/** The sizes at which a request or a reply takes another path: a slice, the fast path, a turn, etcd's limit, a block. */
+const THRESHOLDS = [
+  FREE_REQUEST_BYTES,
+  FREE_REPLY_BYTES,
+  64 * KIB,
+  128 * KIB,
+  256 * KIB,
+  512 * KIB,
+  1.5 * MIB,
+  4 * MIB,
+  8 * MIB,
+];
+/** Room for the envelope of a request. */
+const MARGIN_BYTES = 512;
+const ROUND_BYTES = 60 * MIB;
+const CALLS_MAX = 600;
+const FULL_SHARE = 0.94;
+
+interface Flags {
+  readonly seed: number;
+  readonly heap: number;
+  readonly memory?: number;
+  readonly full: boolean;
+  readonly fault?: 'starved' | 'paused';
+  readonly rounds: number;
+  readonly all: boolean;
+  readonly main?: string;
+}
+
+const flags = new Command('overload')
+  .description('bursts and stalled clients of every operation, on three servers')
+  .exitOverride(exitOnBadUsage)
+  .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, 1)
+  .option('--heap <MiB>', 'the heap of each server', wholeNumber, 128)
+  .option('--memory <MiB>', 'the resident memory that no server may exceed', wholeNumber)
+  .option('--full', 'fill the store and the history first', false)
+  .addOption(
+    new Option('--fault <name>', 'busy loops on all cores, or a paused follower').choices([
+      'starved',
+      'paused',
+    ]),
+  )
+  .option('--rounds <n>', 'number of rounds', wholeNumber, 20)
+  .option('--all', 'one round for each operation instead', false)
+  .option('--main <file>', 'the main.js of another build to be tested in place of this one')
+  .parse()
+  .opts<Flags>();
+
+function drawRound(operation: Operation, prng: Prng): Round {
+  const bytes = prng.pick(THRESHOLDS) + prng.pick([-MARGIN_BYTES, MARGIN_BYTES]);
+  const count = Math.min(CALLS_MAX, Math.ceil(ROUND_BYTES / bytes));
+  const stall = operation.kind === 'read' ? 'stalled readers' : 'stalled senders';
+  const manner = prng.chance(operation.kind === 'read' ? 0.5 : 0.2) ? stall : 'burst';
+  return { operation, bytes, count, manner, at: prng.pick(['leader', 'follower', 'all'] as const) };
+}
+
+await runAndCleanUp(async () => {
+  console.log(`seed ${flags.seed}`);
+  const prng = new Prng(flags.seed);
+  const overload = await Overload.start(flags);
+  const { store, client } = overload;
+  const historyBytes = flags.full ? Math.min(1024 * MIB, Math.floor((flags.heap * MIB) / 8)) : 4 * MIB;
+  await client.keepHistory({ files_bytes: historyBytes, keys_bytes: historyBytes });
+  await store.addSamples();
+  if (flags.full) {
+    await store.fill(FULL_SHARE);
+    await store.overwrite(0.7);
+  }
+  await overload.begin();
+  const operations = await overload.operations();
+  const ofKind = (kind: Operation['kind']): Operation[] => operations.filter((each) => each.kind === kind);
+  const drawn = Array.from({ length: flags.rounds }, () =>
+    prng.pick(ofKind(prng.pick(['read', 'read', 'write', 'write', 'refused'] as const))),
+  );
+  if (flags.fault === 'starved') overload.starveCpu();
+  if (flags.fault === 'paused') overload.pauseFollower();
+  let collection = overload.startCollection();
+  for (const operation of flags.all ? prng.shuffle(operations) : drawn) {
+    if (overload.hasAborted) break;
+    if (!collection.isRunning && prng.chance(0.2)) collection = overload.startCollection();
+    const round = drawRound(operation, prng);
+    const startedMs = performance.now();
+    const outcomes = await overload.run(round);
+    const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
+    console.log(
+      `${round.count} × ${operation.name} of ${round.bytes} bytes at ${round.at}, ${round.manner}, ${seconds} s: ${JSON.stringify(outcomes)}`,
+    );
+  }
+  const result = await overload.finish(flags.memory);
+  for (const problem of result.problems) console.log(`FAILED ${problem}`);
+  console.log(JSON.stringify(result));
+  process.exitCode = result.problems.length === 0 ? 0 : 1;
+});

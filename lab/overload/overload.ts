@@ -1,0 +1,163 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MetadataClient } from '../../src/client/index.js';
+import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
+import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
+import { Program, surfstore } from '../cluster/program.js';
+import { memoryMib } from '../cluster/usage.js';
+import { listOperations, type Operation } from './operations.js';
+import { type Manner, type Outcome, Sender } from './requests.js';
+import { Store } from './store.js';
+
+/** Longer than a server lets a stalled client hold memory for which others wait. */
+const STALL_MS = 2_500;
+/** Clients that have no answer by then hang up. */
+const ROUND_MS_MAX = 15_000;
+const LOCK_TTL_MS = 15_000;
+const BUSY_LOOPS = 12;
+
+interface OverloadOptions {
+  readonly heap: number;
+  readonly main?: string | undefined;
+  readonly flags?: readonly string[];
+}
+
+/** Many calls of one operation at the same time. */
+export interface Round {
+  readonly operation: Operation;
+  readonly bytes: number;
+  readonly count: number;
+  readonly manner: Manner;
+  readonly at: 'leader' | 'follower' | 'all';
+}
+
+type Outcomes = Partial<Record<Outcome, number>>;
+
+/** Three durable servers, the overload on them, and the guarantees that must hold under it. */
+export class Overload {
+  readonly store: Store;
+  readonly client: MetadataClient;
+  private readonly problems = new Set<string>();
+  private pausedServer: number | undefined;
+  private busyLoops: Program[] = [];
+  private lock: AbortSignal | undefined;
+  private term = 0;
+
+  private constructor(
+    readonly cluster: Cluster,
+    public leader: number,
+  ) {
+    this.store = new Store(cluster, leader);
+    this.client = cluster.connect(MetadataClient, { deadlineMs: LONG_TIMEOUT_MS });
+  }
+
+  static async start({ heap, main, flags = [] }: OverloadOptions): Promise<Overload> {
+    const env = { NODE_OPTIONS: `--max-old-space-size=${heap}` };
+    const cluster = await Cluster.start(3, {
+      durable: true,
+      flags: ['--etcd', ...flags],
+      env,
+      main,
+      startMs: LONG_TIMEOUT_MS,
+    });
+    return new Overload(cluster, await cluster.leader(LONG_TIMEOUT_MS));
+  }
+
+  async operations(): Promise<Operation[]> {
+    const client = new XmlRpcClient({
+      host: '127.0.0.1',
+      port: this.cluster.port(this.leader),
+      keepAlive: false,
+    });
+    return listOperations((await client.call('system.listMethods', [])) as string[]);
+  }
+
+  /** Takes a lock, and notes the term. {@link finish} judges both. */
+  async begin(): Promise<void> {
+    this.lock = (await this.client.lock('held', { ttlMs: LOCK_TTL_MS })).signal;
+    this.leader = await this.cluster.leader(LONG_TIMEOUT_MS);
+    this.term = await this.cluster.term(this.leader);
+  }
+
+  starveCpu(): void {
+    this.busyLoops = Array.from(
+      { length: BUSY_LOOPS },
+      () => new Program(['sh', '-c', 'while :; do :; done']),
+    );
+  }
+
+  pauseFollower(): void {
+    [this.pausedServer] = this.cluster.others(this.leader);
+    if (this.pausedServer !== undefined) this.cluster.process(this.pausedServer).signal('SIGSTOP');
+  }
+
+  /** Starts a dry run of a garbage collection, which scans all files on each server. */
+  startCollection(): Program {
+    return surfstore(['blocks', 'gc', this.cluster.configFile, '--dry-run']);
+  }
+
+  get hasAborted(): boolean {
+    return this.cluster.running.length < this.cluster.ids.length;
+  }
+
+  /** Runs these rounds at the same time. */
+  async run(...rounds: readonly Round[]): Promise<Outcomes> {
+    const isRead = rounds.every(({ operation }) => operation.kind !== 'write');
+    const before = isRead ? await this.countVersions() : 0;
+    const senders = new Map(this.cluster.ids.map((id) => [id, new Sender(this.cluster.port(id))]));
+    const sent = rounds.map((round) => this.send(round, senders));
+    const ends = sent.map((calls, at) =>
+      rounds[at]?.manner === 'burst' ? Promise.all(calls) : sleep(STALL_MS),
+    );
+    await Promise.race([Promise.all(ends), sleep(ROUND_MS_MAX, undefined, { ref: false })]);
+    for (const sender of senders.values()) sender.close();
+    const outcomes: Outcomes = {};
+    for (const outcome of await Promise.all(sent.flat())) outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
+    const names = rounds.map(({ operation }) => operation.name).join(' and ');
+    if (outcomes['internal error'] !== undefined) this.problems.add(`${names} had an internal error`);
+    if (!this.hasAborted && isRead && (await this.countVersions()) < before)
+      this.problems.add(`${names} discarded versions`);
+    return outcomes;
+  }
+
+  /** Ends the faults, and returns the violations. @param memory the limit of resident memory in MiB */
+  async finish(memory = Infinity): Promise<{ problems: string[]; peakMib: number[]; elections: number }> {
+    const { cluster, problems, pausedServer } = this;
+    await Promise.all(this.busyLoops.map((loop) => loop.kill()));
+    if (pausedServer !== undefined) cluster.process(pausedServer).signal('SIGCONT');
+    if (!this.hasAborted)
+      await this.client
+        .transact([{ key: 'held', ifRevision: 0 }])
+        .catch(() => problems.add('the cluster does not answer'));
+    for (const id of cluster.ids.filter((each) => !cluster.running.includes(each)))
+      problems.add(
+        `server ${id} has ended: ${/FATAL.*/.exec(cluster.process(id).stderr)?.[0] ?? cluster.process(id).stderr.slice(-300)}`,
+      );
+    if (this.lock?.aborted === true) problems.add('the holder has lost its lock');
+    const peakMib = cluster.ids.map((id) => Math.round(memoryMib(cluster.process(id).pid, 'VmHWM')));
+    if (Math.max(...peakMib) > memory) problems.add(`the servers took ${peakMib.join(', ')} MiB`);
+    const terms = await Promise.all(cluster.running.map((id) => cluster.term(id).catch(() => 0)));
+    const elections = Math.max(...terms) - this.term;
+    if (elections > 0 && this.busyLoops.length === 0 && pausedServer === undefined)
+      problems.add(`there were ${elections} elections`);
+    return { problems: [...problems], peakMib, elections };
+  }
+
+  private send(
+    { operation, bytes, count, manner, at }: Round,
+    senders: ReadonlyMap<number, Sender>,
+  ): Promise<Outcome>[] {
+    const request = operation.request(bytes);
+    const isTarget = (id: number): boolean =>
+      id !== this.pausedServer && (at === 'all' || (id === this.leader) === (at === 'leader'));
+    const targets = [...senders].filter(([id]) => isTarget(id)).slice(0, at === 'all' ? undefined : 1);
+    return Array.from(
+      { length: count },
+      async (_call, number) => targets[number % targets.length]?.[1].send(request, manner) ?? 'lost',
+    );
+  }
+
+  /** Only the history of files, because the renewals of the lock change that of keys. */
+  private async countVersions(): Promise<number> {
+    return (await this.client.getHistory()).files.changes;
+  }
+}

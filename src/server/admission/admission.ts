@@ -1,0 +1,71 @@
+import type { RaftNode } from '../../node/raftNode.js';
+import { observeCollections } from '../../process/heap.js';
+import { votersOf } from '../../raft/membership/configuration.js';
+import { Budget } from '../../util/budget.js';
+import type { Members } from '../peers/members.js';
+import { createBudgets, type ServerBudgets } from './budgets.js';
+import type { MemoryLimit } from './memoryLimit.js';
+import { type Plan, planBudgets } from './plan.js';
+import { termsOf } from './terms.js';
+
+const CHECK_MS = 1_000;
+
+/** The owner of a server's memory: its budgets, and the measurements that they follow. */
+export class Admission {
+  readonly budgets: ServerBudgets;
+  private plan: Plan;
+
+  constructor(
+    private readonly memory: MemoryLimit,
+    private readonly node: RaftNode<unknown>,
+    members: Pick<Members, 'configuration' | 'self'>,
+  ) {
+    this.plan = this.makePlan();
+    const work: Budget = new Budget(
+      (bytes) => Math.min(this.plan.work + bytes, memory.computeRoom(work.used)),
+      false,
+    );
+    const budgets = createBudgets(
+      {
+        work,
+        heapBytesMax: () => memory.requestBytesMax,
+        termsOf: (request) => termsOf(request, node, members.self),
+      },
+      () => this.plan,
+    );
+    this.budgets = budgets;
+    memory.node = node;
+    memory.isVoter = (server) => votersOf(members.configuration).includes(server);
+    memory.account.logBytes = () => node.heldLogBytes;
+    // The pieces of replies are buffers, which are not on the heap.
+    memory.account.transientBytes = () => work.used + budgets.renewals.used + budgets.replies.plainUsed;
+    memory.guard.dropCaches = () => budgets.caches.evictAll();
+  }
+
+  /** Follows the heap, periodically and after each full collection. Returns a function that stops this. */
+  start(): () => void {
+    this.check(false);
+    const timer = setInterval(() => this.check(false), CHECK_MS).unref();
+    const stopObserving = observeCollections((isFull) => {
+      if (isFull) this.check(true);
+    });
+    return () => {
+      clearInterval(timer);
+      stopObserving();
+    };
+  }
+
+  private check(isCollected: boolean): void {
+    const { memory } = this;
+    if (isCollected) memory.guard.noteCollection();
+    memory.expireReports();
+    memory.check();
+    memory.limitLog();
+    if (this.node.isLeader) memory.limitHistory();
+    this.plan = this.makePlan();
+  }
+
+  private makePlan(): Plan {
+    return planBudgets(this.memory.heapBytesMax, this.memory.lastingBytes);
+  }
+}

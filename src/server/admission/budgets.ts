@@ -1,0 +1,75 @@
+import { BODY_BYTES_LIMIT } from '../../config/flags.js';
+import { BLOCK_BYTES_MAX } from '../../protocol/blocks.js';
+import { ServiceError } from '../../protocol/errors.js';
+import { Budget } from '../../util/budget.js';
+import type { Budgets } from '../../wire/budgets.js';
+import type { BlockBudgets } from '../blocks/clusterBlocks.js';
+import { KEYS_IN_FLIGHT_MAX } from '../stateMachine/keysTouched.js';
+import { type Plan, planBudgets } from './plan.js';
+
+/** Waiting requests leave the rest of the buffers to those that are arriving. */
+const QUEUED_SHARE = 3 / 4;
+/** Requests of this size together take about ten milliseconds. */
+const TURN_BYTES = 256 * 1024;
+/** A renewal waits behind this much from each server. Two appends keep the followers busy. */
+const ENTRIES_BYTES = 2 * 1024 * 1024;
+const JOBS_MAX = 8;
+const BLOCK_READS_MIN = 2;
+const BLOCK_WRITES_MAX = 16;
+
+/** The plan of a heap that is so large that every budget has its greatest size. */
+const LARGEST_PLAN = planBudgets(2 ** 40);
+
+/** Every budget of one server. */
+export interface ServerBudgets extends Budgets, BlockBudgets {
+  /** What the streams of the etcd API have sent, and their clients have not read yet. */
+  readonly streams: Budget;
+  /** The encodings of recent events, which watchers share. */
+  readonly eventBatches: Budget;
+  /** The long commands that this server has proposed for its clients, and that have no result yet. */
+  readonly entries: Budget;
+  /** The number of keys that the entries in flight delete or compare. */
+  readonly touchedKeys: Budget;
+  /** The sets of hashes that garbage collections build. */
+  readonly scans: Budget;
+}
+
+/**
+ * @param given replaces the budgets that the plan gives
+ * @param plan the present plan
+ */
+export function createBudgets(
+  given: Partial<ServerBudgets> = {},
+  plan = (): Plan => LARGEST_PLAN,
+): ServerBudgets {
+  const planned = (name: keyof Plan['outside']): Budget => new Budget(() => plan().outside[name]);
+  const queued = new Budget(() => QUEUED_SHARE * plan().outside.buffers);
+  return {
+    arriving: new Budget(() => plan().outside.buffers - queued.used),
+    // Peers send no more than their own budgets admit, so this limit is only for callers that pose as peers.
+    arrivingFromPeers: new Budget(BODY_BYTES_LIMIT),
+    queued,
+    bodies: planned('bodies'),
+    work: new Budget(Infinity),
+    renewals: new Budget(() => plan().renewals),
+    turn: new Budget(TURN_BYTES),
+    jobs: new Budget(JOBS_MAX),
+    // Inflating shares its threads with the write-ahead log.
+    inflations: new Budget(1),
+    replies: planned('replies'),
+    streams: planned('streams'),
+    eventBatches: planned('eventBatches'),
+    caches: planned('caches'),
+    blockReads: new Budget(() =>
+      Math.max(BLOCK_READS_MIN, Math.floor(plan().outside.blockReads / BLOCK_BYTES_MAX)),
+    ),
+    blockWrites: new Budget(BLOCK_WRITES_MAX),
+    entries: new Budget(ENTRIES_BYTES),
+    touchedKeys: new Budget(KEYS_IN_FLIGHT_MAX),
+    scans: planned('scans'),
+    heapBytesMax: () => Infinity,
+    termsOf: () => ({}),
+    overloaded: (reason) => new ServiceError('overloaded', reason),
+    ...given,
+  };
+}

@@ -1,0 +1,39 @@
+import type { Heap } from '../../process/heap.js';
+import { toMiB } from '../../protocol/memory.js';
+
+/** After a collection, V8 fills the gaps in its pages before it adds this much, unless the values do not fit into them. */
+const GROWTH_BYTES = 2 * 1024 * 1024;
+
+/** The stored state does not fit into the heap. The message is for the operator. */
+export class HeapTooSmallError extends Error {
+  override readonly name = 'HeapTooSmallError';
+}
+
+/**
+ * Ends the loading of a state shortly before V8 would abort the process. It relies only on measurements, because a state
+ * may take much less than its estimate.
+ */
+export class LoadCheck {
+  /** The size of the pages after the last collection, if that has left them at the limit. */
+  private fullPagesBytes: number | undefined;
+
+  constructor(private readonly heap: Heap) {}
+
+  /** Call after each part of the state. @throws HeapTooSmallError */
+  requireRoom(): void {
+    const { heap } = this;
+    const before = heap.read();
+    const limitBytes =
+      this.fullPagesBytes === undefined ? heap.usableBytes : this.fullPagesBytes + GROWTH_BYTES;
+    if (before.usedBytes + before.slackBytes < limitBytes && before.usedBytes < heap.usableBytes) return;
+    heap.collect();
+    const { usedBytes, slackBytes } = heap.read();
+    const pagesBytes = usedBytes + slackBytes;
+    if (usedBytes >= heap.usableBytes || pagesBytes >= (this.fullPagesBytes ?? Infinity) + GROWTH_BYTES)
+      throw new HeapTooSmallError(
+        `the heap of ${toMiB(heap.bytesMax)} MiB cannot hold the stored state, which is unchanged: start this server ` +
+          `with a larger heap, such as NODE_OPTIONS=--max-old-space-size=${2 * toMiB(heap.bytesMax)}`,
+      );
+    this.fullPagesBytes = pagesBytes < heap.usableBytes ? undefined : (this.fullPagesBytes ?? pagesBytes);
+  }
+}

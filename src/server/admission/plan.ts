@@ -1,0 +1,59 @@
+// How much memory each budget of a server gets.
+import { BLOCK_BYTES_MAX } from '../../protocol/blocks.js';
+
+const MIB = 1024 * 1024;
+
+/** What the manual asks for beside the heap: a third of the heap, but at least this much. */
+const BESIDE_BYTES_MIN = 192 * MIB;
+/** What Node.js takes beside the heap: its code, the young generation, and buffers that have not been collected yet. */
+export const RUNTIME_BYTES = 128 * MIB;
+
+/** The heap that the requests in progress may take together, beside one more request. */
+const WORK_SHARE = 1 / 4;
+const RENEWALS_SHARE = 1 / 50;
+
+/** For each budget outside the heap, its share of the memory that is left, and the size beyond which it gains nothing. */
+const OUTSIDE = {
+  /** Holds the budgets `arriving` and `queued`. It is the largest, because nothing can wait for it. */
+  buffers: { share: 0.38, bytesMax: 256 * MIB },
+  bodies: { share: 0.12, bytesMax: 256 * MIB },
+  replies: { share: 0.16, bytesMax: 256 * MIB },
+  streams: { share: 0.08, bytesMax: 128 * MIB },
+  eventBatches: { share: 0.02, bytesMax: 32 * MIB },
+  caches: { share: 0.08, bytesMax: 256 * MIB },
+  blockReads: { share: 0.06, bytesMax: 16 * BLOCK_BYTES_MAX },
+  scans: { share: 0.1, bytesMax: 1024 * MIB },
+} as const;
+
+/** In bytes. */
+export interface Plan {
+  readonly work: number;
+  readonly renewals: number;
+  readonly outside: Readonly<Record<keyof typeof OUTSIDE, number>>;
+}
+
+/** The memory that a server with this heap needs. */
+export function memoryFor(heapBytes: number): number {
+  return heapBytes + Math.max(BESIDE_BYTES_MIN, heapBytes / 3);
+}
+
+/**
+ * The budgets outside the heap share what {@link memoryFor} leaves beside the heap and the runtime. They also borrow half of
+ * the heap that neither the data nor the requests can be using, because the operating system has not provided those pages.
+ *
+ * @param usedBytes what the heap holds apart from requests; by default, the store is full
+ */
+export function planBudgets(heapBytes: number, usedBytes = heapBytes): Plan {
+  const work = WORK_SHARE * heapBytes;
+  const borrowedBytes = Math.max(0, heapBytes - usedBytes - work) / 2;
+  const leftBytes = memoryFor(heapBytes) - heapBytes - RUNTIME_BYTES + borrowedBytes;
+  const sizes = Object.entries(OUTSIDE).map(([name, { share, bytesMax }]) => [
+    name,
+    Math.min(bytesMax, Math.floor(share * leftBytes)),
+  ]);
+  return {
+    work,
+    renewals: RENEWALS_SHARE * heapBytes,
+    outside: Object.fromEntries(sizes) as Plan['outside'],
+  };
+}

@@ -1,0 +1,25 @@
+import type { Budget } from '../../../../util/budget.js';
+
+/** From this share of the budget on, events wait in the history, and the streams that have stalled are aborted. */
+const CROWDED_SHARE = 0.75;
+/** The same for the batches that unfinished long responses list, each of which takes some bytes of memory. */
+const CROWDED_BATCHES = 1_000_000;
+
+/** The streams whose clients are behind. They have a budget of their own, so that they cannot take the memory of reads. */
+export class SlowStreams {
+  /** The streams that count towards the limit, beginning with the stream that has read nothing for the longest time. */
+  readonly behind = new Map<{ abort(): void }, { readonly sinceMs: number }>();
+  listedBatches = 0;
+  /** The last periodic check that found the streams crowded. It aborts all that have stalled, not just the first. */
+  crowdedAtMs: number | undefined;
+
+  constructor(readonly unread: Budget) {}
+
+  get hasRoomForBytes(): boolean {
+    return this.unread.used < CROWDED_SHARE * this.unread.capacity;
+  }
+
+  get isCrowded(): boolean {
+    return !this.hasRoomForBytes || this.listedBatches >= CROWDED_BATCHES;
+  }
+}

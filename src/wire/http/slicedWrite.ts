@@ -1,0 +1,68 @@
+import { sliceQueue } from '../../util/slices/sliceQueue.js';
+import type { ServerReply } from './message.js';
+
+/** Long bodies are written in slices of about this size. */
+const SLICE_BYTES = 64 * 1024;
+/** A write reports only its end, so longer ones would hide the progress of a slow reader. */
+const WRITE_BYTES_MAX = 128 * 1024;
+
+export type Piece = string | Uint8Array;
+
+/** The part of a reply, or of a socket, that {@link writeInSlices} uses. */
+type Output = Pick<ServerReply, 'destroyed' | 'write' | 'cork' | 'uncork' | 'on' | 'off'>;
+
+/**
+ * Writes the pieces as fast as the client reads them. A slice is one system call, which copies it, and on a loopback
+ * connection also delivers it.
+ *
+ * @param finish called after the last piece, unless the client is gone by then
+ */
+export function writeInSlices(output: Output, body: readonly Piece[], finish: () => void): void {
+  const pieces = body.flatMap(splitForWriting);
+  let next = 0;
+  const slice = (): boolean => {
+    if (output.destroyed) return false;
+    let bytes = 0;
+    let hasRoom = true;
+    output.cork();
+    for (; next < pieces.length && bytes < SLICE_BYTES; next += 1) {
+      const piece = pieces[next] ?? Buffer.alloc(0);
+      bytes += piece.length;
+      hasRoom = output.write(piece);
+    }
+    if (next === pieces.length) finish();
+    output.uncork();
+    if (next === pieces.length) return false;
+    if (hasRoom) return true;
+    awaitDrain(output, () => sliceQueue.add(slice));
+    return false;
+  };
+  // Producing the pieces may have used up the time budget of this event-loop iteration.
+  if (lengthOf(pieces) <= SLICE_BYTES) slice();
+  else sliceQueue.add(slice);
+}
+
+function awaitDrain(output: Output, resume: () => void): void {
+  const settle = (): void => {
+    output.off('drain', drained);
+    output.off('close', settle);
+  };
+  const drained = (): void => {
+    settle();
+    resume();
+  };
+  output.on('drain', drained);
+  output.on('close', settle);
+}
+
+export function lengthOf(pieces: readonly Piece[]): number {
+  return pieces.reduce((sum, piece) => sum + Buffer.byteLength(piece), 0);
+}
+
+/** The same bytes, in parts that are short enough for one write. */
+export function splitForWriting(piece: Piece): Piece[] {
+  if (typeof piece === 'string' || piece.length <= WRITE_BYTES_MAX) return [piece];
+  return Array.from({ length: Math.ceil(piece.length / WRITE_BYTES_MAX) }, (_part, at) =>
+    piece.subarray(at * WRITE_BYTES_MAX, (at + 1) * WRITE_BYTES_MAX),
+  );
+}

@@ -1,0 +1,139 @@
+import { expect } from 'chai';
+import { errorTable } from '../../../src/protocol/errors.js';
+import { createBudgets, type ServerBudgets } from '../../../src/server/admission/budgets.js';
+import { termsOf } from '../../../src/server/admission/terms.js';
+import { Budget } from '../../../src/util/budget.js';
+import { serializeMethodCall, XmlRpcClient, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
+import { occupy } from '../../support/tickets.js';
+import { connectRaw, post, until } from '../../support/xmlrpcServer.js';
+import { Service } from '../api/service.js';
+import { closeListeners, listen, listenerOf } from '../listener/listeners.js';
+
+const hashes = (count: number): string[] => Array<string>(count).fill('a'.repeat(64));
+
+describe('calls that wait for memory', () => {
+  let service: Service;
+  let budgets: ServerBudgets;
+  let port: number;
+
+  async function start(timeouts = {}): Promise<void> {
+    service = await Service.leading({ bodyBytesMax: 8_000_000, stateBytesMax: 100_000_000 });
+    budgets = createBudgets({
+      bodies: new Budget(1_000_000),
+      work: new Budget(100_000_000, false),
+      termsOf: (request) => termsOf(request, service.node, 0),
+    });
+    const { dispatch, requestFault, waitFault } = service.surface;
+    port = await listen(listenerOf({ budgets, xmlrpc: { dispatch, requestFault, waitFault } }, timeouts));
+  }
+
+  const call = (method: string, ...params: XmlRpcValue[]): Promise<unknown> =>
+    new XmlRpcClient({ host: '127.0.0.1', port, keepAlive: false })
+      .call(method, params)
+      .catch((fault: unknown) => fault);
+
+  function fillEveryBudget(): void {
+    for (const budget of Object.values(budgets))
+      if (budget instanceof Budget && budget !== budgets.queued) occupy(budget, -1);
+  }
+
+  afterEach(closeListeners);
+
+  it('leave a large body unread, and its time does not run out meanwhile', async () => {
+    await start({ pauseMs: 300 });
+    const others = occupy(budgets.bodies);
+    const update = call('updatefile', 'a', 1, hashes(30_000));
+    await until(() => budgets.bodies.waiting === 1);
+    // A body that pauses by itself after the same time is refused.
+    const silent = connectRaw(port, post('x'.repeat(100)).slice(0, -1));
+    await until(() => silent.received().startsWith('HTTP/1.1 408 '));
+    expect(budgets.queued.used).to.be.below(300_000);
+    others.release();
+    expect(await update).to.equal(true);
+    await until(() => budgets.bodies.used + budgets.work.used + budgets.queued.used === 0);
+  });
+
+  it('pass clients that have announced a large body, or have stalled in one', async () => {
+    await start();
+    const request = post(serializeMethodCall('updatefile', ['b', 1, hashes(9_000)]));
+    const idle = Array.from({ length: 20 }, () => connectRaw(port, request.slice(0, 1_000)));
+    const stalled = Array.from({ length: 20 }, () => connectRaw(port, request.slice(0, 200_000)));
+    await until(() => budgets.bodies.waiting === 19);
+    expect(await call('updatefile', 'a', 1, hashes(9_000))).to.equal(true);
+    expect(stalled.map(({ received }) => received().slice(0, 12)).filter(Boolean)).to.deep.equal([
+      'HTTP/1.1 503',
+    ]);
+    expect(idle.filter(({ received }) => received() !== '')).to.deep.equal([]);
+  });
+
+  for (const [title, end, kind] of [
+    ['crashed', () => call('crash'), 'crashed'],
+    [
+      'deposed',
+      () =>
+        service.node.receive(
+          {
+            type: 'heartbeat',
+            from: 1,
+            to: 0,
+            term: 9,
+            sequence: 1,
+            readRound: 0,
+            commit: { term: 0, index: 0 },
+          },
+          () => undefined,
+        ),
+      'notLeader',
+    ],
+  ] as const)
+    it(`of the assignment end when their server is ${title}`, async () => {
+      await start();
+      fillEveryBudget();
+      const updates = [100, 30_000].map((count) => call('updatefile', 'a', 1, hashes(count)));
+      await until(() => budgets.bodies.waiting + budgets.work.waiting === 2);
+      await end();
+      for (const fault of await Promise.all(updates))
+        expect(fault).to.include({ faultCode: errorTable[kind].code });
+    });
+
+  it('do not hold up the hooks: a server without a majority is restored while every budget is full', async () => {
+    await start();
+    service.peers.reachable = false;
+    fillEveryBudget();
+    const answers = [];
+    for (const method of ['crash', 'isCrashed', 'restore', 'isCrashed', 'isLeader'])
+      answers.push(await call(method));
+    expect([...answers, await call('tester_getversion', 'a')]).to.deep.equal([
+      true,
+      true,
+      true,
+      false,
+      false,
+      0,
+    ]);
+  });
+
+  it('have terms by their headers, path and method', async () => {
+    await start();
+    const terms = (url: string, method = '', headers = {}) =>
+      termsOf(
+        {
+          url,
+          headers: { 'content-length': '30000', ...headers },
+          bodyStart: Buffer.from(serializeMethodCall(method, [])),
+        },
+        service.node,
+        0,
+      );
+    expect(terms('/RPC2', 'surfstore.appendEntries', { 'surfstore-peer': '1' })).to.deep.equal({
+      lane: 'peer',
+    });
+    expect(terms('/RPC2', 'surfstore.proposeAll')).to.deep.equal({ lane: 'forwarded' });
+    expect(terms('/leases/renew-many')).to.deep.equal({ lane: 'renewal' });
+    expect(terms('/', 'surfstore.renewLeases')).to.deep.equal({ lane: 'renewal' });
+    expect(terms('/RPC2', 'surfstore.getFileInfoMap')).to.include({ timeoutMs: Infinity });
+    expect(terms('/values/a?timeout_ms=500')).to.deep.equal({ timeoutMs: 500 });
+    for (const url of ['/RPC2', '/values/updatefile'])
+      expect(terms(url, 'surfstore.transact')).to.deep.equal({});
+  });
+});
