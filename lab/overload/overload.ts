@@ -9,7 +9,7 @@ import { type Manner, type Outcome, Sender } from './requests.js';
 import { Store } from './store.js';
 
 /** Longer than a server lets a stalled client hold memory for which others wait. */
-const STALL_MS = 2_500;
+const STALL_MS = 9_000;
 /** Clients that have no answer by then hang up. */
 const ROUND_MS_MAX = 15_000;
 const LOCK_TTL_MS = 15_000;

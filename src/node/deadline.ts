@@ -25,6 +25,12 @@ export class Deadline {
     return result;
   }
 
+  /** Counts time that the call had spent before its deadline was known. */
+  spend(ms: number): this {
+    this.atMs -= ms;
+    return this;
+  }
+
   /** Stops waiting at the deadline for work that is shared with other calls. The work itself continues. */
   limit<T>(work: Promise<T>, timeoutError: () => Error): Promise<T> {
     return new Promise((resolve, reject) => {

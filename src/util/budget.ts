@@ -6,8 +6,11 @@ const RESERVE_SHARE = 1 / 8;
 const SMALL_SHARE = RESERVE_SHARE / 4;
 /** While anybody waits, the waiters and the holders are polled at this interval. */
 const POLL_MS = 100;
-/** A client has stalled if it moves fewer bytes within that many polls. Unlike a clock, polls stop with the process. */
-const STALL = { bytes: 16 * 1024, polls: 20 };
+/**
+ * A client has stalled if it moves fewer bytes within that many polls. Unlike a clock, polls stop with the process. The
+ * kernel reports a reader's progress in steps of up to megabytes, so a large step earns more polls, up to a limit.
+ */
+const STALL = { bytes: 16 * 1024, polls: 80, earnedPollsMax: 250 };
 
 /** Bytes that several holders may share. They count once, because they are in memory once. */
 export interface Piece {
@@ -16,11 +19,11 @@ export interface Piece {
 
 /** What a budget asks the owner of a share. */
 export interface Holder {
-  /** Whether the holder has waited elsewhere already, and therefore goes first. */
+  /** Whether the holder has waited elsewhere already, and therefore passes most of the queue. */
   readonly isPreferred?: boolean;
   /**
    * Whether to stop waiting. Without this method, a wait has no limit.
-   * @param stuckMs for how much of the wait the queue has not moved
+   * @param stuckMs for how much of the wait neither the queue nor the client of a holder has moved
    */
   givesUp?(waitedMs: number, stuckMs: number): boolean;
   /** The bytes that the client has moved so far; undefined unless the holder is waiting for its client. */
@@ -64,14 +67,15 @@ interface Waiter {
 }
 
 /**
- * A weighted queue. Waiters are admitted in their order, with four exceptions:
+ * A weighted queue. Waiters are admitted in their order, with these exceptions:
  *
  * 1. Small holders pass the queue as long as they fit into a reserve beyond the capacity.
- * 2. A holder that needs more goes first, because it frees nothing until it has finished. So does a preferred one.
+ * 2. A holder that needs more goes first, because it frees nothing until it has finished.
  * 3. If all large holders are waiting, the first waiter runs alone, even beyond the capacity. So a call that is larger
  *    than the budget succeeds, and holders that grow cannot deadlock.
- * 4. While others wait, a holder whose client has stalled is evicted. Its room goes to the newest waiters, because the
- *    older ones have probably stalled too.
+ * 4. While others wait, a holder whose client has stalled is evicted. Every second time, its room goes to the newest
+ *    waiter, because the older ones have probably stalled too.
+ * 5. Preferred waiters take turns with the others.
  */
 export class Budget {
   /** Oldest first. */
@@ -89,6 +93,7 @@ export class Budget {
   private running = 0;
   private movedAtMs = 0;
   private isAdmissionDue = false;
+  private isNewestNext = false;
   private timer: NodeJS.Timeout | undefined;
 
   /**
@@ -181,12 +186,17 @@ export class Budget {
     return new Promise((end) => {
       const waiter = { holding, item, sinceMs: performance.now(), end };
       this.wanted += sizeOf(item);
-      if (isLarge(holding) || holding.holder.isPreferred === true) this.waiters.unshift(waiter);
-      else this.waiters.push(waiter);
+      this.waiters.splice(this.placeFor(holding), 0, waiter);
       this.update(holding, () => (holding.waits += 1));
       this.timer ??= setInterval(() => this.poll(), POLL_MS).unref();
       this.reconsider();
     });
+  }
+
+  private placeFor(holding: Holding): number {
+    if (isLarge(holding)) return 0;
+    if (holding.holder.isPreferred !== true) return this.waiters.length;
+    return this.waiters.findLastIndex((waiter) => waiter.holding.holder.isPreferred === true) + 2;
   }
 
   private force(holding: Holding, item: number | Piece, isSmall?: boolean): void {
@@ -220,6 +230,7 @@ export class Budget {
     else if (holding.amount === 0) return;
     for (const piece of holding.pieces.splice(0)) this.countPiece(piece, -1);
     this.total -= holding.plainAmount;
+    holding.lastProgress = undefined;
     this.update(holding, () => (holding.amount = holding.plainAmount = holding.stalledPolls = 0));
     this.reconsider();
   }
@@ -263,25 +274,27 @@ export class Budget {
     this.isAdmissionDue = true;
     queueMicrotask(() => {
       this.isAdmissionDue = false;
-      this.admit(0);
+      this.admitInOrder();
     });
   }
 
-  /** Admits waiters from the start (0) or from the end (-1) of the queue, until one does not fit. */
-  private admit(at: 0 | -1): void {
-    for (let waiter = this.waiters.at(at); waiter !== undefined; waiter = this.waiters.at(at)) {
-      if (!this.tryAdd(waiter.holding, waiter.item, true)) return;
-      if (at === 0) this.waiters.shift();
-      else this.waiters.pop();
-      this.movedAtMs = performance.now();
-      this.endWait(waiter, true);
-    }
+  private admitInOrder(): void {
+    while (this.tryAdmit(0));
   }
 
-  private endWaits(isEnded: (waiter: Waiter) => boolean): void {
+  private tryAdmit(at: number): boolean {
+    const waiter = this.waiters.at(at);
+    if (waiter === undefined || !this.tryAdd(waiter.holding, waiter.item, true)) return false;
+    this.waiters.splice(at, 1);
+    this.movedAtMs = performance.now();
+    this.endWait(waiter, true);
+    return true;
+  }
+
+  private endWaits(isEnded: (waiter: Waiter) => boolean, isAdmitted = false): void {
     this.waiters = this.waiters.filter((waiter) => {
       if (!isEnded(waiter)) return true;
-      this.endWait(waiter, false);
+      this.endWait(waiter, isAdmitted);
       return false;
     });
   }
@@ -292,11 +305,41 @@ export class Budget {
     end(isAdmitted);
   }
 
+  /** Evicts the largest first, and no more than the waiters need. */
+  private evictStalled(): void {
+    const stalled = [...this.holdings]
+      .filter((holding) => this.hasStalled(holding))
+      .sort((one, other) => other.amount - one.amount);
+    for (const holding of stalled) {
+      const isHarmless = holding.isSmall && this.smallTotal <= (RESERVE_SHARE * this.capacity) / 2;
+      if (this.waiters.length === 0 || isHarmless) return;
+      this.evict(holding);
+      this.isNewestNext = !this.isNewestNext;
+      if (this.isNewestNext) this.tryAdmit(-1);
+      this.admitInOrder();
+    }
+  }
+
+  /** Call once for each poll. */
+  private hasStalled(holding: Holding): boolean {
+    const progress = holding.waits > 0 ? undefined : holding.holder.progress?.();
+    const { lastProgress } = holding;
+    const moved =
+      progress === undefined || lastProgress === undefined ? undefined : Math.abs(progress - lastProgress);
+    if (moved === undefined || moved >= STALL.bytes) {
+      holding.lastProgress = progress;
+      if (moved !== undefined) this.movedAtMs = performance.now();
+      const earnedPolls = Math.min(STALL.earnedPollsMax, Math.floor((moved ?? 0) / STALL.bytes));
+      holding.stalledPolls = Math.min(0, holding.stalledPolls + 1, -earnedPolls);
+    } else holding.stalledPolls += 1;
+    return holding.stalledPolls >= STALL.polls;
+  }
+
   private poll(): void {
-    const stalled = this.waiters.length === 0 ? [] : [...this.holdings].filter(hasStalled);
-    for (const holding of stalled) this.evict(holding);
-    // The capacity may have grown, too.
-    this.admit(stalled.length > 0 ? -1 : 0);
+    // The capacity may have grown, and the reserve may have room again.
+    this.admitInOrder();
+    this.endWaits(({ holding, item }) => this.tryAdd(holding, item, false), true);
+    if (this.waiters.length > 0) this.evictStalled();
     const nowMs = performance.now();
     this.endWaits(
       ({ holding, sinceMs }) =>
@@ -304,6 +347,8 @@ export class Budget {
     );
     this.reconsider();
     if (this.waiters.length > 0) return;
+    // The next waiter must not find the progress of all the time in between.
+    for (const holding of this.holdings) holding.lastProgress = undefined;
     clearInterval(this.timer);
     this.timer = undefined;
   }
@@ -315,14 +360,4 @@ function sizeOf(item: number | Piece): number {
 
 function isLarge({ amount, isSmall }: Holding): boolean {
   return amount > 0 && !isSmall;
-}
-
-/** Call once for each poll. */
-function hasStalled(holding: Holding): boolean {
-  const progress = holding.waits > 0 ? undefined : holding.holder.progress?.();
-  if (progress === undefined || progress - (holding.lastProgress ?? -Infinity) >= STALL.bytes) {
-    holding.lastProgress = progress;
-    holding.stalledPolls = 0;
-  } else holding.stalledPolls += 1;
-  return holding.stalledPolls >= STALL.polls;
 }

@@ -8,7 +8,7 @@ export interface Terms {
    * @default a client
    */
   readonly lane?: 'peer' | 'renewal' | 'forwarded';
-  /** The limit of each wait. @default as long as the queue keeps moving */
+  /** How long the call may wait. @default as long as the queue keeps moving */
   readonly timeoutMs?: number;
   /** Ends a wait early by returning an error. */
   readonly findObstacle?: () => Error | undefined;

@@ -37,6 +37,10 @@ type Wait = Promise<void> | undefined;
 
 /** Holds the shares of one call, which takes them in the order body, work, reply. */
 export class Ticket {
+  /** How long the call has waited for its body and its work. */
+  waitedMs = 0;
+  /** Whether the call proposes many commands at once, which must not pass each other. */
+  isBatch = false;
   private bodyShare: Share | undefined;
   private workShare: Share | undefined;
   private replyShare: Share | undefined;
@@ -87,7 +91,7 @@ export class Ticket {
     if (lane === 'peer') return undefined;
     const { work, renewals, heapBytesMax } = this.budgets;
     const bodyBytes = this.bodyShare?.amount() ?? 0;
-    // A body of unknown length has reserved the most that is allowed.
+    // A body of unknown length has reserved more than it needs.
     this.releaseBody(Math.max(0, bodyBytes - request.length));
     const heldBytes = isCounted || bodyBytes > 0 ? 0 : request.length;
     if (format === 'block') return bodyBytes > 0 ? undefined : this.reserveBody(request.length, heldBytes);
@@ -277,7 +281,11 @@ export class Ticket {
     if (share.tryAdd(amount)) return undefined;
     const queued = this.budgets.queued.open();
     if (!queued.tryAdd(heldBytes)) return Promise.reject(this.refusal(TOO_MANY_REQUESTS));
-    return this.wait(share, amount).finally(() => queued.release());
+    const sinceMs = performance.now();
+    return this.wait(share, amount).finally(() => {
+      queued.release();
+      this.waitedMs += performance.now() - sinceMs;
+    });
   }
 
   /** A call that is over still takes what is free, but does not wait. */
@@ -297,7 +305,7 @@ export class Ticket {
   private givesUp(waitedMs: number, stuckMs: number): boolean {
     const { timeoutMs, findObstacle } = this.client.terms();
     if (findObstacle?.() !== undefined) return true;
-    return timeoutMs === undefined ? stuckMs >= STUCK_MS_MAX : waitedMs >= timeoutMs;
+    return timeoutMs === undefined ? stuckMs >= STUCK_MS_MAX : this.waitedMs + waitedMs >= timeoutMs;
   }
 
   private refusal(reason: string): Error {

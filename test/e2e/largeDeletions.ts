@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { expect } from 'chai';
 import { atEnd, Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { readPod } from '../../lab/cluster/pod.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { signatureOf } from '../../src/server/api/etcd/transport/schema.js';
 import { GRPC } from '../../src/wire/grpc/status.js';
@@ -13,8 +14,7 @@ import { frameOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
 
 const MIB = 1024 * 1024;
 const DELIVERY_MS = 10 * 60_000;
-/** The memory of packaging/kubernetes/servers.yaml, with a smaller heap. */
-const [HEAP_MIB, MEMORY_MIB] = [512, 1024];
+const { heapMib: HEAP_MIB, memoryMib: MEMORY_MIB } = readPod();
 const LARGE_WINDOW = { settings: { initialWindowSize: 4 * MIB } };
 
 /** The keys `k/000000` and so on, each followed by `suffix`. */

@@ -89,18 +89,50 @@ describe('a budget', () => {
     expect(await newEvents(1)).to.deep.equal(['first']);
   });
 
-  it('evicts a stalled holder only while others wait, and gives its room to the newest of them', async () => {
+  it('admits a small waiter behind a large one when the reserve has room again', async () => {
+    mock.timers.enable({ apis: ['setInterval'] });
+    ask('first', 3_200);
+    ask('large', 3_200);
+    const [small] = [1, 2, 3, 4, 5].map((number) => ask(`small ${number}`, 100));
+    await newEvents();
+    small?.release();
+    expect(await newEvents(1)).to.deep.equal(['small 5']);
+  });
+
+  it('lets preferred waiters take turns with the others', async () => {
+    const shares = new Map(
+      ['a', 'b', 'c', 'd', 'X', 'Y'].map((name) => [name, ask(name, 3_200, { isPreferred: name < 'a' })]),
+    );
+    let order = '';
+    for (let [name] = await newEvents(); name !== undefined; [name] = await newEvents()) {
+      order += name;
+      shares.get(name)?.release();
+    }
+    expect(order).to.equal('abXcYd');
+  });
+
+  it('evicts stalled holders only as far as others wait, and gives their room to both ends of the queue', async () => {
     mock.timers.enable({ apis: ['setInterval'] });
     let bytes = 0;
-    ask('stalled', 1_000, { progress: () => 0 });
-    ask('slow', 1_000, { progress: () => (bytes += 1_000) });
-    ask('at work', 1_000, { progress: () => undefined });
-    expect(await newEvents(100)).to.have.length(3);
-    ask('older', 1_000);
-    ask('newest', 1_000);
-    expect(await newEvents(19)).to.deep.equal([]);
-    expect(await newEvents(2)).to.deep.equal(['stalled evicted', 'newest']);
-    expect(await newEvents(100)).to.deep.equal([]);
+    ask('small', 50, { progress: () => 0 });
+    for (const name of ['one', 'two', 'three']) ask(name, 600, { progress: () => 0 });
+    ask('slow', 600, { progress: () => (bytes += 1_000) });
+    ask('at work', 600, { progress: () => undefined });
+    expect(await newEvents(100)).to.have.length(6);
+    ask('older', 600);
+    ask('newest', 600);
+    expect(await newEvents(79)).to.deep.equal([]);
+    expect(await newEvents(2)).to.deep.equal(['one evicted', 'two evicted', 'newest', 'older']);
+    ask('huge', 3_000);
+    expect(await newEvents(100)).to.deep.equal(['three evicted']);
+  });
+
+  it('waits longer for a reader whose progress comes in large steps', async () => {
+    mock.timers.enable({ apis: ['setInterval'] });
+    let polls = 0;
+    ask('reader', 3_200, { progress: () => 2_000_000 * Math.floor(((polls += 1) + 80) / 120) });
+    ask('next', 3_200);
+    expect(await newEvents(1_000)).to.deep.equal(['reader']);
   });
 
   it('evicts the oldest of those that cannot wait, but never a sole holder', () => {

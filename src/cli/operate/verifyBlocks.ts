@@ -80,7 +80,8 @@ export async function verifyBlocks(
   const names = new CompactSet();
   const missing = new CompactSet();
   const counts = { blocks: 0, bytes: 0, whole: 0, thin: 0, repaired: 0 };
-  const damaged: Verification['broken'][number][] = [];
+  /** By revision and name, because a file that changes meanwhile comes again in a later page. */
+  const damaged = new Map<string, Verification['broken'][number]>();
   const verify = async (hash: string): Promise<void> => {
     const { block, isFullyReplicated } = await copies.read(hash);
     if (block === undefined) missing.add(hash);
@@ -100,7 +101,9 @@ export async function verifyBlocks(
     await forEachOf(hashes, READING_MAX, verify);
     for (const { hashList, ...version } of missing.size === 0 ? [] : page) {
       const lost = [...new Set(keysIn(hashList))].filter((hash) => missing.has(hash));
-      if (lost.length > 0) damaged.push({ ...version, missing: lost });
+      const key = `${version.revision ?? ''} ${version.name}`;
+      if (lost.length === 0) damaged.delete(key);
+      else damaged.set(key, { ...version, missing: lost });
     }
   }
   if (options.repair && options.from !== undefined && missing.size > 0)
@@ -111,7 +114,7 @@ export async function verifyBlocks(
       counts.repaired += 1;
       if (missing.size === 0) break;
     }
-  const broken = damaged
+  const broken = [...damaged.values()]
     .map((version) => ({ ...version, missing: version.missing.filter((hash) => missing.has(hash)) }))
     .filter((version) => version.missing.length > 0);
   const { silent, failed, failures } = copies;

@@ -5,12 +5,16 @@ const MIB = 1024 * 1024;
 
 /** What the manual asks for beside the heap: a third of the heap, but at least this much. */
 const BESIDE_BYTES_MIN = 192 * MIB;
+/** The smallest size in the manual. */
+const MEMORY_BYTES_MIN = 512 * MIB;
 /** What Node.js takes beside the heap: its code, the young generation, and buffers that have not been collected yet. */
 export const RUNTIME_BYTES = 128 * MIB;
 
 /** The heap that the requests in progress may take together, beside one more request. */
 const WORK_SHARE = 1 / 4;
 const RENEWALS_SHARE = 1 / 50;
+/** The rest of an idle heap is for garbage. */
+const BORROWED_SHARE = 3 / 4;
 
 /** For each budget outside the heap, its share of the memory that is left, and the size beyond which it gains nothing. */
 const OUTSIDE = {
@@ -34,18 +38,18 @@ export interface Plan {
 
 /** The memory that a server with this heap needs. */
 export function memoryFor(heapBytes: number): number {
-  return heapBytes + Math.max(BESIDE_BYTES_MIN, heapBytes / 3);
+  return Math.max(MEMORY_BYTES_MIN, heapBytes + Math.max(BESIDE_BYTES_MIN, heapBytes / 3));
 }
 
 /**
- * The budgets outside the heap share what {@link memoryFor} leaves beside the heap and the runtime. They also borrow half of
+ * The budgets outside the heap share what {@link memoryFor} leaves beside the heap and the runtime. They also borrow most of
  * the heap that neither the data nor the requests can be using, because the operating system has not provided those pages.
  *
  * @param usedBytes what the heap holds apart from requests; by default, the store is full
  */
 export function planBudgets(heapBytes: number, usedBytes = heapBytes): Plan {
   const work = WORK_SHARE * heapBytes;
-  const borrowedBytes = Math.max(0, heapBytes - usedBytes - work) / 2;
+  const borrowedBytes = BORROWED_SHARE * Math.max(0, heapBytes - usedBytes - work);
   const leftBytes = memoryFor(heapBytes) - heapBytes - RUNTIME_BYTES + borrowedBytes;
   const sizes = Object.entries(OUTSIDE).map(([name, { share, bytesMax }]) => [
     name,

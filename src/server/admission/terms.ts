@@ -24,6 +24,7 @@ const KINDS: ReadonlyMap<string, 'renewal' | 'forwarded' | 'assignment' | 'leade
   ['renewleases', 'renewal'],
   ['propose', 'forwarded'],
   ['proposeall', 'forwarded'],
+  ['multicall', 'assignment'],
   ['putblock', 'assignment'],
   ['getblock', 'assignment'],
   ['hasblocks', 'assignment'],
@@ -37,7 +38,7 @@ const PEER: Terms = { lane: 'peer' };
 const RENEWAL: Terms = { lane: 'renewal' };
 /** A list of the most leases that one call may renew is shorter. */
 const RENEWAL_BYTES_MAX = 128 * 1024;
-const METHOD_NAME = /<methodName>\s*(?:surfstore\.)?(\w+)/i;
+const METHOD_NAME = /<methodName>\s*(?:surfstore\.|system\.)?(\w+)/i;
 /** The name of a method follows the XML declaration. */
 const METHOD_WITHIN_BYTES = 512;
 

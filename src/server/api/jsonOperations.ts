@@ -1,11 +1,9 @@
 // The operations whose arguments and results have one JSON form. HTTP and XML-RPC both serve this table.
 import type { ServerOptions } from '../../config/options.js';
 import type { Principal } from '../../config/tokensFile.js';
-import { Deadline } from '../../node/deadline.js';
-import type { Caller } from '../../node/pendingRequests.js';
 import { ALL_CHANGES } from '../../protocol/allChanges.js';
 import { BACKUP_HEADER, decodeBackupReport } from '../../protocol/backupReport.js';
-import { type RequestId, TIMEOUT_MS, TIMEOUT_MS_MAX } from '../../protocol/command.js';
+import { type RequestId, TIMEOUT_MS_MAX } from '../../protocol/command.js';
 import { HISTORY_BYTES_MAX, RENEWED_LEASES_MAX } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { TTL_MS_MIN, TTL_MS_MAX } from '../../protocol/records.js';
@@ -17,7 +15,7 @@ import {
   checkBound,
   checkPageLimit,
 } from '../service/argumentChecks.js';
-import { type RequestContext, runJob } from '../service/context.js';
+import { type Caller, deadlineOf, type RequestContext, runJob } from '../service/context.js';
 import type { HistoryService } from '../service/historyService.js';
 import type { LeaseService } from '../service/leaseService.js';
 import {
@@ -71,7 +69,7 @@ export function runOperation(
   const request = given['request'] ?? undefined;
   if (request !== undefined && header !== undefined)
     throw new InputError('give the request id either as "request" or as Idempotency-Key, not as both');
-  const deadline = new Deadline(checkTimeout(given['timeout_ms'] ?? TIMEOUT_MS));
+  const deadline = deadlineOf(caller, optional(given['timeout_ms'], checkTimeout));
   const context = {
     principal,
     caller,

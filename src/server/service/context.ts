@@ -1,9 +1,9 @@
-import type { Deadline } from '../../node/deadline.js';
+import { Deadline } from '../../node/deadline.js';
 import type { WhenElsewhere } from '../../node/leaderRouter.js';
 import type { Caller as HangUps } from '../../node/pendingRequests.js';
 import type { Principal } from '../../config/tokensFile.js';
 import { ANONYMOUS } from '../../protocol/authors.js';
-import type { RequestId } from '../../protocol/command.js';
+import { type RequestId, TIMEOUT_MS } from '../../protocol/command.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import { checkingEachSlice, type Sliced } from '../../util/slices/sliced.js';
 import type { Ticket } from '../../wire/ticket.js';
@@ -38,6 +38,13 @@ export interface RequestContext extends WaitContext {
 }
 
 export const NEVER_HANGS_UP: Caller = { onHangUp: () => undefined };
+
+/** The deadline of a call that has been admitted. A timeout that the client has named includes the wait for memory. */
+export function deadlineOf({ ticket }: Caller, timeoutMs: number | undefined): Deadline {
+  return timeoutMs === undefined
+    ? new Deadline(TIMEOUT_MS)
+    : new Deadline(timeoutMs).spend(ticket?.waitedMs ?? 0);
+}
 
 /** As {@link Ticket.run}, for any caller. */
 export function runJob<Result>(

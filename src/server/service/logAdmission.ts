@@ -50,7 +50,7 @@ export class LogAdmission {
     givesUp: () => boolean,
     propose: () => Promise<Result>,
   ): Promise<Result> {
-    if (text.length <= FREE_REQUEST_BYTES || ticket === undefined || isUrgent(text)) return propose();
+    if (text.length <= FREE_REQUEST_BYTES || ticket?.isBatch !== false || isUrgent(text)) return propose();
     const { budgets, limits, waitingCalls } = this.parts;
     const { demand, waiting, capacity } = budgets.entries;
     if (waiting > 0 && waiting + waitingCalls() >= limits.waitingCallsMax)

@@ -11,8 +11,10 @@ export interface Exchange {
   readonly arrivedAtMs: number;
   /** The client has sent all its messages, although `read` may not have returned them yet. */
   readonly isComplete: boolean;
-  /** The frames that the client has read late on its connection. Absent if the transport cuts stalled connections itself. */
+  /** Rises while the client reads from its connection. Absent if the transport cuts stalled connections itself. */
   readonly progress?: number;
+  /** Changes by the bytes that the client reads, unless the client leaves just this call unread. */
+  readonly ownProgress?: number;
   /** Present if the transport admits the requests itself. */
   readonly ticket?: Ticket;
   /** The next message, if it has arrived. @throws GrpcError */

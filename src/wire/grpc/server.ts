@@ -168,6 +168,10 @@ class GrpcExchange implements Exchange, StreamListener {
     return this.stream.progress;
   }
 
+  get ownProgress(): number {
+    return this.stream.ownProgress;
+  }
+
   get isComplete(): boolean {
     return this.stream.isComplete;
   }

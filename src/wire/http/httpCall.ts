@@ -220,7 +220,16 @@ export class HttpCall extends ClientCall {
   ): void {
     if (this.isGone) return;
     this.writeHead(status, contentType, lengthOf(pieces), headers);
-    writeInSlices(this.reply, pieces, () => this.reply.end());
+    const { connection, reply } = this;
+    let flush = ignore;
+    const flushRest = (): void => flush();
+    // The server ends a connection that its client has half-closed, so the rest of the reply must be written before that.
+    connection.prependOnceListener('end', flushRest);
+    flush = writeInSlices(reply, pieces, () => {
+      connection.off('end', flushRest);
+      reply.end();
+    });
+    if (connection.readableEnded) flush();
   }
 
   private writeHead(status: number, contentType: string, length: number, headers = NO_HEADERS): void {

@@ -9,6 +9,7 @@ import type { ServerRequest } from './message.js';
 
 /** A body up to this size is always read, and is inflated synchronously. It is also about one read from a socket. */
 const SMALL_BODY_BYTES = 64 * 1024;
+const INFLATION_STEP = 4;
 
 /** The part of a call that reads its body. */
 interface Receiver {
@@ -28,7 +29,8 @@ interface Receiver {
 export function receiveBody(call: Receiver, bytesMax: number): Promise<Buffer | 'too large' | 'no room'> {
   const { request, ticket, budgets } = call;
   return new Promise((resolve, reject) => {
-    let isReserved = false;
+    let reservedBytes = 0;
+    let hasPaused = false;
     const end = (): void => {
       call.evictBody = undefined;
       request.off('close', end);
@@ -41,17 +43,22 @@ export function receiveBody(call: Receiver, bytesMax: number): Promise<Buffer | 
     };
     const count = (bytes: number, chunk: Buffer): void => {
       call.bodyStart ??= chunk;
-      if (isReserved) return;
       if (bytes <= SMALL_BODY_BYTES || isPeer) {
         arriving.hold(bytes);
         return;
       }
-      isReserved = true;
+      // A body of unknown length reserves its memory in steps.
+      const length = Number(request.headers['content-length'] ?? (bytes > reservedBytes ? 2 * bytes : 0));
+      if (length <= reservedBytes) return;
       arriving.release();
-      const length = Number(request.headers['content-length'] ?? bytesMax);
       // A paused socket still reads one more chunk.
-      const wait = ticket.reserveBody(length, bytes + SMALL_BODY_BYTES);
+      const wait = ticket.reserveBody(
+        length - reservedBytes,
+        Math.min(length, bytes - reservedBytes + SMALL_BODY_BYTES),
+      );
+      reservedBytes = length;
       if (wait === undefined) return;
+      hasPaused = true;
       request.pause();
       wait.then(() => request.resume(), reject);
       wait.catch(end);
@@ -60,7 +67,9 @@ export function receiveBody(call: Receiver, bytesMax: number): Promise<Buffer | 
     const arriving = (isPeer ? budgets.arrivingFromPeers : budgets.arriving).open({ evict });
     const finish = (body: Buffer | 'too large'): void => {
       end();
-      resolve(body);
+      // A paused socket has not shown that its client has left. A write that nobody waits for must not land late.
+      if (hasPaused) setImmediate(() => setImmediate(() => request.socket.readableEnded || resolve(body)));
+      else resolve(body);
     };
     const stop = readBody(request, bytesMax, finish, count);
     call.evictBody = evict;
@@ -72,7 +81,7 @@ type Inflated = Buffer | 'too large' | 'not inflatable';
 
 /**
  * Inflates a gzip or deflate body, such as Python sends with `encode_threshold`. A few kilobytes can expand to the limit
- * instantly, so a large body stays compressed until that much is reserved.
+ * instantly, so a large body is inflated only into memory that is reserved, and again into more if that is too little.
  */
 export async function inflateBody(
   { ticket, budgets }: Receiver,
@@ -82,10 +91,19 @@ export async function inflateBody(
   const small =
     body.length <= SMALL_BODY_BYTES ? inflateNow(body, Math.min(bytesMax, SMALL_BODY_BYTES)) : 'too large';
   if (small !== 'too large') return small;
-  await ticket.reserveBody(bytesMax, Math.min(body.length, SMALL_BODY_BYTES));
-  return ticket.during(budgets.inflations, 1, () =>
-    promisify(unzip)(body, { maxOutputLength: bytesMax }).catch(failureOf),
-  );
+  for (let reservedBytes = 0; reservedBytes < bytesMax;) {
+    const maxOutputLength = Math.min(
+      bytesMax,
+      INFLATION_STEP * Math.max(reservedBytes, body.length, SMALL_BODY_BYTES),
+    );
+    await ticket.reserveBody(maxOutputLength - reservedBytes, Math.min(body.length, SMALL_BODY_BYTES));
+    reservedBytes = maxOutputLength;
+    const inflated = await ticket.during(budgets.inflations, 1, () =>
+      promisify(unzip)(body, { maxOutputLength }).catch(failureOf),
+    );
+    if (inflated !== 'too large') return inflated;
+  }
+  return 'too large';
 }
 
 function inflateNow(body: Buffer, maxOutputLength: number): Inflated {

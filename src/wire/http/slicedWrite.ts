@@ -16,23 +16,26 @@ type Output = Pick<ServerReply, 'destroyed' | 'write' | 'cork' | 'uncork' | 'on'
  * connection also delivers it.
  *
  * @param finish called after the last piece, unless the client is gone by then
+ * @returns a function that writes the rest at once
  */
-export function writeInSlices(output: Output, body: readonly Piece[], finish: () => void): void {
+export function writeInSlices(output: Output, body: readonly Piece[], finish: () => void): () => void {
   const pieces = body.flatMap(splitForWriting);
   let next = 0;
-  const slice = (): boolean => {
-    if (output.destroyed) return false;
+  let isFinished = false;
+  const slice = (bytesMax = SLICE_BYTES): boolean => {
+    if (output.destroyed || isFinished) return false;
     let bytes = 0;
     let hasRoom = true;
     output.cork();
-    for (; next < pieces.length && bytes < SLICE_BYTES; next += 1) {
+    for (; next < pieces.length && bytes < bytesMax; next += 1) {
       const piece = pieces[next] ?? Buffer.alloc(0);
       bytes += piece.length;
       hasRoom = output.write(piece);
     }
-    if (next === pieces.length) finish();
+    isFinished = next === pieces.length;
+    if (isFinished) finish();
     output.uncork();
-    if (next === pieces.length) return false;
+    if (isFinished) return false;
     if (hasRoom) return true;
     awaitDrain(output, () => sliceQueue.add(slice));
     return false;
@@ -40,6 +43,7 @@ export function writeInSlices(output: Output, body: readonly Piece[], finish: ()
   // Producing the pieces may have used up the time budget of this event-loop iteration.
   if (lengthOf(pieces) <= SLICE_BYTES) slice();
   else sliceQueue.add(slice);
+  return () => void slice(Infinity);
 }
 
 function awaitDrain(output: Output, resume: () => void): void {

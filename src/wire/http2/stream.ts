@@ -58,6 +58,7 @@ export class Http2Stream {
   private credit = 0;
   private unsent: Buffer[] | undefined;
   private trailers: Buffer | undefined;
+  private sentBytes = 0;
 
   /** @param expectedBytes what is left of the request's `content-length` */
   constructor(
@@ -73,6 +74,11 @@ export class Http2Stream {
   /** Rises while the client reads any of the responses that wait on this connection. */
   get progress(): number {
     return this.sender.delayedFrames;
+  }
+
+  /** In bytes. A stream that has used up its own window moves only if the client reads that stream. */
+  get ownProgress(): number {
+    return this.window > 0 ? this.progress * PAYLOAD_BYTES_MAX : this.sentBytes;
   }
 
   /** @param head a block of `encodeFields` */
@@ -143,6 +149,7 @@ export class Http2Stream {
     sender.frames += isWhole ? 1 : bytes / PAYLOAD_BYTES_MAX;
     sender.window -= bytes;
     this.credit -= bytes;
+    this.sentBytes += bytes;
     return isWhole ? undefined : piece.subarray(bytes);
   }
 }

@@ -13,7 +13,7 @@ const NOT_INFLATABLE = 'the body is not compressed as its Content-Encoding says'
 const CONTENT_TYPE = 'text/xml; charset=utf-8';
 
 /** The context of a call, for dispatch functions. */
-export type CallContext = Pick<ClientCall, 'onHangUp' | 'begin' | 'budgets' | 'ticket'> & {
+export type CallContext = Pick<ClientCall, 'onHangUp' | 'begin' | 'ticket'> & {
   /** The connection of the call, which may carry other calls, too. */
   readonly connection: Connection;
 };

@@ -34,7 +34,7 @@ describe('the plan of the budgets', () => {
   });
 
   it('gives bodies and replies 256 MiB where the memory covers that', () => {
-    for (const { outside } of [planBudgets(4096 * MIB, 100 * MIB), planBudgets(6144 * MIB)])
+    for (const { outside } of [planBudgets(4096 * MIB, 100 * MIB), planBudgets(8192 * MIB)])
       expect(outside).to.include({
         buffers: 256 * MIB,
         bodies: 256 * MIB,

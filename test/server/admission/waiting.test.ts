@@ -1,3 +1,4 @@
+import { mock } from 'node:test';
 import { expect } from 'chai';
 import { errorTable } from '../../../src/protocol/errors.js';
 import { createBudgets, type ServerBudgets } from '../../../src/server/admission/budgets.js';
@@ -38,6 +39,7 @@ describe('calls that wait for memory', () => {
   }
 
   afterEach(closeListeners);
+  afterEach(() => mock.reset());
 
   it('leave a large body unread, and its time does not run out meanwhile', async () => {
     await start({ pauseMs: 300 });
@@ -53,13 +55,56 @@ describe('calls that wait for memory', () => {
     await until(() => budgets.bodies.used + budgets.work.used + budgets.queued.used === 0);
   });
 
+  it('are dropped if their client leaves meanwhile, and count the wait towards a timeout in the body', async () => {
+    await start();
+    const others = occupy(budgets.bodies);
+    const gone = connectRaw(port, post(serializeMethodCall('updatefile', ['a', 1, hashes(3_000)])));
+    const step = new Map([
+      ['key', 'k'],
+      ['value', `"${'x'.repeat(300_000)}"`],
+    ]);
+    const late = call(
+      'transact',
+      new Map<string, XmlRpcValue>([
+        ['steps', [step]],
+        ['timeout_ms', 1],
+      ]),
+    );
+    await until(() => budgets.bodies.waiting === 2);
+    await new Promise<void>((resolve) => gone.socket.end(resolve));
+    const waitedAt = performance.now();
+    await until(() => performance.now() > waitedAt + 1);
+    others.release();
+    await gone.closed;
+    expect(await late).to.include({ faultCode: errorTable.noLeader.code });
+    expect([await call('updatefile', 'a', 1, ['newer']), service.state.keys.size]).to.deep.equal([true, 0]);
+  });
+
+  it('keep the order of a batch of long and short updates', async () => {
+    await start();
+    const updates = Array.from({ length: 90 }, (_, at) => ['a', at + 1, hashes(at % 2 === 0 ? 800 : 1)]);
+    expect(await call('updatefiles', updates)).to.deep.equal(Array(90).fill([true]));
+  });
+
+  it('reserve a body of unknown length in steps', async () => {
+    await start();
+    const head = 'POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n';
+    connectRaw(port, `${head}186a0\r\n${'a'.repeat(100_000)}\r\n`);
+    await until(() => budgets.bodies.used > 0);
+    expect(budgets.bodies.used).to.be.below(250_000);
+  });
+
   it('pass clients that have announced a large body, or have stalled in one', async () => {
     await start();
+    mock.timers.enable({ apis: ['setInterval'] });
     const request = post(serializeMethodCall('updatefile', ['b', 1, hashes(9_000)]));
     const idle = Array.from({ length: 20 }, () => connectRaw(port, request.slice(0, 1_000)));
     const stalled = Array.from({ length: 20 }, () => connectRaw(port, request.slice(0, 200_000)));
     await until(() => budgets.bodies.waiting === 19);
-    expect(await call('updatefile', 'a', 1, hashes(9_000))).to.equal(true);
+    const update = call('updatefile', 'a', 1, hashes(9_000));
+    await until(() => budgets.bodies.waiting === 20);
+    mock.timers.tick(9_000);
+    expect(await update).to.equal(true);
     expect(stalled.map(({ received }) => received().slice(0, 12)).filter(Boolean)).to.deep.equal([
       'HTTP/1.1 503',
     ]);
@@ -132,6 +177,7 @@ describe('calls that wait for memory', () => {
     expect(terms('/leases/renew-many')).to.deep.equal({ lane: 'renewal' });
     expect(terms('/', 'surfstore.renewLeases')).to.deep.equal({ lane: 'renewal' });
     expect(terms('/RPC2', 'surfstore.getFileInfoMap')).to.include({ timeoutMs: Infinity });
+    expect(terms('/RPC2', 'system.multicall')).to.include({ timeoutMs: Infinity });
     expect(terms('/values/a?timeout_ms=500')).to.deep.equal({ timeoutMs: 500 });
     for (const url of ['/RPC2', '/values/updatefile'])
       expect(terms(url, 'surfstore.transact')).to.deep.equal({});

@@ -1,3 +1,4 @@
+import { mock } from 'node:test';
 import { expect } from 'chai';
 import { until } from '../../support/xmlrpcServer.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../../../src/protocol/blocks.js';
@@ -11,7 +12,7 @@ import { closeListeners, listen, listenerOf } from '../listener/listeners.js';
 import { createBudgets } from '../../../src/server/admission/budgets.js';
 
 const DOWNLOADS_MAX = 3;
-const budgets = createBudgets({ replies: new Budget(DOWNLOADS_MAX * BLOCK_BYTES_MAX) });
+let budgets = createBudgets();
 
 describe('downloads and the limit on unread replies', function () {
   this.timeout(30_000);
@@ -43,15 +44,22 @@ describe('downloads and the limit on unread replies', function () {
     await until(() => budgets.replies.used === 0);
   }
 
+  beforeEach(() => (budgets = createBudgets({ replies: new Budget(DOWNLOADS_MAX * BLOCK_BYTES_MAX) })));
   afterEach(closeListeners);
+  afterEach(() => mock.reset());
 
   for (const path of ['/files/a', '/values/a'])
     it(`serve ${path} after clients that have stopped reading, and disconnect those`, async () => {
       const url = (await serve([large])) + path;
       const stalled = await Promise.all(Array.from({ length: DOWNLOADS_MAX }, () => fetch(url)));
+      mock.timers.enable({ apis: ['setInterval'] });
       const waiting = fetch(url);
       await until(() => budgets.replies.waiting === 1);
       expect(budgets.replies.used).to.be.at.most((DOWNLOADS_MAX + 0.5) * BLOCK_BYTES_MAX);
+      await until(() => {
+        mock.timers.tick(9_000);
+        return budgets.replies.waiting === 0;
+      });
       expect((await (await waiting).arrayBuffer()).byteLength).to.equal(large.length);
       const ends = await Promise.allSettled(stalled.map((response) => response.arrayBuffer()));
       expect(ends.map(({ status }) => status)).to.include('rejected');

@@ -276,7 +276,6 @@ export class Service {
 export const nobody: CallContext = {
   onHangUp: () => undefined,
   begin: () => undefined,
-  budgets: createBudgets(),
   get ticket() {
     return ticketOf();
   },

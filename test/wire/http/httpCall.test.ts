@@ -74,6 +74,15 @@ describe('http: a reply in pieces that many share', () => {
     await until(() => budgets.replies.used === 0);
   });
 
+  it('is sent whole to a client that half-closes meanwhile', async () => {
+    for (const version of ['1.0', '1.1']) {
+      const client = rawTo(port, `GET /large HTTP/${version}\r\nHost: a\r\n\r\n`);
+      client.socket.once('data', () => client.socket.end());
+      await client.closed;
+      expect(client.received().split('\r\n\r\n')[1]).to.have.length(20_000_000);
+    }
+  });
+
   it('holds nothing for a client that has gone before it is made', async () => {
     let late: HttpCall | undefined;
     const port = await listen(

@@ -30,7 +30,7 @@ describe('http: compressed request bodies', () => {
       ).trim();
   }
 
-  it('wait in compressed form until the largest body would fit, but small ones do not wait', async () => {
+  it('wait in compressed form until they fit, but small ones do not wait', async () => {
     const bodies = new Budget(2 * MIB);
     const send = await serve(bodies);
     const others = occupy(bodies, MIB - 1);

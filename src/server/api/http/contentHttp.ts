@@ -11,10 +11,10 @@ import {
   TTL_MS_MAX,
   type TransactionOutcome,
 } from '../../../protocol/records.js';
-import { partsOfText, SLICE_CHARS } from '../../../util/slices/sliced.js';
 import { codingOf } from '../../../wire/http/body.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { bodyStream, sendStream } from '../../../wire/http/streams.js';
+import { FREE_REPLY_BYTES } from '../../../wire/ticket.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
 import { checkKey, checkRange } from '../../service/argumentChecks.js';
 import { type RequestContext, untimed } from '../../service/context.js';
@@ -120,6 +120,7 @@ export class ContentHttp implements Route {
         ),
         context,
       );
+      if (queryOf(call).has('timeout_ms')) context.deadline?.spend(call.ticket.waitedMs);
       if (typeof body === 'string')
         throw new InputError('the body is not compressed as its Content-Encoding says');
       answerWrite(
@@ -137,12 +138,14 @@ export class ContentHttp implements Route {
     if (typeof value !== 'string')
       sendJsonPieces(call, 200, this.shared.of(value, call.budgets.caches), headers);
     else {
-      const pieces =
-        value.length <= SLICE_CHARS ? [Buffer.from(value, encoding)] : bytesInParts(value, encoding);
+      if (call.answersPrecondition(headers)) return;
+      const bytes = Buffer.byteLength(value, encoding);
+      const wait = bytes > FREE_REPLY_BYTES ? call.ticket.reserve(bytes) : undefined;
+      if (wait !== undefined) await wait;
       await call.sendPieces(
         200,
         encoding === undefined ? 'text/plain; charset=utf-8' : BYTES,
-        pieces,
+        [Buffer.from(value, encoding)],
         headers,
       );
     }
@@ -214,10 +217,6 @@ function expiryIn(query: URLSearchParams): Pick<KeyStep, 'lease' | 'ttl_ms'> {
   if (lease !== null && ttlMs !== null) throw new InputError('give either lease or ttl_ms, not both');
   if (lease !== null) return { lease: checkLeaseId(lease) };
   return ttlMs === null ? {} : { ttl_ms: checkRange('ttl_ms', Number(ttlMs), TTL_MS_MIN, TTL_MS_MAX) };
-}
-
-function* bytesInParts(text: string, encoding: 'base64' | undefined): Generator<Buffer, void, undefined> {
-  for (const part of partsOfText(text)) yield Buffer.from(part, encoding);
 }
 
 function answerWrite(call: HttpCall, outcome: TransactionOutcome): void {

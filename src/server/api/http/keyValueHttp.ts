@@ -4,7 +4,7 @@ import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import type { KeyStep } from '../../../protocol/records.js';
-import type { RequestContext } from '../../service/context.js';
+import { deadlineOf, type RequestContext } from '../../service/context.js';
 import { noteOf } from '../notes.js';
 import { entityTag, conditionOf } from './conditions.js';
 import {
@@ -199,7 +199,7 @@ function splitOnce(text: string, separator: string): [string, string] {
 }
 
 function writeContextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {
-  const deadline = new Deadline(timeoutIn(query));
+  const deadline = deadlineOf(caller, query.has('timeout_ms') ? timeoutIn(query) : undefined);
   return { principal, caller, deadline, request: requestIdOf(caller), note: noteOf(caller) };
 }
 

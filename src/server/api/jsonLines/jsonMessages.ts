@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import { UNRESTRICTED } from '../../../config/tokensFile.js';
-import { Deadline } from '../../../node/deadline.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { addressOf } from '../../../wire/net/connections.js';
 import type { ClientCall } from '../../../wire/http/clientCall.js';
@@ -8,7 +7,7 @@ import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { errorTable, ServiceError, type LeaderAddress } from '../../../protocol/errors.js';
 import { parseJson } from '../../../util/slices/parseJson.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
-import { type JsonValue, type KeyPage, type RequestId, TIMEOUT_MS } from '../../../protocol/command.js';
+import { type JsonValue, type KeyPage, type RequestId } from '../../../protocol/command.js';
 import type { KeyQuery } from '../../stateMachine/sortedKeys.js';
 import type { Members } from '../../peers/members.js';
 import { type Access, type Needs, refuse } from '../access.js';
@@ -22,6 +21,8 @@ import {
   requestIdFrom,
 } from '../../service/argumentChecks.js';
 import { notJson } from '../../../protocol/valueInput.js';
+import { deadlineOf } from '../../service/context.js';
+import { optional } from '../../service/revisionInput.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
 import { SharedJson } from '../http/sharedJson.js';
 import type { Route } from '../apis.js';
@@ -159,7 +160,7 @@ export class JsonMessages implements Route {
     const subject = 'key' in message ? message.key : 'query' in message ? message.query : undefined;
     const whenElsewhere = whenElsewhereOf(caller);
     const request = 'request' in message ? message.request : undefined;
-    const deadline = new Deadline(message.timeoutMs);
+    const deadline = deadlineOf(caller, message.timeoutMs);
     const context = { principal, caller, deadline, request, whenElsewhere, note: noteOf(caller) };
     if (whenElsewhere === 'redirect')
       await service.requireLeading('request' in message ? 'write' : 'read', subject, context);
@@ -205,7 +206,7 @@ function failureOf(call: ClientCall, error: unknown, key: string | undefined): J
   return failure('the server could not answer this message', 'internal', 'unknown', key);
 }
 
-type Message = { readonly timeoutMs: number } & (
+type Message = { readonly timeoutMs: number | undefined } & (
   | { readonly type: 'openSession' }
   | { readonly type: 'list'; readonly query: KeyQuery }
   | { readonly type: 'get'; readonly key: string }
@@ -239,20 +240,20 @@ function* messageOf(text: string, named: () => RequestId | undefined = () => und
   const fields = yield* parsed(text);
   const type = typeof fields['type'] === 'string' ? fields['type'].toLowerCase() : undefined;
   if (type === 'opensession')
-    return { type: 'openSession', timeoutMs: checkTimeout(fields['timeout_ms'] ?? TIMEOUT_MS) };
+    return { type: 'openSession', timeoutMs: optional(fields['timeout_ms'], checkTimeout) };
   const payload = fields['payload'];
   if (!isObject(payload)) throw new NoMessageError(`the payload must be an object; ${EXAMPLE}`);
   if (type === 'list')
     return {
       type,
       query: checkKeyQuery(payload),
-      timeoutMs: checkTimeout(fields['timeout_ms'] ?? TIMEOUT_MS),
+      timeoutMs: optional(fields['timeout_ms'], checkTimeout),
     };
   if (type !== 'get' && type !== 'put' && type !== 'append' && type !== 'delete')
     throw new InputError('type must be "get", "put", "append", "delete", "list" or "openSession"');
   const common = {
     key: checkKey(payload['key']),
-    timeoutMs: checkTimeout(fields['timeout_ms'] ?? TIMEOUT_MS),
+    timeoutMs: optional(fields['timeout_ms'], checkTimeout),
   };
   const request = requestOf(fields['request'], named());
   if (type === 'get') return { ...common, type };

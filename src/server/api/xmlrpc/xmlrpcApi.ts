@@ -135,6 +135,7 @@ const MULTICALL_MAX = 1000;
 /** Once the results exceed this size, the remaining calls are not executed. */
 const MULTICALL_BYTES_MAX = 16 * 1024 * 1024;
 const MULTICALL = 'system.multicall';
+const GET_BLOCK = 'surfstore.getblock';
 const UPDATE = 'surfstore.updatefile';
 const PROPOSE = 'surfstore.propose';
 
@@ -257,6 +258,9 @@ async function multicall(
       if (refusal !== undefined) throw errorOf(refusal);
       const result = await directory.call(name, params, context);
       bytes += await inSlices(measure(result));
+      // A block counts already.
+      if (found.name === GET_BLOCK && result instanceof Uint8Array && result.length > FREE_REPLY_BYTES)
+        reservedBytes += result.length;
       if (bytes - reservedBytes > FREE_REPLY_BYTES) {
         await context.ticket.reserve(bytes - reservedBytes)?.catch((error: unknown) => (refusal = error));
         reservedBytes = bytes;
@@ -291,6 +295,7 @@ function callTogether(
   context: CallContext,
 ): Promise<(XmlRpcValue | XmlRpcFault)[]> {
   checkCount(calls);
+  context.ticket.isBatch = true;
   return Promise.all(
     calls.map(async (params) => {
       try {

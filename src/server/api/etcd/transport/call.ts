@@ -7,7 +7,6 @@ import { deadlineOf, type Exchange, type ExchangeListener } from '../../../../wi
 import { BACKLOG_BYTES_MAX, PREFIX_BYTES } from '../../../../wire/grpc/frames.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
 import type { CallEvents, Caller } from '../../../../wire/http/clientCall.js';
-import { PAYLOAD_BYTES_MAX } from '../../../../wire/http2/frames.js';
 import { type Client, Ticket } from '../../../../wire/ticket.js';
 import type { ServerBudgets } from '../../../admission/budgets.js';
 import { noteIn } from '../../notes.js';
@@ -102,8 +101,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, Client, Etcd
   }
 
   progress(): number | undefined {
-    const frames = this.isSettled ? this.exchange.progress : undefined;
-    return frames === undefined ? undefined : frames * PAYLOAD_BYTES_MAX;
+    return this.isSettled ? this.exchange.ownProgress : undefined;
   }
 
   evict(): void {
