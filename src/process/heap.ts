@@ -18,6 +18,8 @@ export interface Heap {
   read(): { readonly usedBytes: number; readonly slackBytes: number };
   /** Collects all garbage, and blocks the process meanwhile. */
   collect(): void;
+  /** From now on V8 aborts only at its limit, and no longer when several collections near the limit free little. */
+  useUpToLimit(): void;
 }
 
 export const processHeap: Heap = {
@@ -36,6 +38,7 @@ export const processHeap: Heap = {
     setFlagsFromString('--expose-gc');
     runInNewContext('globalThis.gc?.()');
   },
+  useUpToLimit: () => setFlagsFromString('--no-detect-ineffective-gcs-near-heap-limit'),
 };
 
 /** Calls `collected` soon after each collection of garbage. Returns a function that stops the calls. */

@@ -3,6 +3,8 @@ import { toMiB } from '../../protocol/memory.js';
 
 /** After a collection, V8 fills the gaps in its pages before it adds this much, unless the values do not fit into them. */
 const GROWTH_BYTES = 2 * 1024 * 1024;
+/** Above 80% of its limit, V8 aborts after four collections that free little, as all do while a state is loaded. */
+const NEARLY_FULL = 0.75;
 
 /** The stored state does not fit into the heap. The message is for the operator. */
 export class HeapTooSmallError extends Error {
@@ -16,6 +18,7 @@ export class HeapTooSmallError extends Error {
 export class LoadCheck {
   /** The size of the pages after the last collection, if that has left them at the limit. */
   private fullPagesBytes: number | undefined;
+  private isNearlyFull = false;
 
   constructor(private readonly heap: Heap) {}
 
@@ -23,6 +26,10 @@ export class LoadCheck {
   requireRoom(): void {
     const { heap } = this;
     const before = heap.read();
+    if (!this.isNearlyFull && before.usedBytes > NEARLY_FULL * heap.bytesMax) {
+      this.isNearlyFull = true;
+      heap.useUpToLimit();
+    }
     const limitBytes =
       this.fullPagesBytes === undefined ? heap.usableBytes : this.fullPagesBytes + GROWTH_BYTES;
     if (before.usedBytes + before.slackBytes < limitBytes && before.usedBytes < heap.usableBytes) return;

@@ -28,6 +28,7 @@ describe('the memory limit', () => {
     nowMs = 0;
     heap = { liveBytes: 0, garbageBytes: 0, slackBytes: 0, collections: 0 };
     const fake: Heap = {
+      useUpToLimit: () => undefined,
       bytesMax: heapMiB * MIB,
       usableBytes: heapMiB * MIB,
       totalBytesMax: (heapMiB + youngMiB) * MIB,
