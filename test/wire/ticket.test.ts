@@ -142,7 +142,7 @@ describe('the ticket of a call', () => {
           pausing(() => (slices += 1) < 9),
           () => expect.fail('too late'),
         ),
-      ];
+      ].map((job) => Promise.resolve(job));
       gone.release();
       isHeld = false;
       expect((await Promise.allSettled(jobs)).map(({ status }) => status)).to.deep.equal([

@@ -93,7 +93,7 @@ export class ClientCall implements Caller, Client {
     return of === 'reply' && writableLength > 0 ? bytesWritten - writableLength : undefined;
   }
 
-  evict(_of: 'body' | 'reply'): void {
+  evict(): void {
     this.connection.destroy();
   }
 

@@ -71,9 +71,9 @@ export class HttpCall extends ClientCall {
     return isAwaited ? this.connection.bytesRead : undefined;
   }
 
-  override evict(of: 'body' | 'reply'): void {
+  override evict(of?: 'body' | 'reply'): void {
     if (of === 'body' && this.evictBody !== undefined) this.evictBody();
-    else super.evict(of);
+    else super.evict();
   }
 
   watchReply(): void {

@@ -262,7 +262,10 @@ async function multicall(
       if (found.name === GET_BLOCK && result instanceof Uint8Array && result.length > FREE_REPLY_BYTES)
         reservedBytes += result.length;
       if (bytes - reservedBytes > FREE_REPLY_BYTES) {
-        await context.ticket.reserve(bytes - reservedBytes)?.catch((error: unknown) => (refusal = error));
+        refusal = await context.ticket.reserve(bytes - reservedBytes)?.then(
+          () => undefined,
+          (error: unknown) => error,
+        );
         reservedBytes = bytes;
         // Only a read may be refused after it was made.
         if (refusal !== undefined && levelOf(found.needs) === 'read') throw errorOf(refusal);
