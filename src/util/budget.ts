@@ -168,17 +168,18 @@ export class Budget {
     const size = sizeOf(item);
     const added = typeof item === 'number' || !this.pieces.has(item) ? size : 0;
     const capacity = this.capacityFor(size);
-    const isSmall = holding.amount + size <= SMALL_SHARE * capacity;
+    const isSmall = !isLarge(holding) && holding.amount + size <= SMALL_SHARE * capacity;
     const isRunning = isLarge(holding) && holding.waits === 0;
     const reserve = RESERVE_SHARE * capacity;
     // A holder that grows may end up waiting with what it has taken, so such holders can block only each other.
     const reserved = this.smallTotal + (holding.amount > 0 ? this.waitingSmallTotal : 0);
     const isAlone = this.mayRunAlone && this.running === Number(isRunning) && this.smallTotal <= reserve;
-    const isAdmitted =
-      added === 0 ||
-      (isSmall && reserved + size <= reserve) ||
-      ((isFirst || isRunning) && (this.total + added <= capacity || isAlone));
-    if (isAdmitted) this.force(holding, item, isSmall);
+    const hasTurn = isFirst || isRunning;
+    const fits =
+      added === 0 || (isSmall && reserved + size <= reserve) || (hasTurn && this.total + added <= capacity);
+    const isAdmitted = fits || (hasTurn && isAlone);
+    // A holder that runs alone counts as large. Otherwise small holders would take turns at growing without a limit.
+    if (isAdmitted) this.force(holding, item, isSmall && fits);
     return isAdmitted;
   }
 

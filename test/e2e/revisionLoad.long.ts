@@ -1,6 +1,7 @@
 import { request } from 'node:http';
 import { expect } from 'chai';
 import { atEnd, Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { memoryMib } from '../../lab/cluster/usage.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { serializeMethodCall } from '../../src/wire/xmlrpc/index.js';
@@ -29,9 +30,9 @@ describe('revisions under load', function () {
   }
 
   for (const path of ['/feed', '/RPC2'])
-    it(`answers or refuses 1,000 readers of a value of 5 MB at ${path}, in a heap of 1 GiB`, async () => {
+    it(`answers 1,000 readers of a value of 2 MB at ${path}, within the memory of a heap of 750 MiB`, async () => {
       const { cluster } = await Cluster.startWithLeader(1, {
-        env: { NODE_OPTIONS: '--max-old-space-size=1024' },
+        env: { NODE_OPTIONS: '--max-old-space-size=750' },
       });
       const client = clientOf(cluster);
       const query = {
@@ -48,11 +49,10 @@ describe('revisions under load', function () {
       expect(await Promise.race(answers)).to.include('1000 clients wait');
       const [texts] = await Promise.all([
         Promise.all(answers),
-        client.transact([{ key: 'large', value: 'x'.repeat(5_000_000) }]),
+        client.transact([{ key: 'large', value: 'x'.repeat(2_000_000) }]),
       ]);
-      const answered = texts.filter((text) => !text.includes('overloaded: '));
-      expect(answered.length).to.be.above(0);
-      for (const text of answered) expect(text).to.include('large');
+      expect(texts.filter((text) => text.includes('large')).length).to.equal(1_000);
+      expect(memoryMib(cluster.process(0).pid, 'VmHWM')).to.be.below(1024);
       expect(await post(cluster.port(0), path, body)).to.include('large');
     });
 

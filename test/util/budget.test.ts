@@ -149,6 +149,20 @@ describe('a budget', () => {
     expect([events, budget.used]).to.deep.equal([['one'], 1_300]);
   });
 
+  it('lets many small holders that grow finish one by one', async () => {
+    let peak = 0;
+    const grow = async (share: Share): Promise<void> => {
+      for (let step = 0; step < 20; step += 1) {
+        await share.add(5);
+        peak = Math.max(peak, budget.used);
+        await nextTurn();
+      }
+      share.release();
+    };
+    await Promise.all(Array.from({ length: 300 }, () => grow(budget.open())));
+    expect(peak).to.be.at.most(3_200 + 2 * 400 + 100);
+  });
+
   it('lets any holders that grow finish, with little more than the capacity and the largest of them', () =>
     fc.assert(
       fc.asyncProperty(
