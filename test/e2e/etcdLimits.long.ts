@@ -162,10 +162,13 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
   it('limits unread responses, and releases their memory when they are read or abandoned', async () => {
     await succeed('KV/Put', large);
     const client = stalled();
-    const heads = await Promise.all(
-      times(1000, () => once(client.open('KV/Range').end(frameOf('KV/Range', { key })), 'response')),
-    );
-    expect(heads.filter(([head]) => !('grpc-status' in head)).length).to.be.within(1, 256);
+    const streams = times(1000, () => client.open('KV/Range').end(frameOf('KV/Range', { key })));
+    let responses = 0;
+    for (const stream of streams)
+      stream.on('response', (head) => (responses += Number(!('grpc-status' in head))));
+    // The others wait, and so the first streams are reset in the end.
+    await until('a reset', () => streams.some(({ closed }) => closed), LONG_TIMEOUT_MS);
+    expect(responses).to.be.within(1, 256);
     await succeed('KV/Range', { key, keys_only: true });
     await expectBounded();
     client.session.destroy();

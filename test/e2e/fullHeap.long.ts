@@ -8,7 +8,7 @@ import { root, surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { health } from '../support/health.js';
-import { callXml, postBody } from '../support/http.js';
+import { callXml } from '../support/http.js';
 import { RawGrpc } from '../../lab/cluster/rawGrpc.js';
 
 const MIB = 1024 * 1024;
@@ -153,8 +153,9 @@ describe('a server with a small heap', function () {
     await untilAccepted(0, 'new', value);
   });
 
-  it('refuses the requests that do not fit beside the others, or not at all', async () => {
+  it('lets requests wait that do not fit beside the others, and refuses those that never fit', async () => {
     ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags: ['--etcd'], env: heapOf(128) }));
+    await keep('--keys', '0');
     const post = async (path: string, body: unknown): Promise<string> => {
       const headers = { 'Content-Type': 'application/json' };
       return (await fetch(url(0, path), { method: 'POST', headers, body: JSON.stringify(body) })).text();
@@ -162,12 +163,13 @@ describe('a server with a small heap', function () {
     const value = 'x'.repeat(MIB);
     const grpc = new RawGrpc(cluster.port(0));
     const hashes = `<array><data>${`<value>${'a'.repeat(64)}</value>`.repeat(30_000)}</data></array>`;
+    const update = callXml('surfstore.updatefile', 'f', '<int>1</int>', hashes);
     for (const write of [
       () => send(0, 'PUT', 'k', value.repeat(7)),
       () => send(0, 'PUT', 'k', value),
       () => post('/v3/kv/put', { key: btoa('k'), value: btoa(value) }),
       () => grpc.call('KV/Put', { key: Buffer.from('k'), value: Buffer.alloc(MIB, 0xff) }),
-      () => postBody(cluster.port(0), callXml('surfstore.updatefile', 'f', '<int>1</int>', hashes)),
+      async () => (await fetch(url(0, '/RPC2'), { method: 'POST', body: update })).text(),
     ])
       await Promise.all(Array.from({ length: 30 }, write));
     const steps = [{ key: 'objects', value: Array(1_500_000).fill({}) }];

@@ -37,6 +37,7 @@ export interface Eviction {
 interface Calls {
   readonly serve: Serve;
   readonly arriving: Budget;
+  readonly overloaded: () => GrpcError;
   open: number;
 }
 
@@ -53,12 +54,14 @@ export class GrpcServer {
   private readonly calls: Calls;
   private isClosed = false;
 
+  /** @param overloaded the status of a call whose request does not fit into `arriving` */
   constructor(
     serve: Serve,
     private readonly onEvicted: (eviction: Eviction) => void,
     arriving: Budget,
+    overloaded: () => GrpcError,
   ) {
-    this.calls = { serve, arriving, open: 0 };
+    this.calls = { serve, arriving, overloaded, open: 0 };
   }
 
   /** False once {@link close} has taken effect on every connection. */
@@ -197,8 +200,7 @@ class GrpcExchange implements Exchange, StreamListener {
   }
 
   read(bytesMax: number): Buffer | undefined {
-    if (this.hasOverflowed)
-      throw new GrpcError(GRPC.resourceExhausted, 'too many bytes of requests are waiting; try again later');
+    if (this.hasOverflowed) throw this.calls.overloaded();
     const message = this.frames.read(bytesMax, this.metadata['grpc-encoding']);
     if (message === undefined && this.isComplete && this.frames.length > 0)
       throw new GrpcError(GRPC.internal, 'unexpected EOF');

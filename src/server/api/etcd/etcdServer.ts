@@ -77,6 +77,7 @@ export class EtcdServer implements EtcdApi {
       (path, exchange) => this.serveGrpc(path, exchange),
       reports.evicted,
       budgets.arriving,
+      () => etcdError('tooManyRequests'),
     );
     this.parts = etcdParts(replica, services);
     this.pages = new EtcdPages(replica.status, services.cluster);

@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import { until, within } from '../../../../lab/cluster/waiting.js';
 import { frame, OPENING, RawPeer, setting, word } from '../../../../lab/http2/rawPeer.js';
 import { UNRESTRICTED } from '../../../../src/config/tokensFile.js';
+import { etcdError } from '../../../../src/server/api/etcd/errors.js';
 import { encodeFrame } from '../../../../src/server/api/etcd/transport/binaryMessages.js';
 import type { Endpoint, EtcdCall } from '../../../../src/server/api/etcd/transport/call.js';
 import { signatureOf } from '../../../../src/server/api/etcd/transport/schema.js';
@@ -40,6 +41,7 @@ describe('a slow client of gRPC', () => {
       (_path, exchange) => new UnaryCall(endpoint, exchange, UNRESTRICTED, false),
       ignore,
       endpoint.budgets.arriving,
+      () => etcdError('tooManyRequests'),
     );
     peer = new RawPeer();
   });
