@@ -80,12 +80,14 @@ await runAndCleanUp(async () => {
     await store.fill(FULL_SHARE);
     await store.overwrite(0.7);
   }
+  await overload.begin();
   const operations = await overload.operations();
   const ofKind = (kind: Operation['kind']): Operation[] => operations.filter((each) => each.kind === kind);
   const drawn = Array.from({ length: flags.rounds }, () =>
     prng.pick(ofKind(prng.pick(['read', 'read', 'write', 'write', 'refused'] as const))),
   );
-  await overload.begin(flags.fault);
+  if (flags.fault === 'starved') overload.starveCpu();
+  if (flags.fault === 'paused') overload.pauseFollower();
   let collection = overload.startCollection();
   for (const operation of flags.all ? prng.shuffle(operations) : drawn) {
     if (overload.hasAborted) break;

@@ -14,8 +14,6 @@ const STALL_MS = 9_000;
 const ROUND_MS_MAX = 15_000;
 const LOCK_TTL_MS = 15_000;
 const BUSY_LOOPS = 12;
-/** Beside the busy loops a server gets a seventh of a core, and a renewal can take more than 10 s. */
-const STARVED_LOCK_TTL_MS = 30_000;
 
 interface OverloadOptions {
   readonly heap: number;
@@ -73,24 +71,21 @@ export class Overload {
     return listOperations((await client.call('system.listMethods', [])) as string[]);
   }
 
-  /** Takes a lock, notes the term, and starts the fault. {@link finish} judges the lock and the term. */
-  async begin(fault?: string): Promise<void> {
-    const ttlMs = fault === 'starved' ? STARVED_LOCK_TTL_MS : LOCK_TTL_MS;
-    this.lock = (await this.client.lock('held', { ttlMs })).signal;
+  /** Takes a lock, and notes the term. {@link finish} judges both. */
+  async begin(): Promise<void> {
+    this.lock = (await this.client.lock('held', { ttlMs: LOCK_TTL_MS })).signal;
     this.leader = await this.cluster.leader(LONG_TIMEOUT_MS);
     this.term = await this.cluster.term(this.leader);
-    if (fault === 'starved') this.starveCpu();
-    if (fault === 'paused') this.pauseFollower();
   }
 
-  private starveCpu(): void {
+  starveCpu(): void {
     this.busyLoops = Array.from(
       { length: BUSY_LOOPS },
       () => new Program(['sh', '-c', 'while :; do :; done']),
     );
   }
 
-  private pauseFollower(): void {
+  pauseFollower(): void {
     [this.pausedServer] = this.cluster.others(this.leader);
     if (this.pausedServer !== undefined) this.cluster.process(this.pausedServer).signal('SIGSTOP');
   }

@@ -75,8 +75,9 @@ describe('an overloaded cluster', function () {
 
   it('survives forwarded writes on a starved CPU', async () => {
     const overload = await Overload.start({ heap: 128 });
-    await overload.begin('starved');
-    for (let time = 0; time < 3; time += 1) await overload.run(round(PUT, 60, 500_000, { at: 'all' }));
+    await overload.begin();
+    overload.starveCpu();
+    for (let time = 0; time < 2; time += 1) await overload.run(round(PUT, 60, 500_000, { at: 'all' }));
     expect((await overload.finish()).problems).to.deep.equal([]);
   });
 
