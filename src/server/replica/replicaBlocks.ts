@@ -13,6 +13,7 @@ import {
   type BlockEvents,
   type BlockPeer,
 } from '../blocks/clusterBlocks.js';
+import { hashListsOf } from '../blocks/referencedBlocks.js';
 import { ChangedFiles } from '../blocks/changedFiles.js';
 import type { FileView } from '../stateMachine/fileMetadata.js';
 import { ClusterContact } from './clusterContact.js';
@@ -125,9 +126,9 @@ function buildBackfill(
 ): Backfill {
   const changes = new ChangedFiles(state.files);
   // A look at the files ends when the state is dropped, because it would keep that state alive.
-  function* hashListsOf(view: () => FileView): Generator<HashList, void, undefined> {
+  function* untilDropped(view: () => FileView): Generator<HashList, void, undefined> {
     state.requireContents();
-    for (const [, { hashList }] of view()) {
+    for (const hashList of hashListsOf(view())) {
       state.requireContents();
       yield hashList;
     }
@@ -148,14 +149,14 @@ function buildBackfill(
       if (!isChecking && state.lastApplied < status.members.configuration.index)
         throw new Error('the change of the members is not committed yet');
     },
-    needed: () => Promise.resolve(hashListsOf(() => state.files.viewWithHistory())),
+    needed: () => Promise.resolve(untilDropped(() => state.files.viewWithHistory())),
     history: {
-      current: () => Promise.resolve(hashListsOf(() => state.files.view())),
+      current: () => Promise.resolve(untilDropped(() => state.files.view())),
       isRetained: () => state.files.history.retention.forMs > 0,
     },
     changed: () => {
       const files = changes.take();
-      return files && Promise.resolve(hashListsOf(() => files));
+      return files && Promise.resolve(untilDropped(() => files));
     },
     copied: (count) => log.info({ blocks: count }, 'backfill: fetched missing blocks from peers'),
   });
