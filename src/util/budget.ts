@@ -70,7 +70,7 @@ interface Waiter {
  * A weighted queue. Waiters are admitted in their order, with these exceptions:
  *
  * 1. Small holders pass the queue as long as they fit into a reserve beyond the capacity.
- * 2. A holder that needs more goes first, because it frees nothing until it has finished.
+ * 2. A large holder that needs more goes first, because it frees nothing until it has finished.
  * 3. If all large holders are waiting, the first waiter runs alone, even beyond the capacity. So a call that is larger
  *    than the budget succeeds, and holders that grow cannot deadlock.
  * 4. While others wait, a holder whose client has stalled is evicted. Every second time, its room goes to the newest
