@@ -6,8 +6,8 @@ import type { ServiceState } from '../stateMachine/serviceState.js';
 
 const MIB = 1024 * 1024;
 /** Up to this size, a full garbage collection takes much less than the default election timeout. */
-const HARMLESS_MIB = 512;
-/** On a busy machine, a collection was seen to stop a server for a third of this time. */
+const HARMLESS_MIB = 128;
+/** On a busy machine, a forced collection of many short strings was seen to stop a server for this time. */
 const MS_PER_MIB = 1;
 /** Deleting fewer keys takes much less than the default election timeout. */
 const MANY_KEYS = 10_000;

@@ -15,24 +15,24 @@ type Output = Pick<ServerReply, 'destroyed' | 'write' | 'cork' | 'uncork' | 'on'
  * Writes the pieces as fast as the client reads them. A slice is one system call, which copies it, and on a loopback
  * connection also delivers it.
  *
+ * @param body unless it is an array, its pieces are produced only when they are written; it must not throw
  * @param finish called after the last piece, unless the client is gone by then
  * @returns a function that writes the rest at once
  */
-export function writeInSlices(output: Output, body: readonly Piece[], finish: () => void): () => void {
-  const pieces = body.flatMap(splitForWriting);
-  let next = 0;
+export function writeInSlices(output: Output, body: Iterable<Piece>, finish: () => void): () => void {
+  const pieces = splitEach(body);
+  let next = pieces.next();
   let isFinished = false;
   const slice = (bytesMax = SLICE_BYTES): boolean => {
     if (output.destroyed || isFinished) return false;
     let bytes = 0;
     let hasRoom = true;
     output.cork();
-    for (; next < pieces.length && bytes < bytesMax; next += 1) {
-      const piece = pieces[next] ?? Buffer.alloc(0);
-      bytes += piece.length;
-      hasRoom = output.write(piece);
+    for (; next.done !== true && bytes < bytesMax; next = pieces.next()) {
+      bytes += next.value.length;
+      hasRoom = output.write(next.value);
     }
-    isFinished = next === pieces.length;
+    isFinished = next.done === true;
     if (isFinished) finish();
     output.uncork();
     if (isFinished) return false;
@@ -41,9 +41,15 @@ export function writeInSlices(output: Output, body: readonly Piece[], finish: ()
     return false;
   };
   // Producing the pieces may have used up the time budget of this event-loop iteration.
-  if (lengthOf(pieces) <= SLICE_BYTES) slice();
+  if (Array.isArray(body) && lengthOf(body) <= SLICE_BYTES) slice();
   else sliceQueue.add(slice);
   return () => void slice(Infinity);
+}
+
+function* splitEach(pieces: Iterable<Piece>): Generator<Piece, void, undefined> {
+  for (const piece of pieces)
+    if (piece.length <= WRITE_BYTES_MAX) yield piece;
+    else yield* splitForWriting(piece);
 }
 
 function awaitDrain(output: Output, resume: () => void): void {

@@ -2,9 +2,17 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { bytesOf } from '../http/body.js';
 import type { ClientCall } from '../http/clientCall.js';
 import type { HttpCall } from '../http/httpCall.js';
+import { sendInTwoPasses } from '../http/streams.js';
 import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { decodeLongBody, readStringCall } from './encoding.js';
-import { FAULT_CODES, XmlRpcFault, XmlRpcParseError, type ParsedValue, type XmlRpcValue } from './types.js';
+import {
+  FAULT_CODES,
+  PrebuiltXml,
+  XmlRpcFault,
+  XmlRpcParseError,
+  type ParsedValue,
+  type XmlRpcValue,
+} from './types.js';
 import { readMethodCall, type MethodCall, type ParserLimits } from './parser.js';
 import { methodResponsePieces, serializeFault, shortMethodResponse } from './writer.js';
 
@@ -126,6 +134,8 @@ function answer(call: HttpCall, methodCall: MethodCall, options: XmlRpcServerOpt
 }
 
 function replyInPieces(call: HttpCall, value: XmlRpcValue): Promise<void> {
+  if (value instanceof PrebuiltXml && value.bytes > call.budgets.replies.capacity)
+    return sendInTwoPasses(call, CONTENT_TYPE, () => methodResponsePieces(value));
   let isShared = false;
   function* pieces(): Generator<Uint8Array, void, undefined> {
     for (const piece of methodResponsePieces(value)) {

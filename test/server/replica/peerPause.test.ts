@@ -21,11 +21,11 @@ describe('the time that election timeouts allow for the pause of a peer', () => 
     command: encodeCommand({ type: 'kvDeletePrefix', prefix }),
   });
 
-  it('is a millisecond for each MiB of data beyond 512, up to 2.5 s', () => {
-    const pauses = [0, 512, 1024, 2048, 8192].map((mib) =>
+  it('is a millisecond for each MiB of data beyond 128, up to 2.5 s', () => {
+    const pauses = [0, 128, 1024, 2048, 8192].map((mib) =>
       new PeerPause(defaultOptions, storeOf(mib), clock).ms([]),
     );
-    expect(pauses).to.deep.equal([0, 0, 512, 1536, 2500]);
+    expect(pauses).to.deep.equal([0, 0, 896, 1920, 2500]);
   });
 
   it('is 15 ms for each 1,000 keys that unapplied entries delete, from 10,000 keys on', () => {

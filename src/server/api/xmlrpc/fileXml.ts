@@ -58,17 +58,20 @@ export class FileMapXml {
   private *piecesOf(files: FileList): Generator<string | Buffer, void, undefined> {
     yield OPENING;
     const count = Math.ceil(files.length / FILES_PER_PIECE);
+    let hasRoom = true;
     for (let position = 0; position < count; position += 1) {
       const from = position * FILES_PER_PIECE;
       const known = this.pieces[position];
       if (known !== undefined && isOf(known, files, from)) yield* known.bytes;
-      else yield* this.makePiece(files, position);
+      else if (hasRoom || known !== undefined) hasRoom = yield* this.makePiece(files, position);
+      else yield* membersXml(files.slice(from, from + FILES_PER_PIECE));
     }
     for (const piece of this.pieces.splice(count)) this.share.force(-(piece?.length ?? 0));
     yield CLOSING;
   }
 
-  private *makePiece(files: FileList, position: number): Generator<Buffer, void, undefined> {
+  /** Returns whether the cache had room for the piece. */
+  private *makePiece(files: FileList, position: number): Generator<Buffer, boolean, undefined> {
     const from = position * FILES_PER_PIECE;
     const made = files.slice(from, from + FILES_PER_PIECE);
     const bytes: Buffer[] = [];
@@ -82,6 +85,7 @@ export class FileMapXml {
     const fits = others + length <= this.caches.capacity;
     this.pieces[position] = fits ? { records: made.map(([, record]) => record), bytes, length } : undefined;
     this.share.hold(fits ? others + length : others);
+    return fits;
   }
 }
 
