@@ -38,6 +38,7 @@ interface Flags {
   readonly fault?: 'starved' | 'paused';
   readonly rounds: number;
   readonly all: boolean;
+  readonly writes: boolean;
   readonly main?: string;
 }
 
@@ -56,13 +57,16 @@ const flags = new Command('overload')
   )
   .option('--rounds <n>', 'number of rounds', wholeNumber, 20)
   .option('--all', 'one round for each operation instead', false)
+  .option('--writes', 'draw only bursts of writes, at all servers', false)
   .option('--main <file>', 'the main.js of another build to be tested in place of this one')
   .parse()
   .opts<Flags>();
 
 function drawRound(operation: Operation, prng: Prng): Round {
   const bytes = prng.pick(THRESHOLDS) + prng.pick([-MARGIN_BYTES, MARGIN_BYTES]);
-  const count = Math.min(CALLS_MAX, Math.ceil(ROUND_BYTES / bytes));
+  // A read costs its client nothing, so many clients may wait for a large answer.
+  const count = operation.kind === 'read' ? CALLS_MAX : Math.min(CALLS_MAX, Math.ceil(ROUND_BYTES / bytes));
+  if (flags.writes) return { operation, bytes, count, manner: 'burst', at: 'all' };
   const stall = operation.kind === 'read' ? 'stalled readers' : 'stalled senders';
   const manner = prng.chance(operation.kind === 'read' ? 0.5 : 0.2) ? stall : 'burst';
   return { operation, bytes, count, manner, at: prng.pick(['leader', 'follower', 'all'] as const) };
@@ -84,7 +88,9 @@ await runAndCleanUp(async () => {
   const operations = await overload.operations();
   const ofKind = (kind: Operation['kind']): Operation[] => operations.filter((each) => each.kind === kind);
   const drawn = Array.from({ length: flags.rounds }, () =>
-    prng.pick(ofKind(prng.pick(['read', 'read', 'write', 'write', 'refused'] as const))),
+    prng.pick(
+      ofKind(flags.writes ? 'write' : prng.pick(['read', 'read', 'write', 'write', 'refused'] as const)),
+    ),
   );
   if (flags.fault === 'starved') overload.starveCpu();
   if (flags.fault === 'paused') overload.pauseFollower();
@@ -97,7 +103,7 @@ await runAndCleanUp(async () => {
     const outcomes = await overload.run(round);
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
     console.log(
-      `${round.count} × ${operation.name} of ${round.bytes} bytes at ${round.at}, ${round.manner}, ${seconds} s: ${JSON.stringify(outcomes)}`,
+      `${round.count} × ${operation.name} of ${round.bytes} bytes at ${round.at}, ${round.manner}, ${seconds} s, term ${await overload.readTerm()}, ${Math.max(...overload.peakMib)} MiB: ${JSON.stringify(outcomes)}`,
     );
   }
   const result = await overload.finish(flags.memory);

@@ -99,6 +99,16 @@ export class Overload {
     return this.cluster.running.length < this.cluster.ids.length;
   }
 
+  get peakMib(): number[] {
+    return this.cluster.ids.map((id) => Math.round(memoryMib(this.cluster.process(id).pid, 'VmHWM')));
+  }
+
+  /** The highest term of the servers that are not paused. */
+  async readTerm(): Promise<number> {
+    const servers = this.cluster.running.filter((id) => id !== this.pausedServer);
+    return Math.max(...(await Promise.all(servers.map((id) => this.cluster.term(id).catch(() => 0)))));
+  }
+
   /** Runs these rounds at the same time. */
   async run(...rounds: readonly Round[]): Promise<Outcomes> {
     const isRead = rounds.every(({ operation }) => operation.kind !== 'write');
@@ -133,10 +143,9 @@ export class Overload {
         `server ${id} has ended: ${/FATAL.*/.exec(cluster.process(id).stderr)?.[0] ?? cluster.process(id).stderr.slice(-300)}`,
       );
     if (this.lock?.aborted === true) problems.add('the holder has lost its lock');
-    const peakMib = cluster.ids.map((id) => Math.round(memoryMib(cluster.process(id).pid, 'VmHWM')));
+    const { peakMib } = this;
     if (Math.max(...peakMib) > memory) problems.add(`the servers took ${peakMib.join(', ')} MiB`);
-    const terms = await Promise.all(cluster.running.map((id) => cluster.term(id).catch(() => 0)));
-    const elections = Math.max(...terms) - this.term;
+    const elections = (await this.readTerm()) - this.term;
     if (elections > 0 && this.busyLoops.length === 0 && pausedServer === undefined)
       problems.add(`there were ${elections} elections`);
     return { problems: [...problems], peakMib, elections };

@@ -180,6 +180,11 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return this.core?.uncommittedBytes ?? 0;
   }
 
+  /** Whether this server leads, and has heard from a majority within an election timeout. */
+  get hasQuorum(): boolean {
+    return this.core?.hasQuorum ?? false;
+  }
+
   /** Whether a leader's snapshot is being decoded, beside the state or in its place. */
   get isLoadingSnapshot(): boolean {
     return this.snapshots.isDecoding;

@@ -118,6 +118,10 @@ export class RaftCore {
     return this.roles.leader?.uncommittedBytes ?? 0;
   }
 
+  get hasQuorum(): boolean {
+    return this.roles.leader?.hasQuorum ?? false;
+  }
+
   /** The `leader` of {@link status}, which every call needs. */
   get knownLeader(): CoreStatus['leader'] {
     return this.state.leaderId;

@@ -139,7 +139,7 @@ export class Ticket {
     work: () => Promise<Result>,
     givesUp: Holder['givesUp'] = (waitedMs, stuckMs) => this.givesUp(waitedMs, stuckMs),
   ): Promise<Result> {
-    const share = budget.open({ givesUp });
+    const share = budget.open({ givesUp, isPreferred: this.client.terms().lane === 'forwarded' });
     const shares = (this.otherShares ??= new Set()).add(share);
     try {
       if (!share.tryAdd(amount)) await this.wait(share, amount);

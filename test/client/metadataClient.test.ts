@@ -305,6 +305,12 @@ describe('the client for records, feeds and transactions', () => {
       expect(sent('steps').slice(2)).to.deep.equal(Array(3).fill([{ key: 'k', ifRevision: 4, renew: true }]));
     });
 
+    it('gives a renewal more time after each attempt that was too short', async () => {
+      await start([[applied(4), noContenders, fault('timedOut'), fault('timedOut'), conflict]]);
+      await once((await client.lock('k', { ttlMs: 3_000 })).signal, 'abort');
+      expect(sent('timeout_ms').slice(2)).to.deep.equal([2_700, 5_400, 8_100]);
+    });
+
     it('is lost when no renewal is answered in time', async () => {
       await start([[applied(4), 'silence']]);
       const { signal } = await client.lock('k', { ttlMs: 1_000 });

@@ -343,7 +343,7 @@ export class Caller<Call, Answer> {
     server: ServerInfo,
     call: Call,
     operation: ClientOperation,
-    attemptMs = this.parts.attemptMs,
+    attemptMs = this.parts.attemptMs * operation.attemptFactor,
   ): Promise<Attempt<Answer>> {
     const timeoutMs = operation.remainingMs();
     const headMs = Math.min(attemptMs, timeoutMs);

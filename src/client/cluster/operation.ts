@@ -48,6 +48,7 @@ export class ClientOperation {
   private readonly callersSignal: AbortSignal | undefined;
   private readonly stopListening: (() => void) | undefined;
   private lastFailure: Failure | undefined;
+  private timeouts = 0;
   /** Servers at which an attempt has ended before its time was up. */
   private readonly answering = new Set<number>();
   private failures: ServerFailures | undefined;
@@ -81,6 +82,14 @@ export class ClientOperation {
     return this.mayBeDone ? 'unknown' : 'notDone';
   }
 
+  /**
+   * A renewal gives each attempt more time than the last one that timed out. Every attempt joins the end of the log, so
+   * on a slow cluster equal attempts would all take effect, and none would be answered.
+   */
+  get attemptFactor(): number {
+    return this.isRenewal ? 1 + this.timeouts : 1;
+  }
+
   /** Aborts the operation, and everything that it waits for. */
   readonly abort = (): void => this.controller.abort(this.callersSignal?.reason);
 
@@ -101,6 +110,7 @@ export class ClientOperation {
    * @throws ClientError when another attempt would not help, or would be too late
    */
   noteFailure(failure: Failure, server: number): void {
+    if (failure.timedOut || failure.kind === 'timedOut') this.timeouts += 1;
     if (!failure.timedOut) this.answering.add(server);
     if (!failure.timedOut || !this.answering.has(server)) this.lastFailure = failure;
     const isCutShort = failure.timedOut && this.answering.has(server) && this.remainingMs() < ATTEMPT_MS_MIN;

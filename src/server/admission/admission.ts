@@ -3,7 +3,7 @@ import { observeCollections } from '../../process/heap.js';
 import { votersOf } from '../../raft/membership/configuration.js';
 import { Budget } from '../../util/budget.js';
 import type { Members } from '../peers/members.js';
-import { createBudgets, type ServerBudgets } from './budgets.js';
+import { createBudgets, createEntriesBudget, type ServerBudgets } from './budgets.js';
 import type { MemoryLimit } from './memoryLimit.js';
 import { type Plan, planBudgets } from './plan.js';
 import { termsOf } from './terms.js';
@@ -28,6 +28,8 @@ export class Admission {
     const budgets = createBudgets(
       {
         work,
+        // Without a majority no renewal can succeed, and the log takes entries up to its own limit.
+        entries: createEntriesBudget(() => (node.hasQuorum ? node.uncommittedBytes : 0)),
         heapBytesMax: () => memory.requestBytesMax,
         termsOf: (request) => termsOf(request, node, members.self),
       },

@@ -11,7 +11,7 @@ import { type Plan, planBudgets } from './plan.js';
 const QUEUED_SHARE = 3 / 4;
 /** Requests of this size together take about ten milliseconds. */
 const TURN_BYTES = 256 * 1024;
-/** A renewal waits behind this much from each server. Two appends keep the followers busy. */
+/** A renewal waits behind this much in the leader's log. Two appends keep the followers busy. */
 const ENTRIES_BYTES = 2 * 1024 * 1024;
 const JOBS_MAX = 8;
 const BLOCK_READS_MIN = 2;
@@ -26,7 +26,7 @@ export interface ServerBudgets extends Budgets, BlockBudgets {
   readonly streams: Budget;
   /** The encodings of recent events, which watchers share. */
   readonly eventBatches: Budget;
-  /** The long commands that this server has proposed for its clients, and that have no result yet. */
+  /** The long commands that this server has proposed for its clients or followers, and that have no result yet. */
   readonly entries: Budget;
   /** The number of keys that the entries in flight delete or compare. */
   readonly touchedKeys: Budget;
@@ -64,7 +64,7 @@ export function createBudgets(
       Math.max(BLOCK_READS_MIN, Math.floor(plan().outside.blockReads / BLOCK_BYTES_MAX)),
     ),
     blockWrites: new Budget(BLOCK_WRITES_MAX),
-    entries: new Budget(ENTRIES_BYTES),
+    entries: createEntriesBudget(() => 0),
     touchedKeys: new Budget(KEYS_IN_FLIGHT_MAX),
     scans: planned('scans'),
     heapBytesMax: () => Infinity,
@@ -72,4 +72,16 @@ export function createBudgets(
     overloaded: (reason) => new ServiceError('overloaded', reason),
     ...given,
   };
+}
+
+/**
+ * An entry stays in the log when its call has given up, and has released its share. While many such entries are
+ * uncommitted, nothing is admitted, or the log would grow by a whole budget for every timeout.
+ */
+export function createEntriesBudget(uncommittedBytes: () => number): Budget {
+  const entries: Budget = new Budget((bytes) => {
+    const abandonedBytes = uncommittedBytes() - entries.used;
+    return abandonedBytes > ENTRIES_BYTES / 2 ? 0 : Math.max(ENTRIES_BYTES, bytes + ENTRIES_BYTES / 4);
+  }, false);
+  return entries;
 }

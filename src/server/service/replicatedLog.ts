@@ -177,10 +177,12 @@ export class ReplicatedLog {
     caller: Caller,
     deliver: (propose: () => Promise<CommandResult>) => Promise<CommandResult>,
   ): Promise<CommandResult> | CommandResult {
-    const { node, proposals, isFenced } = this.parts;
-    return whenReady(proposals.forwarded(text, isFenced?.(from), caller), (checked) =>
-      deliver(() => waitFor(node.propose(checked, 'commit'), caller)),
-    );
+    const { node, proposals, isFenced, admission } = this.parts;
+    return whenReady(proposals.forwarded(text, isFenced?.(from), caller), (checked) => {
+      const propose = (): Promise<CommandResult> => waitFor(node.propose(checked, 'commit'), caller);
+      // The follower ends the wait, by hanging up.
+      return deliver(() => admission?.byLength(checked, caller, () => false, propose) ?? propose());
+    });
   }
 
   /** For the leader's own short entries, such as expiries and timestamps, for which no client waits. */

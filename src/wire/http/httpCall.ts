@@ -41,6 +41,7 @@ export class HttpCall extends ClientCall {
   readonly path: string;
   /** Whether the request only reads: GET or HEAD. */
   readonly isRead: boolean;
+  private knownTerms: { readonly bodyStart: Buffer | undefined; readonly terms: Terms } | undefined;
 
   constructor(
     readonly request: ServerRequest,
@@ -62,7 +63,10 @@ export class HttpCall extends ClientCall {
 
   override terms(): Terms {
     const { url = '/', headers } = this.request;
-    return this.budgets.termsOf({ url, headers, bodyStart: this.bodyStart });
+    const { bodyStart } = this;
+    if (this.knownTerms === undefined || this.knownTerms.bodyStart !== bodyStart)
+      this.knownTerms = { bodyStart, terms: this.budgets.termsOf({ url, headers, bodyStart }) };
+    return this.knownTerms.terms;
   }
 
   override progress(of: 'body' | 'reply'): number | undefined {

@@ -1,7 +1,11 @@
 import { mock } from 'node:test';
 import { expect } from 'chai';
 import { errorTable } from '../../../src/protocol/errors.js';
-import { createBudgets, type ServerBudgets } from '../../../src/server/admission/budgets.js';
+import {
+  createBudgets,
+  createEntriesBudget,
+  type ServerBudgets,
+} from '../../../src/server/admission/budgets.js';
 import { termsOf } from '../../../src/server/admission/terms.js';
 import { Budget } from '../../../src/util/budget.js';
 import { serializeMethodCall, XmlRpcClient, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
@@ -17,12 +21,13 @@ describe('calls that wait for memory', () => {
   let budgets: ServerBudgets;
   let port: number;
 
-  async function start(timeouts = {}): Promise<void> {
+  async function start(timeouts = {}, given = {}): Promise<void> {
     service = await Service.leading({ bodyBytesMax: 8_000_000, stateBytesMax: 100_000_000 });
     budgets = createBudgets({
       bodies: new Budget(1_000_000),
       work: new Budget(100_000_000, false),
       termsOf: (request) => termsOf(request, service.node, 0),
+      ...given,
     });
     const { dispatch, requestFault, waitFault } = service.surface;
     port = await listen(listenerOf({ budgets, xmlrpc: { dispatch, requestFault, waitFault } }, timeouts));
@@ -84,6 +89,29 @@ describe('calls that wait for memory', () => {
     await start();
     const updates = Array.from({ length: 90 }, (_, at) => ['a', at + 1, hashes(at % 2 === 0 ? 800 : 1)]);
     expect(await call('updatefiles', updates)).to.deep.equal(Array(90).fill([true]));
+  });
+
+  it('send a file map that exceeds the budget without holding it', async () => {
+    await start({}, { replies: new Budget(100_000) });
+    const files = new Map(Array.from({ length: 70 }, (_, at) => [`€<${at}`, [1, hashes(3_000)]]));
+    for (const name of files.keys()) await call('updatefile', name, 1, hashes(3_000));
+    const stalled = connectRaw(port, post(serializeMethodCall('getfileinfomap', [])));
+    stalled.socket.pause();
+    await until(() => stalled.socket.readableLength > 0);
+    expect(budgets.replies.used).to.be.within(1, 100_000);
+    expect(await call('getfileinfomap')).to.deep.equal(files);
+    stalled.socket.destroy();
+    await until(() => budgets.replies.used === 0);
+  });
+
+  it('stay out of a log that is full of abandoned entries, and then enter it whatever their length', async () => {
+    let uncommittedBytes = 1_500_000;
+    const entries = createEntriesBudget(() => uncommittedBytes);
+    expect(entries.open().tryAdd(5_000)).to.equal(false);
+    void entries.open().add(8_000_000);
+    uncommittedBytes = 1_000;
+    await until(() => entries.used === 8_000_000);
+    expect(entries.open().tryAdd(500_000)).to.equal(false);
   });
 
   it('reserve a body of unknown length in steps', async () => {
