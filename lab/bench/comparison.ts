@@ -33,7 +33,7 @@ const READ = 'linearizable read';
 const SWAP = 'compare-and-swap';
 
 /** Our calls, for the table of ratios. */
-const OWN_CALLS: Partial<Record<Subject['operation'], string>> = {
+const OWN_CALLS: Partial<Record<Subject['operation'] & string, string>> = {
   putValue: 'PUT at /keys',
   swapValue: 'POST /transactions',
   updatefile: 'updatefile',
@@ -176,7 +176,12 @@ function ratioTable(
             best.systemName,
           ];
         });
-        return [name, OWN_CALLS[operation] ?? '', String(count), ...cells];
+        return [
+          name,
+          typeof operation === 'string' ? (OWN_CALLS[operation] ?? '') : '',
+          String(count),
+          ...cells,
+        ];
       }),
     );
   const heads = [

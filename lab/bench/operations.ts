@@ -24,9 +24,11 @@ const conversations = {
   syncAndGetData,
 } satisfies Record<string, (key: string) => Conversation>;
 
-export type Operation = keyof typeof conversations;
+/** An object stands for a PUT of its bytes. */
+export type Operation = keyof typeof conversations | { readonly putBase64: string };
 
 /** The conversation of one client, which writes to this key or file. */
 export function conversationOf(operation: Operation, key: string): Conversation {
+  if (typeof operation === 'object') return http.putBytes(key, Buffer.from(operation.putBase64, 'base64'));
   return conversations[operation](key);
 }

@@ -14,10 +14,13 @@ import {
   subjectTable,
   type Column,
 } from './tables.js';
+import { REAL_VALUES } from './values.js';
 
 export interface OwnCaseSettings extends RoundSettings {
   readonly servers: number;
   readonly cases?: readonly string[];
+  /** Whether the cases are writes of values of a real size. */
+  readonly values?: boolean;
   readonly against?: string;
   /** Whether this build runs with tokens and TLS. The other one, which may then be the same, never does. */
   readonly secure?: boolean;
@@ -46,6 +49,14 @@ const CASES: readonly Case[] = [
   { name: 'GET of a key, durable', operation: 'getKey', durable: true },
   { name: 'GET of a key, from a follower', operation: 'getKey', durable: false, throughFollower: true },
 ];
+const VALUE_CASES: readonly Case[] = REAL_VALUES.flatMap(({ name, bytes }) =>
+  [false, true].map((throughFollower) => ({
+    name: `PUT of ${name}${throughFollower ? ', through a follower' : ''}`,
+    operation: { putBase64: bytes.toString('base64') },
+    durable: true,
+    throughFollower,
+  })),
+);
 const FILES = 100;
 const LIMITED_PERMISSION = 'write:files=file-,write:files=bench,write:keys=bench';
 
@@ -131,8 +142,9 @@ async function listOnce(cluster: BenchCluster): Promise<void> {
 }
 
 /** The requested cases, and always `ping`, since the others are compared with it. */
-function casesOf({ cases }: OwnCaseSettings): readonly Case[] {
-  return cases === undefined ? CASES : CASES.filter(({ name }) => name === PING.name || cases.includes(name));
+function casesOf({ cases, values }: OwnCaseSettings): readonly Case[] {
+  const all = values === true ? [PING, ...VALUE_CASES] : CASES;
+  return cases === undefined ? all : all.filter(({ name }) => name === PING.name || cases.includes(name));
 }
 
 function columnsOf(settings: OwnCaseSettings, measured: readonly MeasuredCase[]): readonly Column[] {

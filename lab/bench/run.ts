@@ -42,6 +42,7 @@ const program = new Command('bench')
   .option('--cases <names>', 'only these, separated by semicolons; ping is always there', (text) =>
     text.split(';').map((name) => name.trim()),
   )
+  .option('--values', 'other cases: durable PUTs of 4 KB and 100 KB, of random bytes and of JSON text')
   .option('--against <main.js>', 'measure another build in turn with this one, and print the ratios')
   .addOption(
     new Option(
@@ -57,7 +58,7 @@ const program = new Command('bench')
     new Option(
       '--peers',
       'instead: etcd and ZooKeeper in turn with this build, if they are installed',
-    ).conflicts(['cases', 'against', 'secure', 'limited', 'revisions', 'cpuProfile']),
+    ).conflicts(['cases', 'values', 'against', 'secure', 'limited', 'revisions', 'cpuProfile']),
   )
   .addOption(
     new Option(

@@ -21,6 +21,7 @@ interface Options {
   readonly seed: number;
   readonly seconds?: number;
   readonly calls?: number;
+  readonly values?: boolean;
 }
 
 /** Each check prints what it saw, and throws if it fails. */
@@ -73,6 +74,7 @@ const command = new Command('etcd')
   .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, Date.now() % 2 ** 31)
   .option('--seconds <n>', 'duration of "monkey", and of each case of "speed"', wholeNumber)
   .option('--calls <n>', 'number of calls of "compare" and "cancellations"', wholeNumber)
+  .option('--values', '"speed" with 4 KB and 100 KB, of random bytes and of JSON text')
   .exitOverride(exitOnBadUsage)
   .parse();
 

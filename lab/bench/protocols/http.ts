@@ -93,6 +93,13 @@ export function putValue(key: string): Conversation {
   return put(key, (call) => [valueOf(call)]);
 }
 
+/** Writes these bytes at `/values`. */
+export function putBytes(key: string, bytes: Buffer): Conversation {
+  const head = `PUT /values/${key} HTTP/1.1\r\nHost: bench\r\nContent-Length: ${bytes.length}${HEAD_END}`;
+  const request = Buffer.concat([Buffer.from(head), bytes]);
+  return new HttpConversation(() => request, 'HTTP/1.1 204');
+}
+
 export function getKey(): Conversation {
   const request = Buffer.from(`GET /keys/${BENCH_KEY} HTTP/1.1\r\nHost: bench\r\n\r\n`);
   return new HttpConversation(() => request, '["');

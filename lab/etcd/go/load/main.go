@@ -1,5 +1,5 @@
-// One measurement through etcd's own Go client: load ENDPOINT put|range|txn|watch CLIENTS SECONDS.
-// Prints the result as JSON.
+// One measurement through etcd's own Go client: load ENDPOINT put|range|txn|watch CLIENTS SECONDS [FILE].
+// With a file, its bytes are the value, and the clients take turns on 500 keys. Prints the result as JSON.
 package main
 
 import (
@@ -20,6 +20,7 @@ import (
 const (
 	// Clients share connections, as the goroutines of an application do.
 	connectionsMax = 16
+	keysWithFile   = 500
 	warmUp         = time.Second
 	writeInterval  = 10 * time.Millisecond
 )
@@ -49,7 +50,10 @@ func put(client *clientv3.Client, key string) int64 {
 
 // call returns a function that makes one call on the client's own key, and checks the answer.
 func call(operation string, client *clientv3.Client, key string) func() {
-	revision := put(client, key)
+	var revision int64
+	if operation != "put" {
+		revision = put(client, key)
+	}
 	return map[string]func(){
 		"put": func() { put(client, key) },
 		"range": func() {
@@ -69,6 +73,15 @@ func call(operation string, client *clientv3.Client, key string) func() {
 			revision = response.Header.Revision
 		},
 	}[operation]
+}
+
+// inTurn returns a function that makes the next of these calls.
+func inTurn(calls []func()) func() {
+	next := 0
+	return func() {
+		calls[next%len(calls)]()
+		next++
+	}
 }
 
 // delivery returns a function that writes a key, and waits until every watcher has the event.
@@ -122,6 +135,12 @@ func main() {
 	check(err)
 	duration, err := time.ParseDuration(os.Args[4] + "s")
 	check(err)
+	keys := clients
+	if len(os.Args) > 5 {
+		bytes, err := os.ReadFile(os.Args[5])
+		check(err)
+		value, keys = string(bytes), keysWithFile
+	}
 	var connections []*clientv3.Client
 	for len(connections) < clients && len(connections) < connectionsMax {
 		connections = append(connections, connect(endpoint))
@@ -132,10 +151,19 @@ func main() {
 		steps, pause = append(steps, delivery(connect(endpoint), connections, clients)), writeInterval
 	} else {
 		for i := 0; i < clients; i++ {
-			steps = append(steps, call(operation, connections[i%len(connections)], fmt.Sprint("key/", i)))
+			var calls []func()
+			for key := i; key < keys; key += clients {
+				calls = append(calls, call(operation, connections[i%len(connections)], fmt.Sprint("key/", key)))
+			}
+			steps = append(steps, inTurn(calls))
 		}
 	}
 	latencies := measure(steps, pause, duration)
+	if keys > clients {
+		// etcd never discards old versions by itself, and would reach its quota.
+		_, err = connections[0].Compact(ctx, put(connections[0], "key/0"), clientv3.WithCompactPhysical())
+		check(err)
+	}
 	check(json.NewEncoder(os.Stdout).Encode(map[string]float64{
 		"perSecond": float64(len(latencies)) / duration.Seconds(),
 		"p50Ms":     latencies[len(latencies)/2],
