@@ -38,7 +38,7 @@ interface Flags {
   readonly fault?: 'starved' | 'paused';
   readonly rounds: number;
   readonly all: boolean;
-  readonly writes: boolean;
+  readonly sweep: boolean;
   readonly main?: string;
 }
 
@@ -57,19 +57,31 @@ const flags = new Command('overload')
   )
   .option('--rounds <n>', 'number of rounds', wholeNumber, 20)
   .option('--all', 'one round for each operation instead', false)
-  .option('--writes', 'draw only bursts of writes, at all servers', false)
+  .option(
+    '--sweep',
+    'instead, a burst of each write in each size at all servers, in order, up to --rounds',
+    false,
+  )
   .option('--main <file>', 'the main.js of another build to be tested in place of this one')
   .parse()
   .opts<Flags>();
 
+function countWrites(bytes: number): number {
+  return Math.min(CALLS_MAX, Math.ceil(ROUND_BYTES / bytes));
+}
+
 function drawRound(operation: Operation, prng: Prng): Round {
   const bytes = prng.pick(THRESHOLDS) + prng.pick([-MARGIN_BYTES, MARGIN_BYTES]);
   // A read costs its client nothing, so many clients may wait for a large answer.
-  const count = operation.kind === 'read' ? CALLS_MAX : Math.min(CALLS_MAX, Math.ceil(ROUND_BYTES / bytes));
-  if (flags.writes) return { operation, bytes, count, manner: 'burst', at: 'all' };
+  const count = operation.kind === 'read' ? CALLS_MAX : countWrites(bytes);
   const stall = operation.kind === 'read' ? 'stalled readers' : 'stalled senders';
   const manner = prng.chance(operation.kind === 'read' ? 0.5 : 0.2) ? stall : 'burst';
   return { operation, bytes, count, manner, at: prng.pick(['leader', 'follower', 'all'] as const) };
+}
+
+function listBursts(operation: Operation): Round[] {
+  const sizes = THRESHOLDS.flatMap((bytes) => [bytes - MARGIN_BYTES, bytes + MARGIN_BYTES]);
+  return sizes.map((bytes) => ({ operation, bytes, count: countWrites(bytes), manner: 'burst', at: 'all' }));
 }
 
 await runAndCleanUp(async () => {
@@ -88,22 +100,21 @@ await runAndCleanUp(async () => {
   const operations = await overload.operations();
   const ofKind = (kind: Operation['kind']): Operation[] => operations.filter((each) => each.kind === kind);
   const drawn = Array.from({ length: flags.rounds }, () =>
-    prng.pick(
-      ofKind(flags.writes ? 'write' : prng.pick(['read', 'read', 'write', 'write', 'refused'] as const)),
-    ),
+    prng.pick(ofKind(prng.pick(['read', 'read', 'write', 'write', 'refused'] as const))),
   );
   if (flags.fault === 'starved') overload.starveCpu();
   if (flags.fault === 'paused') overload.pauseFollower();
   let collection = overload.startCollection();
-  for (const operation of flags.all ? prng.shuffle(operations) : drawn) {
+  const steps = flags.sweep ? ofKind('write').flatMap(listBursts).slice(0, flags.rounds) : drawn;
+  for (const step of flags.all ? prng.shuffle(operations) : steps) {
     if (overload.hasAborted) break;
     if (!collection.isRunning && prng.chance(0.2)) collection = overload.startCollection();
-    const round = drawRound(operation, prng);
+    const round = 'operation' in step ? step : drawRound(step, prng);
     const startedMs = performance.now();
     const outcomes = await overload.run(round);
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
     console.log(
-      `${round.count} × ${operation.name} of ${round.bytes} bytes at ${round.at}, ${round.manner}, ${seconds} s, term ${await overload.readTerm()}, ${Math.max(...overload.peakMib)} MiB: ${JSON.stringify(outcomes)}`,
+      `${round.count} × ${round.operation.name} of ${round.bytes} bytes at ${round.at}, ${round.manner}, ${seconds} s, term ${await overload.readTerm()}, ${Math.max(...overload.peakMib)} MiB: ${JSON.stringify(outcomes)}`,
     );
   }
   const result = await overload.finish(flags.memory);
