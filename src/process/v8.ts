@@ -1,5 +1,5 @@
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { observeCollections } from './heap.js';
+import { observeCollections, processHeap } from './heap.js';
 
 const MIB = 1024 * 1024;
 /**
@@ -9,6 +9,8 @@ const MIB = 1024 * 1024;
 const NEW_OBJECTS_BYTES = 8 * MIB;
 /** Garbage that may accumulate before a full collection: collecting more often would take a tenth of the time. */
 const GARBAGE_BYTES = 24 * MIB;
+/** Writes of long values make garbage so quickly that more may accumulate while collections are this frequent. */
+const BUSY = { intervalMs: 3_000, garbageBytes: Math.min(128 * MIB, processHeap.bytesMax / 16) };
 /** A large heap may grow by this much between full collections, in percent. */
 const GARBAGE_PERCENT = 25;
 
@@ -44,10 +46,14 @@ export function tuneV8(): void {
  */
 function limitGarbage(): void {
   limitNewSpace();
-  limitGrowth();
+  limitGrowth(GARBAGE_BYTES);
+  let collectedAtMs = Number.NEGATIVE_INFINITY;
   observeCollections((isFull) => {
     limitNewSpace();
-    if (isFull) limitGrowth();
+    if (!isFull) return;
+    const isBusy = performance.now() - collectedAtMs < BUSY.intervalMs;
+    collectedAtMs = performance.now();
+    limitGrowth(Math.max(GARBAGE_BYTES, isBusy ? BUSY.garbageBytes : 0));
   });
 }
 
@@ -63,7 +69,7 @@ function limitNewSpace(): void {
 }
 
 /** To be called when the heap holds only live objects. */
-function limitGrowth(): void {
-  const percent = Math.round((100 * GARBAGE_BYTES) / getHeapStatistics().used_heap_size);
+function limitGrowth(garbageBytes: number): void {
+  const percent = Math.round((100 * garbageBytes) / getHeapStatistics().used_heap_size);
   setFlagsFromString(`--heap-growing-percent=${Math.max(GARBAGE_PERCENT, percent)}`);
 }

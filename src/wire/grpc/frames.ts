@@ -85,7 +85,7 @@ export class FrameReader {
   /** The declared length of a message only limits the growth, because the client may never send that much. */
   private grow(needed: number): void {
     const declared = this.length < PREFIX_BYTES ? 0 : PREFIX_BYTES + this.buffer.readUInt32BE(this.from + 1);
-    this.reallocate(Math.min(2 * needed, needed <= declared ? declared : Infinity));
+    this.reallocate(needed <= declared ? Math.min(4 * needed, declared) : 2 * needed);
   }
 
   private reallocate(capacity: number): void {

@@ -1,13 +1,19 @@
+import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import { FLAG, FRAME, HEAD_BYTES, PAYLOAD_BYTES_MAX } from './frames.js';
 import { NO_TABLE } from './hpack.js';
 
 const BUFFER_BYTES = 16 * 1024;
+/** Holds all that the streams of a connection may have unsent. */
+const LARGE_BYTES = 160 * 1024;
+const SPARES_MAX = 16;
+/** Large buffers are reused, because V8 runs a full garbage collection for every 64 MiB of new ones. */
+const spares: Buffer[] = [];
 const word = Buffer.alloc(4);
 
 /** Collects frames, so that all responses of one turn of the event loop take one system call. */
 export class FrameWriter {
-  private buffer = Buffer.alloc(0);
+  private buffer: Buffer = Buffer.alloc(0);
   private from = 0;
   private to = 0;
   private hasSentFields = false;
@@ -55,10 +61,15 @@ export class FrameWriter {
 
   /** Keeps at most one write in the socket, where each small write would cost far more memory than its bytes. */
   flush(): void {
-    const { socket } = this;
+    const { socket, buffer } = this;
     if (this.to === this.from || socket.writableLength > 0 || !socket.writable) return;
     let hasWaited = false;
-    socket.write(this.take(), () => hasWaited && this.scheduleFlush());
+    socket.write(this.take(), (error) => {
+      // Another kind of stream may still refer to the bytes.
+      const isCopied = !error && socket instanceof Socket;
+      if (isCopied && buffer.length === LARGE_BYTES && spares.length < SPARES_MAX) spares.push(buffer);
+      if (hasWaited) this.scheduleFlush();
+    });
     hasWaited = socket.writableLength > 0;
   }
 
@@ -74,7 +85,11 @@ export class FrameWriter {
   }
 
   private grow(size: number): void {
-    const buffer = Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES, 2 * (this.to - this.from + size)));
+    const needed = this.to - this.from + size;
+    const buffer =
+      needed > BUFFER_BYTES && needed <= LARGE_BYTES
+        ? (spares.pop() ?? Buffer.allocUnsafeSlow(LARGE_BYTES))
+        : Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES, 2 * needed));
     this.to = this.buffer.copy(buffer, 0, this.from, this.to);
     [this.buffer, this.from] = [buffer, 0];
   }

@@ -92,7 +92,10 @@ function* longMessage(type: Type, message: object): Sliced<Buffer[]> {
     if (value === undefined) continue;
     if (value instanceof LongList) {
       for (const batch of value.batches) {
-        pieces.add(encoded(type, { [name]: batch() }));
+        const items = batch();
+        const part = { [name]: items };
+        if (items.length > 1) pieces.add(encoded(type, part));
+        else for (const piece of yield* longMessage(type, part)) pieces.add(piece);
         yield;
       }
       continue;
@@ -100,8 +103,10 @@ function* longMessage(type: Type, message: object): Sliced<Buffer[]> {
     for (const item of (repeated ? value : [value]) as object[])
       if (name === 'events') {
         if (pieces.add(encodedEvent(type, item))) yield;
-      } else if (resolvedType instanceof protobuf.Type && !isShort(item)) {
-        const inner = yield* longMessage(resolvedType, item);
+      } else if (!isShort(item)) {
+        // A long item is a message or a field of bytes, which is not copied.
+        const inner =
+          resolvedType instanceof protobuf.Type ? yield* longMessage(resolvedType, item) : [item as Buffer];
         const head = protobuf.Writer.create()
           .uint32(8 * id + LENGTH_DELIMITED)
           .uint32(lengthOf(inner));
