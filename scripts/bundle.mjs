@@ -24,6 +24,13 @@ const { outputFiles } = await build({
   entryPoints: [join(page, 'main.tsx'), join(page, 'style.css')],
   absWorkingDir: root,
   outdir: 'raft',
+  plugins: [
+    {
+      name: 'byte strings without Node.js',
+      setup: ({ onResolve }) =>
+        onResolve({ filter: /\/byteStrings\.js$/ }, () => ({ path: join(page, 'byteStrings.ts') })),
+    },
+  ],
   write: false,
   bundle: true,
   minify: true,

@@ -1,6 +1,6 @@
 import type { Entry, NodeId } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
-import { decodeCommand } from '../../src/server/stateMachine/commandText.js';
+import { decodeCommand } from '../../src/server/stateMachine/commandForms.js';
 import { ServiceState, type StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import { isAsReference, Reference, sorted } from './reference.js';
 import { isSuccess, isWrite, markOf, type RequestOutcome, type Request } from './requests.js';

@@ -1,3 +1,4 @@
+import { hasAttachments } from '../../src/util/bytes/attachments.js';
 import type { Entry } from '../../src/raft/types.js';
 import {
   SINGLE,
@@ -9,7 +10,7 @@ import {
   type RequestResult,
 } from '../../src/protocol/command.js';
 import type { Command, KeyValueChange } from '../../src/server/stateMachine/commandTable.js';
-import { decodeCommand } from '../../src/server/stateMachine/commandText.js';
+import { decodeCommand } from '../../src/server/stateMachine/commandForms.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type {
   KeyRecord,
@@ -124,7 +125,10 @@ export class Reference {
   }
 
   apply(entry: Entry): Effect {
-    const effect = this.effectOf(entry);
+    const command = hasAttachments(entry.command)
+      ? JSON.stringify(decodeCommand(entry.command))
+      : entry.command;
+    const effect = this.effectOf({ ...entry, command });
     for (const history of Object.values(this.past)) history.trim();
     return effect;
   }

@@ -4,10 +4,12 @@ import type { ChangeRecord } from '../protocol/allChanges.js';
 import { keysIn } from '../protocol/blocks.js';
 import { EMPTY_BLOCK } from '../protocol/hashLists.js';
 import type { Version } from '../protocol/pagedReads.js';
+import type { NamedRecord } from '../protocol/records.js';
 import { isAttributesEntry } from '../protocol/treeNames.js';
 import { covers, type Scope } from '../revert/plan.js';
 import { type Past, RevertError, type LaterChanges } from '../revert/store.js';
 import { recordOf } from '../server/stateMachine/changeFeed.js';
+import { unwrapValue } from '../server/stateMachine/longValues.js';
 import { valueOf } from '../server/stateMachine/storedValue.js';
 import type { Store } from '../sync/remote/store.js';
 import type { Backup } from './backupFile.js';
@@ -40,7 +42,7 @@ export function backupPast(
     title: 'period' in backup ? `revision ${backup.revision} of the backup` : `the backup of ${header.time}`,
     // The backup may be that of another cluster, so every current record counts as newer.
     revision: 0,
-    records: new Map(names.map((name) => [name, recordOf(state, scope.of, name)])),
+    records: new Map(names.map((name) => [name, readRecord(state, scope.of, name)])),
     file: (name) => Promise.resolve(recordOf(state, 'files', name)),
     async *read({ hashlist }) {
       for (const hash of keysIn(hashlist))
@@ -70,6 +72,12 @@ export function backupPast(
       },
     },
   };
+}
+
+/** A record as a client gets it from a server. */
+function readRecord(state: Backup['state'], of: Scope['of'], name: string): NamedRecord {
+  const record = recordOf(state, of, name);
+  return 'encoding' in record ? { ...record, value: unwrapValue(record.value) } : record;
 }
 
 /** The recorded changes after the moment. The state of the backup changes while its keys are read. */

@@ -2,11 +2,11 @@
 import { stat } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { referencedBlocks } from '../server/blocks/referencedBlocks.js';
-import { fingerprint } from '../server/stateMachine/decodedCommands.js';
+import { fingerprint } from '../server/stateMachine/fingerprint.js';
 import type { FileView } from '../server/stateMachine/fileMetadata.js';
 import type { Revisions } from '../server/stateMachine/revisions.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
-import { recordsOf } from '../server/stateMachine/stateMachine.js';
+import { recordsOf } from '../server/stateMachine/chunks.js';
 import type { HashList } from '../protocol/command.js';
 import { completed } from '../util/slices/sliced.js';
 import { type BackupFrame, linesOf, readChunks } from './backupFile.js';

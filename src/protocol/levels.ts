@@ -1,7 +1,7 @@
 // A cluster uses the features of a level only after a `raiseLevel` entry has enabled it. A released row never changes.
 
 /** The feature level of this binary, which is the highest in the table. Binaries that report no level have level 0. */
-export const LEVEL = 5;
+export const LEVEL = 6;
 
 /** What each feature level adds. */
 export const LEVEL_OF = {
@@ -28,7 +28,12 @@ export const LEVEL_OF = {
   largeState: 5,
   /** The authors and notes of the changes in a history. */
   authors: 5,
+  /** Long values beside their commands and snapshot records, as plain bytes. */
+  attachments: 6,
 } as const;
+
+/** Later levels add nothing to a backup, so a backup names at most this one. */
+export const BACKUP_LEVEL_MAX = LEVEL_OF.packing;
 
 export type Feature = keyof typeof LEVEL_OF;
 

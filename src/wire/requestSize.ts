@@ -4,6 +4,10 @@ import { isAscii } from 'node:buffer';
 const COPIES = 6;
 /** Other text may take two bytes per character, and binary values become Base64. */
 const COPIES_BEYOND_ASCII = 10;
+/** An attachment is on the heap as the client's value, in its entry, and as the stored value, and briefly once more. */
+const ATTACHMENT_COPIES = 4;
+/** The two values may take two bytes per character, and the text is encoded again. */
+const ATTACHMENT_COPIES_BEYOND_ASCII = 7;
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -14,11 +18,16 @@ for (const [character, bytes] of Object.entries({ '{': 112, '[': 96, ':': 48, ',
 /** A search for the end of a string costs as much as reading many bytes, so searches are at least this far apart. */
 const BYTES_BETWEEN_SEARCHES = 256;
 
-/** `json` also stands for other formats that can contain JSON. A `block` stays outside the heap. */
-export type RequestFormat = 'json' | 'value' | 'block';
+/**
+ * `json` also stands for other formats that can contain JSON. An `attachment` is a single value, in a cluster that does
+ * not escape values. A `block` stays outside the heap.
+ */
+export type RequestFormat = 'json' | 'value' | 'attachment' | 'block';
 
 /** The heap that a request, and all that is made from it, takes while it is served. */
 export function estimateHeapBytes(request: Buffer, format: RequestFormat): number {
+  if (format === 'attachment')
+    return request.length * (isAscii(request) ? ATTACHMENT_COPIES : ATTACHMENT_COPIES_BEYOND_ASCII);
   const bytes = request.length * (isAscii(request) ? COPIES : COPIES_BEYOND_ASCII);
   return format === 'json' ? bytes + estimateStructure(request) : bytes;
 }

@@ -4,7 +4,7 @@ import { entryBytes } from '../../src/raft/log.js';
 import type { Entry, Snapshot } from '../../src/raft/types.js';
 import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import { ChunkReader, recordsOf } from '../../src/server/stateMachine/stateMachine.js';
+import { ChunkReader, recordsOf } from '../../src/server/stateMachine/chunks.js';
 import { ManualDefer } from '../support/manualParts.js';
 import { viewsKept } from '../support/viewsKept.js';
 

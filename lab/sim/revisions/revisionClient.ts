@@ -11,6 +11,7 @@ import {
 } from '../../../src/protocol/records.js';
 import { hasFeature } from '../../../src/protocol/levels.js';
 import { ChangeReader, type ReadLimits } from '../../../src/server/revisions/changeReader.js';
+import { attachValues } from '../../../src/server/stateMachine/commandForms.js';
 import type { Command, KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { completed } from '../../../src/util/slices/sliced.js';
@@ -137,7 +138,10 @@ export class RevisionClient {
     for (;;) {
       const result = await this.attempt(0, async ({ process, reader, limits }) => {
         if (!reader.isEnabled) await reader.readWithRevisions(limits);
-        const { promise, cancel } = process.router.propose(text, limits.deadline.timeoutMs);
+        // A server that has yet to apply the level sends the plain form, so any retry may have the other form.
+        const attached = process.state.level.has('attachments') ? attachValues(command) : undefined;
+        const sent = attached !== undefined && this.random.chance(0.7) ? attached : text;
+        const { promise, cancel } = process.router.propose(sent, limits.deadline.timeoutMs);
         limits.caller.onHangUp(cancel);
         return (await promise).result;
       });

@@ -10,6 +10,7 @@ import {
   type TxnAction,
 } from '../../../src/server/stateMachine/etcdTxn.js';
 import type { KeyRange } from '../../../src/server/stateMachine/keyRange.js';
+import { LONG_VALUE_CHARS } from '../../../src/server/stateMachine/longValues.js';
 import { plainTextOf, type KeyRecord } from '../../../src/protocol/records.js';
 import { anyName, HISTORY_PREFIX, recentRevision } from './historyWriters.js';
 import type { RevisionClient } from './revisionClient.js';
@@ -71,6 +72,13 @@ function randomAction(client: RevisionClient): TxnAction {
   const { random, world } = client;
   if (random.chance(0.1)) return { read: { revision: recentRevision(client) } };
   if (random.chance(0.2)) return { delete: anyRange(client) };
+  if (random.chance(0.1)) {
+    const value = `\xff\0${random.between(0, 1e6)}`.padEnd(LONG_VALUE_CHARS, '"');
+    return {
+      put: anyName(client),
+      ...(random.chance(0.5) ? { value } : { value: btoa(value), encoding: 'base64' }),
+    };
+  }
   return {
     put: anyName(client),
     value: random.chance(0.1) ? undefined : `${client.name}.${random.between(0, 1e6)}`,

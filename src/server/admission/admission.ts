@@ -3,6 +3,7 @@ import { observeCollections } from '../../process/heap.js';
 import { votersOf } from '../../raft/membership/configuration.js';
 import { Budget } from '../../util/budget.js';
 import type { Members } from '../peers/members.js';
+import type { ClusterLevel } from '../stateMachine/level.js';
 import { createBudgets, createEntriesBudget, type ServerBudgets } from './budgets.js';
 import type { MemoryLimit } from './memoryLimit.js';
 import { type Plan, planBudgets } from './plan.js';
@@ -19,6 +20,7 @@ export class Admission {
     private readonly memory: MemoryLimit,
     private readonly node: RaftNode<unknown>,
     members: Pick<Members, 'configuration' | 'self'>,
+    level: Pick<ClusterLevel, 'has'>,
   ) {
     this.plan = this.makePlan();
     const work: Budget = new Budget(
@@ -31,6 +33,7 @@ export class Admission {
         // Without a majority no renewal can succeed, and the log takes entries up to its own limit.
         entries: createEntriesBudget(() => (node.hasQuorum ? node.uncommittedBytes : 0)),
         heapBytesMax: () => memory.requestBytesMax,
+        valueFormat: () => (level.has('attachments') ? 'attachment' : 'value'),
         termsOf: (request) => termsOf(request, node, members.self),
       },
       () => this.plan,

@@ -68,6 +68,7 @@ export function createBudgets(
     touchedKeys: new Budget(KEYS_IN_FLIGHT_MAX),
     scans: planned('scans'),
     heapBytesMax: () => Infinity,
+    valueFormat: () => 'value',
     termsOf: () => ({}),
     overloaded: (reason) => new ServiceError('overloaded', reason),
     ...given,

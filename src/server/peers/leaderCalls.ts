@@ -1,9 +1,10 @@
 import { InputError } from '../../protocol/inputError.js';
-import { inSlices } from '../../util/slices/inSlices.js';
+import { inSlices, whenReady } from '../../util/slices/inSlices.js';
 import { errorKindOf, errorTable, ServiceError, storeLimitIn } from '../../protocol/errors.js';
 import type { LeaderCalls } from '../../node/leaderRouter.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
 import { isUrgent } from '../../node/urgentCommands.js';
+import { hasAttachments } from '../../util/bytes/attachments.js';
 import { partsOfText, SLICE_CHARS } from '../../util/slices/sliced.js';
 import { isCommandResult, type CommandResult } from '../../protocol/command.js';
 import {
@@ -18,6 +19,7 @@ import {
 } from '../../wire/xmlrpc/index.js';
 import type { BlockReport } from '../blocks/removalCheck.js';
 import { reasonOf } from '../../health/sampleAnswers.js';
+import { base64OfParts } from './binaryRequests.js';
 import { LinkCutError, unknownAddressText, type PeerClient, type PeerClients } from './peerClient.js';
 import type { PeerState } from './peerWatch.js';
 import { ProposalBatches } from './proposalBatches.js';
@@ -51,8 +53,9 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
   ) {}
 
   propose(leader: number, command: string): PendingCall<CommandResult> {
+    const binary = hasAttachments(command) ? base64OfParts([command]) : undefined;
     if (command.length <= SLICE_CHARS) {
-      const params = [carriedByXml(command), this.self];
+      const params = [binary ?? carriedByXml(command), this.self];
       return this.forwardTo(leader, (client) =>
         isUrgent(command)
           ? client.call('urgent', 'surfstore.propose', params, ATTEMPT_MS)
@@ -61,11 +64,12 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     }
     let isCancelled = false;
     let cancel = (): void => void (isCancelled = true);
-    const promise = Promise.resolve(inSlices(jsonAsXml(partsOfText(command)))).then((parts) => {
+    const encoded = binary ?? whenReady(inSlices(jsonAsXml(partsOfText(command))), stringOfParts);
+    const promise = Promise.resolve(encoded).then((xml) => {
       if (isCancelled) throw new ServiceError('noLeader', 'the call was given up');
       const timeoutMs = ATTEMPT_MS + Math.ceil(command.length / CHARS_PER_MS);
       const call = this.forwardTo(leader, (client) =>
-        client.call('forwarded', 'surfstore.propose', [stringOfParts(parts), this.self], timeoutMs),
+        client.call('forwarded', 'surfstore.propose', [xml, this.self], timeoutMs),
       );
       ({ cancel } = call);
       return call.promise;

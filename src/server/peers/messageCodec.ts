@@ -53,7 +53,8 @@ export function* decodeLongRequest(text: string): Sliced<RequestMessage> {
   return requestOf(fieldsOf(value, 'message'));
 }
 
-function requestOf(fields: Fields): RequestMessage {
+/** @throws MessageError */
+export function requestOf(fields: Fields): RequestMessage {
   switch (fields['type']) {
     case 'preVote':
     case 'requestVote':
@@ -105,7 +106,8 @@ function reasonOf(value: unknown): RefusalReason {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-function parseFields(text: string): Fields {
+/** @throws MessageError */
+export function parseFields(text: string): Fields {
   let value: unknown;
   try {
     value = JSON.parse(text);

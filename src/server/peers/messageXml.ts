@@ -11,6 +11,7 @@ import {
 } from '../../wire/xmlrpc/index.js';
 import { sentEntry } from '../upgrade/entryKinds.js';
 import { pushAll } from '../../util/arrays.js';
+import { encodeBinaryRequest } from './binaryRequests.js';
 import { encodeMessage } from './messageCodec.js';
 
 /** Encoded entries are cached for the other peers: for this long, and short ones up to this many UTF-16 code units. */
@@ -33,6 +34,8 @@ const keptLong = new Map<Entry, Promise<readonly Buffer[]>>();
  * time that a leader spends on a message.
  */
 export function messageXml(message: Message): string | PrebuiltXml | Promise<PrebuiltXml> {
+  const binary = encodeBinaryRequest(message);
+  if (binary !== undefined) return binary;
   if (message.type === 'installSnapshot' && message.data.length > SLICE_CHARS)
     return whenReady(inSlices(jsonAsXml(jsonPieces(message))), stringOfParts);
   if (message.type !== 'appendEntries' || message.entries.length === 0) return encodeMessage(message);

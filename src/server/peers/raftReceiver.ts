@@ -4,6 +4,7 @@ import type { NodeId, RequestMessage, ResponseMessage } from '../../raft/types.j
 import { inSlices } from '../../util/slices/inSlices.js';
 import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { FAULT_CODES, XmlRpcFault, type Connection } from '../../wire/xmlrpc/index.js';
+import { decodeBinaryRequest } from './binaryRequests.js';
 import { decodeLongRequest, decodeRequest, encodeMessage, MessageError } from './messageCodec.js';
 import type { Members } from './members.js';
 import type { PeerNetwork } from './peerNetwork.js';
@@ -54,7 +55,7 @@ export class RaftReceiver {
   }
 
   /** As {@link answerPeer}, for a request that came over this connection. */
-  answer(text: string, connection: Connection): Promise<string> {
+  answer(text: string | Buffer, connection: Connection): Promise<string> {
     const heard = ({ type, from, to, sender }: RequestMessage): void => {
       const { id, roster } = this.raft;
       // With another peer list, the sender gets a refusal that names its cluster file as the cause.
@@ -68,7 +69,7 @@ export class RaftReceiver {
 
 /**
  * Decodes a peer's request, and encodes the handler's response.
- * @param text a request as JSON
+ * @param text a request as JSON, or the bytes of one that has attachments
  * @param heard called with the request before it is passed to the handler; may refuse it by throwing
  * @param state decodes long commands in advance, so that applying them later blocks the event loop only briefly
  * @returns the response as JSON. Rejects with fault -32602 if the text is not a request, with -32600 if the handler has
@@ -76,13 +77,14 @@ export class RaftReceiver {
  */
 export async function answerPeer(
   handler: PeerRequestHandler,
-  text: string,
+  text: string | Buffer,
   heard: (request: RequestMessage) => void = () => undefined,
   state?: CommandDecoder,
 ): Promise<string> {
   let request: RequestMessage;
   try {
-    request = text.length > SLICE_CHARS ? await inSlices(readLong(text, state)) : decodeRequest(text);
+    const isShort = typeof text === 'string' && text.length <= SLICE_CHARS;
+    request = isShort ? decodeRequest(text) : await inSlices(readLong(text, state));
   } catch (error) {
     if (!(error instanceof MessageError)) throw error;
     throw new XmlRpcFault(FAULT_CODES.INVALID_PARAMS, `message: ${error.message}`);
@@ -98,8 +100,8 @@ interface CommandDecoder {
   decodeAhead(command: string): Sliced<void>;
 }
 
-function* readLong(text: string, state?: CommandDecoder): Sliced<RequestMessage> {
-  const request = yield* decodeLongRequest(text);
+function* readLong(text: string | Buffer, state?: CommandDecoder): Sliced<RequestMessage> {
+  const request = typeof text === 'string' ? yield* decodeLongRequest(text) : decodeBinaryRequest(text);
   if (request.type === 'appendEntries' && state !== undefined)
     for (const { index, command } of request.entries)
       if (index > state.lastApplied) yield* state.decodeAhead(command);

@@ -42,7 +42,7 @@ export interface Replica {
   readonly node: RaftNode<CommandResult>;
   readonly levels: Pick<
     Levels,
-    'canDowngrade' | 'tooLow' | 'fencedPeers' | 'risesOnDemandTo' | 'allowsPacking'
+    'canDowngrade' | 'tooLow' | 'fencedPeers' | 'risesOnDemandTo' | 'allowsPacking' | 'allowsAttachments'
   >;
   readonly wallClock: Pick<WallClock, 'now'>;
   /** See {@link LevelledNode.raiseIfDue}. */

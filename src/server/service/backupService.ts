@@ -1,5 +1,6 @@
 import type { SnapshotReader } from '../../node/stateMachine.js';
 import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '../../protocol/backupFormat.js';
+import { BACKUP_LEVEL_MAX } from '../../protocol/levels.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { hasFeature } from '../../protocol/levels.js';
 import { InputError } from '../../protocol/inputError.js';
@@ -67,7 +68,8 @@ export class BackupService {
       );
     send((cutOff) => {
       // Both are taken synchronously, so that the header describes exactly this state.
-      const [header, reader] = [this.header(), state.frozenView(CHUNK_CHARS, levelMax)];
+      const header = this.header();
+      const reader = state.frozenView(CHUNK_CHARS, Math.min(levelMax, BACKUP_LEVEL_MAX));
       this.inFlight += 1;
       let isReleased = false;
       const release = (): void => {

@@ -14,6 +14,7 @@ import { activityOf } from '../revisions/activity.js';
 import type { ActivityQuery } from '../revisions/bursts.js';
 import type { ExpiryTimer } from '../revisions/expiry.js';
 import { recordOf } from '../stateMachine/changeFeed.js';
+import { spellBytes } from '../stateMachine/longValues.js';
 import { isTombstone } from '../stateMachine/fileMetadata.js';
 import { type VersionQuery, versionPage } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
@@ -217,7 +218,7 @@ function summaryOf(record: NamedRecord): string {
   if ('hashlist' in record) return lengthOf(record.hashlist);
   return record.encoding === undefined
     ? beginningOf(record.value)
-    : `binary, ${counted(Buffer.byteLength(record.value as string, 'base64'), 'byte')}`;
+    : `binary, ${counted(Buffer.byteLength(...spellBytes(record.value, 'base64')), 'byte')}`;
 }
 
 /** Counts hashes instead of blocks, because the items of a hash list need not name blocks. */

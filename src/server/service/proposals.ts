@@ -3,13 +3,14 @@ import type { ServerOptions } from '../../config/options.js';
 import { expiredBeforeAsking } from '../../node/leaderRouter.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { TooLargeError, InputError } from '../../protocol/inputError.js';
+import { BinaryValue } from '../../util/bytes/binaryValue.js';
 import { writeUnlessEscaped } from '../../util/slices/packedJson.js';
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { jsonPieces } from '../../util/slices/writeJson.js';
 import { authorIn, type AuthorText, UNKNOWN_AUTHOR, withAuthor } from '../stateMachine/authorText.js';
 import { definitionOf, type Command } from '../stateMachine/commandTable.js';
-import { commandOf, decodeLongCommand } from '../stateMachine/commandText.js';
-import { packCommand } from '../stateMachine/packedCommands.js';
+import { attachValues, decodeLongCommand, packCommand } from '../stateMachine/commandForms.js';
+import { commandOf } from '../stateMachine/commandText.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { bytesOnTheWire } from '../../wire/xml/text.js';
 import { checkClientId, checkKey, checkValue } from './argumentChecks.js';
@@ -23,6 +24,9 @@ const ENVELOPE_BYTES = 4096;
 const GROWTH_MAX = 8;
 
 const BYTES_PER_BASE64_CHAR = 3 / 4;
+
+/** Peers get attachments in Base64, and none accepts more than this, whatever its flags are. */
+const ATTACHED_BYTES_MAX = (BODY_BYTES_LIMIT - ENVELOPE_BYTES) * BYTES_PER_BASE64_CHAR;
 
 /** A packed command is at most this many times as long as the limit of a request, so peers must accept that much. */
 export const PACKED_GROWTH_MAX = 2;
@@ -48,6 +52,7 @@ export class Proposals {
     private readonly bodyBytesMax: number,
     private readonly names: ServerOptions['names'] = 'all',
     private readonly mayPack: (isTooLong: boolean) => boolean = () => false,
+    private readonly mayAttach: () => boolean = () => false,
   ) {}
 
   /**
@@ -77,6 +82,10 @@ export class Proposals {
 
   private *encode(command: Command, author: AuthorText | undefined): Sliced<string> {
     const room = this.bodyBytesMax - ENVELOPE_BYTES;
+    const attached = this.mayAttach() ? attachValues(command) : undefined;
+    // At the limit the other forms decide, so that every write that fitted before still fits.
+    if (attached !== undefined && attached.length <= Math.min(room, ATTACHED_BYTES_MAX))
+      return withAuthor(attached, author);
     const check = this.names === 'bmp' && command.type === 'updateFile' ? refuseBeyondBmp : undefined;
     const plain = (yield* writeUnlessEscaped(command)) ?? (yield* this.writeUnlessPackable(command, room));
     if (plain !== undefined && plain.length <= SLICE_CHARS && plain.length * GROWTH_MAX <= room) {
@@ -146,6 +155,7 @@ function countBase64Excess(command: Command): number {
   let chars = 0;
   if (command.type === 'transact')
     for (const step of command.steps)
-      if ('encoding' in step && typeof step.value === 'string') chars += step.value.length;
+      if ('encoding' in step)
+        chars += step.value instanceof BinaryValue ? step.value.base64Length : (step.value as string).length;
   return Math.floor(chars * (1 - BYTES_PER_BASE64_CHAR));
 }

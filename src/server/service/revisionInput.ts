@@ -22,7 +22,8 @@ import {
   isBinaryKey,
 } from './argumentChecks.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
-import { valueOfBytes } from '../../protocol/valueInput.js';
+import { BinaryValue } from '../../util/bytes/binaryValue.js';
+import { receiveValue } from './receivedValue.js';
 
 export type Members = Readonly<Record<string, unknown>>;
 
@@ -175,7 +176,7 @@ function* checkStep(item: unknown, checkText: ((text: string) => void) | undefin
       throw new InputError('lease needs value, and excludes ttl_ms');
     checkLeaseId(step['lease']);
   }
-  let checked = step['encoding'] === undefined ? step : withBytes(step);
+  let checked = step['encoding'] === undefined || value instanceof BinaryValue ? step : withBytes(step);
   if (step['restore'] !== undefined)
     checked = { ...checked, restore: revisionIn(step['restore'], 'restore must be a revision of the file') };
   if (ifRevision !== undefined && !isWholeNumber(ifRevision))
@@ -204,7 +205,7 @@ function withBytes({ encoding, value, ...others }: Members): Members {
     throw new InputError(
       'encoding must be "base64", and value must then be Base64 with padding and without line breaks',
     );
-  return { ...others, ...valueOfBytes(bytes) };
+  return { ...others, ...receiveValue(bytes) };
 }
 
 /** A revision may be a decimal string, because XML-RPC has no long integers. */

@@ -62,8 +62,12 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
   const log = new ReplicatedLog({
     node,
     router,
-    proposals: new Proposals(state, options.bodyBytesMax, options.names, (isTooLong) =>
-      levels.allowsPacking({ isLeader: node.isLeader, isTooLong }),
+    proposals: new Proposals(
+      state,
+      options.bodyBytesMax,
+      options.names,
+      (isTooLong) => levels.allowsPacking({ isLeader: node.isLeader, isTooLong }),
+      () => levels.allowsAttachments(node.isLeader),
     ),
     admission: new LogAdmission({
       budgets,

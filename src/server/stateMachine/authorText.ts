@@ -2,6 +2,8 @@
 // command: a leader can remove it, and a retry is recognized without it. A client's command that lacks it is anonymous
 // and has no note, so such clients cause the same entries with and without a history.
 import { ANONYMOUS, type Attribution, type Author, AUTHOR_KINDS } from '../../protocol/authors.js';
+import { hasAttachments } from '../../util/bytes/attachments.js';
+import { decodeUtf8, encodeUtf8 } from '../../util/bytes/byteStrings.js';
 
 const MEMBER = ',"by":';
 /** Longer than the member with the longest name and note. */
@@ -34,8 +36,13 @@ export function decodeAuthor(text: AuthorText): Attribution {
 /** The member that was found last. Each entry is searched several times, and the next one often has the same author. */
 let last = { text: UNKNOWN_AUTHOR, ending: `${MEMBER}${UNKNOWN_AUTHOR}}` };
 
-/** The member `by` of a command, if it has one. */
+/** The member `by` of a command, if it has one. A command with attachments is a byte string, and has it in UTF-8. */
 export function authorIn(command: string): AuthorText | undefined {
+  const text = findMember(command);
+  return text !== undefined && hasAttachments(command) ? decodeUtf8(text) : text;
+}
+
+function findMember(command: string): string | undefined {
   if (command.endsWith(last.ending)) return last.text;
   if (!command.endsWith(']}')) return undefined;
   const ending = command.slice(-MEMBER_CHARS_MAX, -1);
@@ -53,16 +60,17 @@ export function authorOfEntry(command: string): AuthorText {
 }
 
 /** The text before the member `by` and the final brace. It shares the memory of the command. */
-export function bodyOf(command: string, author = authorIn(command)): string {
+export function bodyOf(command: string, author = findMember(command)): string {
   return command.slice(0, author === undefined ? -1 : -(MEMBER.length + author.length + 1));
 }
 
 /** @param command has no author yet */
 export function withAuthor(command: string, author: AuthorText | undefined): string {
-  return author === undefined ? command : `${command.slice(0, -1)}${MEMBER}${author}}`;
+  if (author === undefined) return command;
+  return `${command.slice(0, -1)}${MEMBER}${hasAttachments(command) ? encodeUtf8(author) : author}}`;
 }
 
 export function withoutAuthor(command: string): string {
-  const author = authorIn(command);
+  const author = findMember(command);
   return author === undefined ? command : `${bodyOf(command, author)}}`;
 }

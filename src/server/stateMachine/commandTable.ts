@@ -74,6 +74,7 @@ const putKey: Definition<PutKey> = {
   apply: ({ keys }, command) => keys.put(command),
   growth: ({ keys }, { key, value }) => bytesOfRecord(key, bytesOfValue(value)) - keys.bytesAt(key),
   longValue: ({ value }) => value,
+  valueHolders: (command) => [command],
   forwarded: ({ key, value }) => ({ keys: [key], values: [value] }),
 };
 
@@ -296,6 +297,7 @@ const transact: Definition<Transact, RequestResult> = {
   growth: (state, { steps }) => growthOfSteps(state, steps),
   freesSpace: (_growth, { steps }) => !steps.some(isWrite),
   longValue: ({ steps }) => steps as unknown as JsonValue,
+  valueHolders: ({ steps }) => steps,
   forwarded: ({ steps }) => ({ keys: [], values: [], steps }),
 };
 

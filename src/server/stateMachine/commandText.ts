@@ -1,18 +1,11 @@
-// Encodes commands for the log, decodes them, and summarizes them for display.
+// Encodes commands for the log in their plain form, and summarizes them for display.
 import type { Entry } from '../../raft/types.js';
-import { parseJson } from '../../util/slices/parseJson.js';
-import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
-import {
-  isRequestId,
-  named,
-  NO_SALT,
-  type HashList,
-  type JsonValue,
-  type RequestId,
-} from '../../protocol/command.js';
+import { hasAttachments, peekHead } from '../../util/bytes/attachments.js';
+import { SLICE_CHARS } from '../../util/slices/sliced.js';
+import { named, NO_SALT, type HashList, type JsonValue, type RequestId } from '../../protocol/command.js';
 import { LEVEL, levelIn } from '../../protocol/levels.js';
 import { commandTable, definitionOf, type Command } from './commandTable.js';
-import { isPacked, unpackCommand } from './packedCommands.js';
+import { decodeCommand } from './commandForms.js';
 
 /** The command as it goes into the log: only its own members, in their order, and the request id last. */
 export function commandOf(command: Command, request = command.request): Command {
@@ -71,38 +64,13 @@ export function isNewerCommand(text: string): boolean {
   }
 }
 
-/** The command, or undefined for a text that is not one. */
-export function decodeCommand(text: string): Command | undefined {
-  try {
-    return commandIn(isPacked(text) ? completed(unpackCommand(text)) : JSON.parse(text));
-  } catch {
-    return undefined;
-  }
-}
-
-/** {@link decodeCommand} in slices. */
-export function* decodeLongCommand(text: string): Sliced<Command | undefined> {
-  try {
-    return commandIn(yield* isPacked(text) ? unpackCommand(text) : parseJson(text));
-  } catch {
-    return undefined;
-  }
-}
-
-function commandIn(value: unknown): Command | undefined {
-  const fields = value as Readonly<Record<string, unknown>> | null;
-  if (fields === null || commandTable.get(fields['type'])?.isValid(fields) !== true) return undefined;
-  const { request } = fields;
-  return request === undefined || isRequestId(request) ? (value as Command) : undefined;
-}
-
 /** A short label for an entry: `x=7`, `notes.txt v2`, `no-op`. Text that is not a command is returned unchanged. */
 export function entryLabel({ kind, command }: Pick<Entry, 'kind' | 'command'>): string {
   if (kind === 'noop') return 'no-op';
   if (kind === 'configuration') return 'members';
   if (kind === 'cluster') return 'found';
   if (kind === 'admit') return 'admit';
-  if (command.length > SLICE_CHARS) return longLabel(command);
+  if (command.length > SLICE_CHARS) return longLabel(hasAttachments(command) ? peekHead(command) : command);
   const decoded = decodeCommand(command);
   return decoded === undefined ? command : definitionOf(decoded).label(decoded);
 }

@@ -1,19 +1,14 @@
-import { completed, partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
-import { jsonPieces } from '../../util/slices/writeJson.js';
-import { OPENING_CHARS_MAX, withoutOpening, type RequestId } from '../../protocol/command.js';
-import { bodyOf, withoutAuthor } from './authorText.js';
+import type { Sliced } from '../../util/slices/sliced.js';
+import { bodyOf } from './authorText.js';
+import {
+  decodeCommand,
+  type DecodedCommand,
+  decodeLongWithPrint,
+  decodeWithPrint,
+  isSlowToDecode,
+} from './commandForms.js';
 import { definitionOf, type Command } from './commandTable.js';
-import { decodeCommand, decodeLongCommand } from './commandText.js';
-import { isPacked } from './packedCommands.js';
 import { measure } from './sizes.js';
-
-/** Everything that applying a command needs from its text. */
-interface DecodedCommand {
-  /** Undefined for a text that is not a command. */
-  readonly command: Command | undefined;
-  /** The fingerprint of a command with a request id. */
-  readonly print: number;
-}
 
 /** Capacity of the cache in UTF-16 code units: as much as may be uncommitted by default. */
 const KEPT_CHARS_MAX = 64 * 1024 * 1024;
@@ -34,7 +29,7 @@ export class DecodedCommands {
 
   /** @param lastApplied the index of the last entry that is applied */
   *decodeAhead(text: string, lastApplied: number): Sliced<void> {
-    if (text.length <= SLICE_CHARS) return;
+    if (!isSlowToDecode(text)) return;
     const body = bodyOf(text);
     const decoded = this.kept.get(body) ?? (yield* decodeInSlices(text));
     this.forget(body);
@@ -46,24 +41,17 @@ export class DecodedCommands {
 
   /** Decodes a command that is not being applied yet. */
   peek(text: string): Command | undefined {
-    return (
-      (text.length > SLICE_CHARS ? this.kept.get(bodyOf(text))?.command : undefined) ?? decodeCommand(text)
-    );
+    return (isSlowToDecode(text) ? this.kept.get(bodyOf(text))?.command : undefined) ?? decodeCommand(text);
   }
 
   /** Decodes the command of the entry at this index, which is being applied. */
   take(text: string, index: number): DecodedCommand {
     const known = this.kept.size === 0 ? undefined : this.takeKept(text, index);
-    if (known !== undefined) return known;
-    const plain = withoutAuthor(text);
-    const command = decodeCommand(plain);
-    if (command?.request === undefined) return { command, print: 0 };
-    if (isPacked(plain)) return { command, print: completed(fingerprintAsPlain(command, command.request)) };
-    return { command, print: fingerprint(comparable(plain, command.request)) };
+    return known ?? decodeWithPrint(text);
   }
 
   private takeKept(text: string, index: number): DecodedCommand | undefined {
-    const body = text.length > SLICE_CHARS ? bodyOf(text) : '';
+    const body = isSlowToDecode(text) ? bodyOf(text) : '';
     const known = this.kept.get(body);
     if (known !== undefined) {
       if (this.lastUsed !== undefined && this.lastUsed !== body) this.forget(this.lastUsed);
@@ -83,47 +71,8 @@ export class DecodedCommands {
 }
 
 function* decodeInSlices(text: string): Sliced<DecodedCommand> {
-  const command = yield* decodeLongCommand(text);
+  const decoded = yield* decodeLongWithPrint(text);
+  const { command } = decoded;
   if (command !== undefined) yield* measure(definitionOf(command).longValue?.(command) ?? null);
-  if (command?.request === undefined) return { command, print: 0 };
-  if (isPacked(text)) return { command, print: yield* fingerprintAsPlain(command, command.request) };
-  const body = bodyOf(text);
-  const ending = `${body.slice(-OPENING_CHARS_MAX)}}`;
-  let print = OFFSET_BASIS;
-  for (const part of partsOfText(body.slice(0, -OPENING_CHARS_MAX))) {
-    print = fingerprint(part, print);
-    yield;
-  }
-  return {
-    command,
-    print: fingerprint(comparable(ending, command.request), print),
-  };
-}
-
-/** A packed command has the fingerprint of its plain text, because the level may rise between two attempts. */
-function* fingerprintAsPlain(command: Command, { clientId, sequence }: RequestId): Sliced<number> {
-  let print = OFFSET_BASIS;
-  for (const piece of jsonPieces({ ...command, request: { clientId, sequence } })) {
-    print = fingerprint(piece, print);
-    yield;
-  }
-  return print;
-}
-
-/** The normalized text by which a retry is recognized, whichever version wrote the first attempt to the log. */
-function comparable(text: string, request: RequestId): string {
-  return request.opens === undefined ? text : withoutOpening(text);
-}
-
-const OFFSET_BASIS = 0x811c9dc5;
-const PRIME = 0x01000193;
-
-/**
- * A 32-bit non-cryptographic hash (FNV-1a over UTF-16 code units).
- * @param before the fingerprint of the preceding part of the text
- */
-export function fingerprint(text: string, before = OFFSET_BASIS): number {
-  let hash = before | 0;
-  for (let at = 0; at < text.length; at += 1) hash = Math.imul(hash ^ text.charCodeAt(at), PRIME);
-  return hash >>> 0;
+  return decoded;
 }

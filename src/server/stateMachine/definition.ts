@@ -48,6 +48,8 @@ export interface Definition<C extends { readonly type: string }, Result = Change
   readonly freesSpace?: (growth: number, command: C) => boolean;
   /** The member that may be megabytes long. It is measured in slices before the command is applied. */
   readonly longValue?: (command: C) => JsonValue;
+  /** The parts of the command whose `value`, if they have one, may become an attachment. Their order must never change. */
+  readonly valueHolders?: (command: C) => readonly object[];
   /**
    * What the leader validates when another server forwards the command. If this is absent or returns undefined, the
    * command cannot be forwarded.

@@ -1,6 +1,6 @@
 // A transaction on ranges of keys, with two branches, as etcd defines it: its form, its limits and its result.
 import { type ByteString, bytesOfName } from '../../protocol/binaryNames.js';
-import type { RequestResult } from '../../protocol/command.js';
+import type { JsonValue, RequestResult } from '../../protocol/command.js';
 import { pushAll } from '../../util/arrays.js';
 import { type KeyRange, boundsOf, isWithin } from './keyRange.js';
 import type { NameRange } from './sortedKeys.js';
@@ -18,8 +18,8 @@ export interface KeyComparison extends KeyRange {
 
 export interface TxnPut {
   readonly put: string;
-  /** Without a value, the key must exist, and keeps its value. */
-  readonly value?: string | undefined;
+  /** Text or Base64. Without a value, the key must exist, and keeps its value. */
+  readonly value?: JsonValue | undefined;
   readonly encoding?: 'base64' | undefined;
   /** With `keep`, the key must exist, and keeps its lease or time to live. */
   readonly lease?: string | undefined;

@@ -2,10 +2,10 @@
 import type { RequestResult } from '../../protocol/command.js';
 import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { LEVEL_OF } from '../../protocol/levels.js';
-import { plainTextOf } from '../../protocol/records.js';
 import { type Definition, type Deduplicated, type CommandTarget, nothingToValidate } from './definition.js';
 import { boundsOf, type KeyRange } from './keyRange.js';
 import type { KeyValue } from './keyValue.js';
+import { spellBytes } from './longValues.js';
 import { bytesOfRecord, bytesOfValue } from './sizes.js';
 import { valueOf, type StoredValue } from './storedValue.js';
 import {
@@ -108,7 +108,7 @@ export function obstacleToRead({ history }: KeyValue, revision: number): TxnObst
 
 /** The bytes of a value. */
 export function plainValueOf(stored: StoredValue): Buffer {
-  return Buffer.from(plainTextOf(valueOf(stored, false)), stored.encoding);
+  return Buffer.from(...spellBytes(valueOf(stored, false), stored.encoding));
 }
 
 function satisfies(difference: number, relation: KeyComparison['is']): boolean {
@@ -169,5 +169,6 @@ export const runTxn: Definition<RunTxn, RequestResult> = {
   },
   growth: (state, txn) => growthOf(state.keys, new TxnPlan(state, txn)),
   freesSpace: (_growth, txn) => !partsOfTxn(txn).some((part) => 'put' in part),
+  valueHolders: (txn) => partsOfTxn(txn),
   forwarded: nothingToValidate,
 };

@@ -94,7 +94,7 @@ export function addRecord(
   const metadata = metadataIn(record as unknown as Fields);
   if (typeof key !== 'string' || value === undefined || metadata === undefined || keys.get(key) !== undefined)
     throw new SnapshotError('a record of the snapshot is not a valid key, or is a duplicate');
-  keys.set(key, withMetadata(storedOf(value), metadata));
+  keys.set(key, withMetadata(storedOf(value, metadata.encoding), metadata));
   return key;
 }
 
@@ -136,8 +136,8 @@ export function* pastKeyFields(stored: StoredValue, isShared: boolean): Generato
 export function pastKeyReader(keys: SizedMap<StoredValue>): VersionCodec<StoredValue>['read'] {
   const sharing = new Map<string, List[]>();
   let parts: StoredValue | undefined;
-  const afterParts = (value: unknown): StoredValue => {
-    if (parts === undefined) return storedOf(value as JsonValue);
+  const afterParts = (value: unknown, encoding?: unknown): StoredValue => {
+    if (parts === undefined) return storedOf(value as JsonValue, encoding);
     if (!('list' in parts) || !Array.isArray(value))
       throw new SnapshotError('a record of the snapshot is not a valid part of a past list');
     return { list: extended(parts.list, value as JsonValue[]) };
@@ -149,7 +149,7 @@ export function pastKeyReader(keys: SizedMap<StoredValue>): VersionCodec<StoredV
     const metadata = metadataIn(fields);
     const [length, chars, bytes] = Array.isArray(shared) ? (shared as unknown[]) : [];
     if (metadata !== undefined && v !== undefined) {
-      const stored = afterParts(v);
+      const stored = afterParts(v, metadata.encoding);
       parts = undefined;
       for (const list of sharing.get(key) ?? []) list.items = itemsIn(stored);
       sharing.delete(key);

@@ -116,7 +116,7 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
     return keys;
   }
 
-  /** A current or past record as clients get it. */
+  /** A current or past record as clients get it once it is written as JSON: see `BinaryValue`. */
   named(name: string, stored: StoredValue, revision: number): KeyRecord {
     const { expiry, created = revision, version = 1, lease, encoding } = stored;
     const value = valueOf(stored, stored === this.keys.get(name));
@@ -180,7 +180,8 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
     ttlMs?: number,
     attributes?: Attributes,
   ): ChangeResult {
-    this.write(key, storedOf(value), ttlMs === undefined ? undefined : this.expiryFromNow(ttlMs), attributes);
+    const expiry = ttlMs === undefined ? undefined : this.expiryFromNow(ttlMs);
+    this.write(key, storedOf(value, attributes?.encoding), expiry, attributes);
     return 'applied';
   }
 

@@ -1,10 +1,12 @@
 import type { ChangeResult } from '../../protocol/command.js';
-import { type Feature, hasFeature, LEVEL } from '../../protocol/levels.js';
+import { BACKUP_LEVEL_MAX, type Feature, hasFeature, LEVEL } from '../../protocol/levels.js';
 import { NewerVersionError, SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
 
 /** The first record of a snapshot. It is omitted at feature level 0, whose snapshots older versions must read. */
 export interface LevelRecord {
   readonly level: number;
+  /** In a backup that release 0.7 can read: the higher level of its cluster, which later releases restore. */
+  readonly reached?: number;
 }
 
 /** The cluster's feature level, which determines the commands and records that it may use. It never decreases. */
@@ -39,18 +41,24 @@ export class ClusterLevel implements StatePart<LevelRecord> {
   }
 
   records(level = this.level): Iterator<unknown> {
-    const records: LevelRecord[] = level === 0 ? [] : [{ level }];
+    const isCapped = level === BACKUP_LEVEL_MAX && this.level > level;
+    const records: LevelRecord[] = level === 0 ? [] : [isCapped ? { level, reached: this.level } : { level }];
     return records.values();
   }
 
   load(): PartLoader<LevelRecord> {
     let loaded: number | undefined;
     return {
-      add: ({ level }) => {
-        if (!Number.isSafeInteger(level) || level < 1 || loaded !== undefined)
+      add: ({ level, reached = level }) => {
+        if (
+          ![level, reached].every(Number.isSafeInteger) ||
+          level < 1 ||
+          reached < level ||
+          loaded !== undefined
+        )
           throw new SnapshotError('a record of the snapshot is not a valid feature level, or is a duplicate');
         if (level > this.levelMax) throw new NewerVersionError(`a snapshot of level ${level}`);
-        loaded = level;
+        loaded = Math.min(reached, this.levelMax);
       },
       install: () => {
         this.level = loaded ?? 0;

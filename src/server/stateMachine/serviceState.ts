@@ -6,12 +6,14 @@ import { checkingEachSlice, completed, SLICE_CHARS, type Sliced } from '../../ut
 import { authorOfEntry } from './authorText.js';
 import type { HistoryRecord } from './historyRecords.js';
 import { Leases, type LeaseRecord } from './leases.js';
-import { ChunkReader, recordsOf, chained, NewerVersionError } from './stateMachine.js';
+import { ChunkReader, recordsOf } from './chunks.js';
+import { chained, NewerVersionError } from './stateMachine.js';
 import type { SnapshotLoader, SnapshotReader, StateMachine } from '../../node/stateMachine.js';
 import type { CommandResult, JsonValue } from '../../protocol/command.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { ChangeIndex, type RemovalRecord } from './changeIndex.js';
 import { CollectionEpoch, type EpochRecord } from './collectionEpoch.js';
+import { fingerprintLike, isSlowToDecode } from './commandForms.js';
 import { definitionOf } from './commandTable.js';
 import { isNewerCommand } from './commandText.js';
 import { DecodedCommands } from './decodedCommands.js';
@@ -120,7 +122,7 @@ export class ServiceState implements StateMachine<CommandResult> {
 
   /** Decodes a long command in slices, so that {@link growthBy} and {@link apply} are fast later. Changes no state. */
   decodeAhead(text: string): Sliced<void> {
-    if (text.length > SLICE_CHARS) {
+    if (isSlowToDecode(text)) {
       this.limitDecoded(this.decodedCharsMax);
       this.decodedChars += text.length;
     }
@@ -171,7 +173,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     if (entry.kind === 'configuration' && readConfiguration(entry).change?.kind === 'remove')
       this.epoch.raise(this.epoch.current + 1);
     if (entry.kind !== 'command') return 'none';
-    if (entry.command.length > SLICE_CHARS)
+    if (isSlowToDecode(entry.command))
       this.decodedChars = Math.max(0, this.decodedChars - entry.command.length);
     const { command, print } = this.decoded.take(entry.command, entry.index);
     if (command === undefined) {
@@ -184,7 +186,11 @@ export class ServiceState implements StateMachine<CommandResult> {
       return 'none';
     if ((definitionOf(command).needsLevel ?? 0) > this.level.current) return 'refused';
     if (command.request === undefined) return definitionOf(command).apply(this, command, index);
-    return this.sessions.once({ request: command.request, print, index }, () =>
+    // Below this level an older server may apply the same entry, and that server knows only one kind of fingerprint.
+    const printLike = this.level.has('attachments')
+      ? (known: number) => fingerprintLike(known, command)
+      : undefined;
+    return this.sessions.once({ request: command.request, print, printLike, index }, () =>
       definitionOf(command).apply(this, command, index),
     );
   }
@@ -216,7 +222,12 @@ export class ServiceState implements StateMachine<CommandResult> {
         ? []
         : [this.leases.records(), this.files.pastRecords(emptyAt), this.keys.pastRecords(emptyAt)]),
     ]);
-    return new ChunkReader(records, chunkChars, hasFeature(level, 'packing'));
+    return new ChunkReader(
+      records,
+      chunkChars,
+      hasFeature(level, 'packing'),
+      hasFeature(level, 'attachments'),
+    );
   }
 
   load(): SnapshotLoader & { addRecord(record: unknown): void } {

@@ -1,6 +1,7 @@
 import { isRequestResult, SINGLE, type RequestResult, type RequestId } from '../../protocol/command.js';
 import { hasFeature, LEVEL_OF } from '../../protocol/levels.js';
 import { CopyOnWriteMap, type FrozenView } from './copyOnWriteMap.js';
+import { isChecksumPrint } from './fingerprint.js';
 import { SnapshotError, chained, recordsFrom, type PartLoader, type StatePart } from './stateMachine.js';
 
 /**
@@ -33,6 +34,8 @@ interface NumberedRequest {
   readonly request: RequestId;
   /** The fingerprint of the command in the log: see `fingerprint`. */
   readonly print: number;
+  /** Computes the fingerprint of the other kind, which is the kind of `known`. */
+  readonly printLike?: ((known: number) => number) | undefined;
   /** Index of the entry. */
   readonly index: number;
 }
@@ -70,7 +73,7 @@ export class Sessions implements StatePart<SessionRecord> {
   }
 
   /** Executes `run` and returns its result, or returns the stored result if the request is a retry. */
-  once({ request, print, index }: NumberedRequest, run: () => RequestResult): RequestResult {
+  once({ request, print: own, printLike, index }: NumberedRequest, run: () => RequestResult): RequestResult {
     const { clientId, sequence } = request;
     const isSingle = sequence === SINGLE;
     const table = isSingle ? this.singles : this.opened;
@@ -78,6 +81,8 @@ export class Sessions implements StatePart<SessionRecord> {
     if (known === undefined && !isSingle && !this.mayOpen(request, index)) return 'sessionExpired';
     if (known !== undefined && sequence < known.sequence) return 'stale';
     const isRetry = known?.sequence === sequence;
+    const isOtherKind = isRetry && isChecksumPrint(known.print) !== isChecksumPrint(own);
+    const print = isOtherKind ? (printLike?.(known.print) ?? own) : own;
     if (isRetry && known.print !== print) return 'reused';
     const result = isRetry ? known.result : run();
     table.use(clientId, { sequence, result, print, usedAt: index });

@@ -1,3 +1,4 @@
+import { BinaryValue } from '../../util/bytes/binaryValue.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import { isShort, membersOf, runsOf } from '../../util/slices/values.js';
 import { jsonPieces } from '../../util/slices/writeJson.js';
@@ -23,6 +24,7 @@ const measuredChars = new WeakMap<object, number>();
 export function bytesOfValue(value: JsonValue): number {
   if (typeof value === 'string') return bytesOfText(value);
   if (typeof value !== 'object' || value === null) return SLOT_BYTES;
+  if (value instanceof BinaryValue) return TEXT_BYTES + value.base64Length;
   if (isList(value)) return LIST_BYTES + bytesOfItems(value);
   return measuredBytes.get(value) ?? OBJECT_BYTES + bytesOfMembers(Object.entries(value));
 }

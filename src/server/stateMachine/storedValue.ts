@@ -1,6 +1,7 @@
 // How the value of a key is held in memory.
 import type { JsonValue } from '../../protocol/command.js';
 import type { Revised } from './changeIndex.js';
+import { holdValue } from './longValues.js';
 import { bytesOfValue, charsOf, bytesOfRecord, bytesOfItems } from './sizes.js';
 
 /**
@@ -48,11 +49,11 @@ export function valueOf(stored: StoredValue, isCurrent = true): JsonValue {
   return list.view;
 }
 
-export function storedOf(value: JsonValue): StoredValue {
+export function storedOf(value: JsonValue, encoding?: unknown): StoredValue {
   const bytes = bytesOfValue(value);
   return isArray(value)
     ? { list: { items: [...value], length: value.length, chars: charsOf(value), bytes } }
-    : { value, bytes };
+    : { value: holdValue(value, encoding), bytes };
 }
 
 /** A record has properties only for the metadata that it needs, which saves memory. */

@@ -1,8 +1,9 @@
 import { storeFull } from '../../protocol/errors.js';
 import type { StateLimit } from '../../node/stateLimit.js';
 import { definitionOf } from '../stateMachine/commandTable.js';
-import { decodeCommand } from '../stateMachine/commandText.js';
+import { decodeCommand } from '../stateMachine/commandForms.js';
 import type { DiskReading, DiskWatch } from './diskSpace.js';
+import { chooseEncoding } from './textEncodings.js';
 
 /** The state is on disk up to three times: the current snapshot, a log of the same size, and the next snapshot. */
 const COPIES = 3;
@@ -142,7 +143,7 @@ export class DiskLimit {
   reserve(command: string, inFlightBytes: number): number {
     const { disk, memory } = this.parts;
     const held = memory.reserve(command, inFlightBytes);
-    const logBytes = Buffer.byteLength(command) + ENTRY_BYTES;
+    const logBytes = Buffer.byteLength(command, chooseEncoding(command)) + ENTRY_BYTES;
     const reason =
       disk.space === null || this.isLifted
         ? undefined

@@ -105,12 +105,12 @@ export class Segment {
     private readonly handle: FileHandle,
   ) {}
 
-  /** Creates a segment of zeros, durably. */
-  static async create(directory: string, number: number, size: number): Promise<Segment> {
+  /** Creates a segment of zeros, durably. @param isSparse whether the zeros are a hole in the file */
+  static async create(directory: string, number: number, size: number, isSparse = false): Promise<Segment> {
     const path = segmentPathOf(directory, number);
     const handle = await open(path, 'w', PRIVATE_FILE);
     try {
-      await writeZeros(handle, 0, size);
+      await (isSparse ? handle.truncate(size) : writeZeros(handle, 0, size));
       await handle.sync();
     } finally {
       await handle.close();
@@ -163,6 +163,8 @@ export class Segment {
 export class SegmentWriter {
   private next: Promise<Segment | null> | null = null;
   private readonly pace = new DiskSpeed();
+  /** The part of the current segment that was written in large groups. */
+  private largeBytes = 0;
 
   constructor(
     private readonly directory: string,
@@ -202,7 +204,7 @@ export class SegmentWriter {
     await this.current.trim(this.position);
     await this.current.close();
     this.current = next;
-    this.position = 0;
+    this.position = this.largeBytes = 0;
   }
 
   /** The group is durable when this resolves. */
@@ -212,6 +214,7 @@ export class SegmentWriter {
     else await this.current.write(group, this.position);
     this.pace.took(performance.now() - startedAt);
     this.position += group.length;
+    if (group.length > SMALL_BYTES) this.largeBytes += group.length;
     // After a failure, `advance` tries again, because a disk that is full now may have room by then.
     if (this.position > this.current.size / 2) this.next ??= this.prepare().catch(() => null);
   }
@@ -223,7 +226,9 @@ export class SegmentWriter {
 
   private prepare(): Promise<Segment> {
     const { number, size } = this.current;
-    return Segment.create(this.directory, number + 1, Math.min(this.sizes.max, 2 * size));
+    // For large groups, writing every byte twice costs more than the syncs of the metadata.
+    const isSparse = size >= this.sizes.max && this.largeBytes > this.position / 2;
+    return Segment.create(this.directory, number + 1, Math.min(this.sizes.max, 2 * size), isSparse);
   }
 }
 
@@ -240,7 +245,12 @@ async function writeZeros(handle: FileHandle, from: number, to: number): Promise
     await writeAll(handle, ZEROS, Math.min(ZEROS.length, to - at), at);
 }
 
-async function writeAll(handle: FileHandle, bytes: Buffer, length: number, position: number): Promise<void> {
+export async function writeAll(
+  handle: FileHandle,
+  bytes: Buffer,
+  length: number,
+  position: number,
+): Promise<void> {
   for (let done = 0; done < length;)
     done += (await handle.write(bytes, done, length - done, position + done)).bytesWritten;
 }

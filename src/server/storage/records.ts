@@ -3,6 +3,7 @@ import type { Entry, EntryId, HardState, Identity } from '../../raft/types.js';
 import type { LogMeta } from './logMeta.js';
 import { NewerData } from './storage.js';
 import type { SnapshotRecord } from './snapshotFiles.js';
+import { chooseEncoding, decodeText, TEXT_ENCODINGS } from './textEncodings.js';
 
 /**
  * The write-ahead log format. A segment is a sequence of groups, each written at once and synced before the next:
@@ -32,12 +33,10 @@ const KINDS = {
   entry: 7,
 } as const;
 const ENTRY_KINDS = ['noop', 'cluster', 'admit', 'command', 'configuration'] as const;
-const UTF8 = 0;
-const UTF16 = 1;
 
 const BUFFER_BYTES = 64 * 1024;
 /** A buffer that has grown beyond this for a large group is not kept. */
-const BUFFER_BYTES_MAX = 1024 * 1024;
+const BUFFER_BYTES_MAX = 4 * 1024 * 1024;
 
 /** A record of a group. */
 export type LogRecord =
@@ -151,12 +150,11 @@ export class GroupEncoder {
   }
 
   private text(text: string): void {
-    this.reserve(5 + text.length * 3);
+    const encoding = chooseEncoding(text);
+    this.reserve(5 + text.length * (encoding === 'latin1' ? 1 : 3));
     const at = this.end;
-    // UTF-8 can hold any string except one with a lone surrogate.
-    const isUtf8 = text.isWellFormed();
-    const length = this.bytes.write(text, at + 5, isUtf8 ? 'utf8' : 'utf16le');
-    this.bytes.writeUInt8(isUtf8 ? UTF8 : UTF16, at);
+    const length = this.bytes.write(text, at + 5, encoding);
+    this.bytes.writeUInt8(TEXT_ENCODINGS.indexOf(encoding), at);
     this.bytes.writeUInt32LE(length, at + 1);
     this.end = at + 5 + length;
   }
@@ -266,7 +264,7 @@ class RecordReader {
     const from = this.at + 4;
     this.at = from + this.bytes.readUInt32LE(this.at);
     if (!isWanted) return '';
-    return this.bytes.toString(encoding === UTF8 ? 'utf8' : 'utf16le', from, this.at);
+    return decodeText(this.bytes, encoding, from, this.at);
   }
 }
 

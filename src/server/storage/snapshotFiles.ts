@@ -1,24 +1,28 @@
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { open, readdir, unlink, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { SnapshotAbandoned, type StreamedSnapshot } from '../../node/storage.js';
 import type { Entry, EntryId, Snapshot, SnapshotChunks } from '../../raft/types.js';
 import { codeOf } from '../../util/errors.js';
 import { snapshotNameOf, snapshotsAmong } from './fileNames.js';
 import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
-import { isDsyncDurable } from './logFiles.js';
+import { isDsyncDurable, writeAll } from './logFiles.js';
 import { Corruption } from './storage.js';
+import { chooseEncoding, decodeText, TEXT_ENCODINGS } from './textEncodings.js';
 
 /**
  * Snapshots, each in a file of its own. A file is a sequence of chunks: length in bytes u32, encoding u32 (0: UTF-8, 1:
- * UTF-16), CRC-32 u32, bytes; little-endian. The CRC covers the number of the snapshot and that of the chunk as well.
+ * UTF-16, 2: Latin-1), CRC-32 u32, bytes; little-endian. The CRC covers the number of the snapshot and that of the chunk as well.
  * How many chunks belong to it, and the CRC of all of them, is stored in the log record that names it: a file that no
  * record names is ignored.
  */
 const HEADER_BYTES = 12;
 
 /** The size of one write, unless a single chunk is longer. Larger writes would delay the syncs of the log. */
+const WRITE_BYTES = 1024 * 1024;
+/** Other work runs after this much has been encoded. Attachments are only copied, and do not count. */
 const SLICE_BYTES = 128 * 1024;
 
 /** The log's reference to a snapshot file. `chars` is the total length of its chunks in UTF-16 code units. */
@@ -138,40 +142,32 @@ async function writeChunks(
   chunks: StreamedSnapshot['chunks'],
 ): Promise<ChunkLayout> {
   const written: ChunkLayout = { offsets: [], chars: 0, bytes: 0, digest: 0 };
-  let slice: Buffer[] = [];
+  const buffer = Buffer.allocUnsafeSlow(WRITE_BYTES);
+  let filled = 0;
   let sliceBytes = 0;
-  const flush = async (): Promise<void> => {
-    const buffer = (slice.length === 1 ? slice[0] : undefined) ?? Buffer.concat(slice);
-    for (let done = 0; done < buffer.length;)
-      done += (await handle.write(buffer, done, buffer.length - done)).bytesWritten;
-    slice = [];
-    sliceBytes = 0;
-  };
   for await (const chunk of chunks) {
-    // A long chunk is written separately, rather than copied into one buffer with those before it.
-    if (chunk.length >= SLICE_BYTES && slice.length > 0) await flush();
-    const encoded = encodeChunk(chunk, id, written.offsets.length);
+    const encoding = chooseEncoding(chunk);
+    const length = HEADER_BYTES + Buffer.byteLength(chunk, encoding);
+    if (filled + length > WRITE_BYTES) {
+      await writeAll(handle, buffer, filled, written.bytes - filled);
+      filled = 0;
+    }
+    const isLong = length > WRITE_BYTES;
+    const encoded = isLong ? Buffer.allocUnsafe(length) : buffer.subarray(filled, (filled += length));
+    encoded.writeUInt32LE(encoded.write(chunk, HEADER_BYTES, encoding), 0);
+    encoded.writeUInt32LE(TEXT_ENCODINGS.indexOf(encoding), 4);
+    encoded.writeUInt32LE(checksumOf(encoded, 0, length - HEADER_BYTES, id, written.offsets.length), 8);
+    if (isLong) await writeAll(handle, encoded, length, written.bytes);
     written.offsets.push(written.bytes);
     written.chars += chunk.length;
-    written.bytes += encoded.length;
-    written.digest = crc32(encoded, written.digest);
-    slice.push(encoded);
-    sliceBytes += encoded.length;
-    if (sliceBytes >= SLICE_BYTES) await flush();
+    written.bytes += length;
+    written.digest = addToDigest(encoded, written.digest);
+    if (encoding === 'latin1' || (sliceBytes += length) < SLICE_BYTES) continue;
+    sliceBytes = 0;
+    await nextTurn();
   }
-  await flush();
+  await writeAll(handle, buffer, filled, written.bytes - filled);
   return written;
-}
-
-function encodeChunk(text: string, id: number, index: number): Buffer {
-  const isUtf8 = text.isWellFormed();
-  const length = isUtf8 ? Buffer.byteLength(text) : text.length * 2;
-  const bytes = Buffer.allocUnsafe(HEADER_BYTES + length);
-  bytes.write(text, HEADER_BYTES, isUtf8 ? 'utf8' : 'utf16le');
-  bytes.writeUInt32LE(length, 0);
-  bytes.writeUInt32LE(isUtf8 ? 0 : 1, 4);
-  bytes.writeUInt32LE(checksumOf(bytes, 0, length, id, index), 8);
-  return bytes;
 }
 
 /**
@@ -202,13 +198,15 @@ async function verify(handle: FileHandle, path: string, record: SnapshotRecord):
   const offsets: number[] = [];
   let digest = 0;
   let from = 0;
-  let bytes: Buffer = Buffer.alloc(0);
+  let buffer = Buffer.allocUnsafeSlow(WRITE_BYTES);
+  let bytes = buffer.subarray(0, 0);
   /** Reads until `bytes` holds `count` bytes from `from` on, or the file ends. */
   const fill = async (count: number): Promise<void> => {
     if (bytes.length >= count) return;
-    const more = Buffer.allocUnsafe(Math.max(count - bytes.length, SLICE_BYTES));
-    const { bytesRead } = await handle.read(more, 0, more.length, from + bytes.length);
-    bytes = Buffer.concat([bytes, more.subarray(0, bytesRead)]);
+    if (count > buffer.length) buffer = Buffer.allocUnsafeSlow(count);
+    const kept = bytes.copy(buffer);
+    const { bytesRead } = await handle.read(buffer, kept, buffer.length - kept, from + kept);
+    bytes = buffer.subarray(0, kept + bytesRead);
   };
   while (offsets.length < record.chunkCount) {
     await fill(HEADER_BYTES);
@@ -217,7 +215,7 @@ async function verify(handle: FileHandle, path: string, record: SnapshotRecord):
     const chunk = chunkAt(bytes, 0, record.id, offsets.length);
     if (chunk === null) throw corruptChunkError(path, from, offsets.length);
     offsets.push(from);
-    digest = crc32(bytes.subarray(0, chunk.end), digest);
+    digest = addToDigest(bytes.subarray(0, chunk.end), digest);
     from += chunk.end;
     bytes = bytes.subarray(chunk.end);
   }
@@ -237,13 +235,19 @@ function chunkAt(
   const from = at + HEADER_BYTES;
   if (from + length > bytes.length) return null;
   if (bytes.readUInt32LE(at + 8) !== checksumOf(bytes, at, length, id, index)) return null;
-  const encoding = bytes.readUInt32LE(at + 4) === 0 ? 'utf8' : 'utf16le';
-  return { end: from + length, text: () => bytes.toString(encoding, from, from + length) };
+  const encoding = bytes.readUInt32LE(at + 4);
+  return { end: from + length, text: () => decodeText(bytes, encoding, from, from + length) };
 }
 
 function checksumOf(bytes: Buffer, at: number, length: number, id: number, index: number): number {
   const head = crc32(bytes.subarray(at, at + 8), crc32(`${id}/${index}`));
   return crc32(bytes.subarray(at + HEADER_BYTES, at + HEADER_BYTES + length), head);
+}
+
+/** The header of a chunk has the CRC of its bytes. The encodings of earlier formats add the bytes all the same. */
+function addToDigest(chunk: Buffer, digest: number): number {
+  const isHeaderEnough = TEXT_ENCODINGS[chunk.readUInt32LE(4)] === 'latin1';
+  return crc32(isHeaderEnough ? chunk.subarray(0, HEADER_BYTES) : chunk, digest);
 }
 
 function corruptChunkError(path: string, offset: number, index: number): Corruption {

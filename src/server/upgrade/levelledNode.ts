@@ -10,7 +10,7 @@ import { HISTORY_BYTES } from '../../protocol/history.js';
 import { authorIn, withoutAuthor, type AuthorText, withAuthor } from '../stateMachine/authorText.js';
 import { commandTable } from '../stateMachine/commandTable.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
-import { isPacked } from '../stateMachine/packedCommands.js';
+import { levelOfForm } from '../stateMachine/commandForms.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { Levels } from './levels.js';
 
@@ -23,8 +23,7 @@ const KEEPS_HISTORY = /^\{"type":"(?:keep|retain)History"/;
 
 /** The feature level that the log must have reached before this command may enter it. */
 export function levelNeededBy(command: string): number {
-  if (isPacked(command)) return LEVEL_OF.packing;
-  return commandTable.get(TYPE.exec(command)?.[1])?.needsLevel ?? 0;
+  return Math.max(levelOfForm(command), commandTable.get(TYPE.exec(command)?.[1])?.needsLevel ?? 0);
 }
 
 /**

@@ -91,6 +91,12 @@ export class Levels {
       : isLeader && this.risesOnDemandTo(LEVEL_OF.packing);
   }
 
+  /** As for packing, except that a cluster which uses none of the later features keeps its level and its log. */
+  allowsAttachments(isLeader: boolean): boolean {
+    if (this.has('attachments')) return true;
+    return isLeader && this.has('history') && this.risesOnDemandTo(LEVEL_OF.attachments);
+  }
+
   /** On a leader: the peers whose responses are ignored because their version is below the cluster's feature level. */
   get fencedPeers(): readonly NodeId[] {
     return [...this.excluded];

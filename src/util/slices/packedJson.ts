@@ -9,7 +9,7 @@
 import { LongJson } from './parseJson.js';
 import { SLICE_CHARS, type Sliced } from './sliced.js';
 import { isShort } from './values.js';
-import { jsonPieces } from './writeJson.js';
+import { jsonPieces, writesOwnPieces } from './writeJson.js';
 
 const SPACE = 0x20;
 const QUOTE = 0x22;
@@ -83,7 +83,8 @@ export function* packJson(value: unknown): Sliced<string> {
 /** `JSON.stringify`, except that a string stays as it is if packing would restore all its characters anyway. */
 function withFewEscapes(value: unknown): string {
   if (typeof value === 'string' && !/["\\]/.test(value) && value.isWellFormed()) return `"${value}"`;
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value ?? null);
+  if (typeof value !== 'object' || value === null || writesOwnPieces(value))
+    return JSON.stringify(value ?? null);
   const parts: string[] = [];
   if (Array.isArray(value)) {
     for (const item of value) parts.push(withFewEscapes(item));

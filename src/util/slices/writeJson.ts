@@ -19,8 +19,14 @@ export function* writeJson(value: unknown): Sliced<string> {
 export function* jsonPieces(value: unknown): Pieces {
   if (isShort(value)) yield JSON.stringify(value);
   else if (typeof value === 'string') yield* textPieces(value);
+  else if (writesOwnPieces(value)) yield* value.jsonPieces();
   else if (Array.isArray(value)) yield* listPieces(value);
   else yield* objectPieces(value as Readonly<Record<string, unknown>>);
+}
+
+/** Whether the value is an object with its own `toJSON`, such as a `BinaryValue`. Parsed JSON holds no functions. */
+export function writesOwnPieces(value: unknown): value is { jsonPieces(): Pieces } {
+  return typeof (value as { readonly jsonPieces?: unknown } | null)?.jsonPieces === 'function';
 }
 
 function* textPieces(text: string): Pieces {

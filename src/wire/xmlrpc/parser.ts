@@ -378,6 +378,9 @@ function readDateTime(text: string): XmlRpcDateTime | undefined {
 
 /** The bytes of `<base64>`. White space may appear anywhere; alphabet and padding must be valid. */
 function readBase64(text: string): Buffer | undefined {
+  const bytes = Buffer.from(text, 'base64');
+  // Encoding again is many times faster than the patterns below.
+  if (bytes.toString('base64') === text) return bytes;
   const compact = text.replace(/[\t\n\r ]+/g, '');
   if (compact.length % 4 !== 0 || !BASE64.test(compact)) return undefined;
   return Buffer.from(compact, 'base64');

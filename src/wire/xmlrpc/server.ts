@@ -4,6 +4,7 @@ import type { ClientCall } from '../http/clientCall.js';
 import type { HttpCall } from '../http/httpCall.js';
 import { sendInTwoPasses } from '../http/streams.js';
 import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
+import { readBase64Call } from './base64Call.js';
 import { decodeLongBody, readStringCall } from './encoding.js';
 import {
   FAULT_CODES,
@@ -93,6 +94,7 @@ function read(call: HttpCall, body: Buffer, options: XmlRpcServerOptions): void 
     const isUsual = options.limits === undefined && body.length <= SLICE_CHARS;
     methodCall =
       (isUsual ? readStringCall(body, contentType) : null) ??
+      (options.limits === undefined ? readBase64Call(body, contentType) : null) ??
       call.ticket.run(callIn(body, contentType, options.limits));
   } catch (error) {
     refuse(error);

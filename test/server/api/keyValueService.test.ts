@@ -8,7 +8,8 @@ import { WriteInDoubtError, type LeaderRouter, type RoutedResult } from '../../.
 import type { PendingCall } from '../../../src/node/pendingRequests.js';
 import type { CommandResult, RequestId } from '../../../src/protocol/command.js';
 import { ReplicatedLog } from '../../../src/server/service/replicatedLog.js';
-import { decodeCommand, encodeOpenSession } from '../../../src/server/stateMachine/commandText.js';
+import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
+import { encodeOpenSession } from '../../../src/server/stateMachine/commandText.js';
 import { KeyValue } from '../../../src/server/stateMachine/keyValue.js';
 import { Proposals } from '../../../src/server/service/proposals.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';

@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import { completed } from '../../../src/util/slices/sliced.js';
 import fc from 'fast-check';
-import { ChunkReader, recordsOf, SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
+import { ChunkReader, recordsOf } from '../../../src/server/stateMachine/chunks.js';
+import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
 import { anyCodePoint } from '../../support/anyCodePoint.js';
 
 const recordsIn = (chunk: string): readonly unknown[] => completed(recordsOf(chunk));

@@ -6,11 +6,8 @@ import {
   firstConfiguration,
   type Change,
 } from '../../../src/raft/membership/configuration.js';
-import {
-  decodeCommand,
-  encodeRaiseEpoch,
-  encodeUpdateFile,
-} from '../../../src/server/stateMachine/commandText.js';
+import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
+import { encodeRaiseEpoch, encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
 

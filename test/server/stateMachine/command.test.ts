@@ -10,8 +10,8 @@ import {
   type RequestId,
 } from '../../../src/protocol/command.js';
 import type { KeyValueChange, Command } from '../../../src/server/stateMachine/commandTable.js';
+import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
 import {
-  decodeCommand,
   encodeAppend,
   encodeCommand,
   encodeOpenSession,

@@ -9,7 +9,7 @@ import type { Sender } from '../../../src/raft/types.js';
 import { authorIn, withAuthor } from '../../../src/server/stateMachine/authorText.js';
 import { encodeCommand, encodePut, entryLabel } from '../../../src/server/stateMachine/commandText.js';
 import { generateId } from '../../../src/server/storage/dataDirectory.js';
-import { packCommand } from '../../../src/server/stateMachine/packedCommands.js';
+import { packCommand } from '../../../src/server/stateMachine/commandForms.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import { LevelledNode } from '../../../src/server/upgrade/levelledNode.js';

@@ -3,7 +3,7 @@
 import { InputError } from '../../../protocol/inputError.js';
 import type { RangeQuery } from '../../revisions/keyView.js';
 import { KEY_BYTES_MAX } from '../../service/argumentChecks.js';
-import { valueOfBytes } from '../../../protocol/valueInput.js';
+import { receiveValue } from '../../service/receivedValue.js';
 import type { RangeAction } from '../../service/txnAnswers.js';
 import type { KeyRange } from '../../stateMachine/keyRange.js';
 import {
@@ -111,7 +111,7 @@ export function putIn(request: PutRequest): RangeAction {
   if (key.length === 0) throw etcdError('emptyKey');
   if (keepsValue && request.value.length > 0) throw etcdError('valueProvided');
   if (keepsLease && !lease.isZero()) throw etcdError('leaseProvided');
-  const { value, encoding } = valueOfBytes(bufferOf(request.value));
+  const { value, encoding } = receiveValue(bufferOf(request.value));
   return {
     put: nameIn(key, KEY_BYTES_MAX),
     value: keepsValue ? undefined : value,

@@ -19,8 +19,9 @@ import { blockErrorOf } from '../../blocks/clusterBlocks.js';
 import { checkKey, checkRange } from '../../service/argumentChecks.js';
 import { type RequestContext, untimed } from '../../service/context.js';
 import { requireMembers, optional, checkMoment, checkLeaseId } from '../../service/revisionInput.js';
-import { valueOfBytes } from '../../../protocol/valueInput.js';
+import { receiveValue } from '../../service/receivedValue.js';
 import type { Services } from '../../service/services.js';
+import { spellBytes } from '../../stateMachine/longValues.js';
 import { addHeaders } from '../addedHeaders.js';
 import type { Route } from '../apis.js';
 import { noteOf } from '../notes.js';
@@ -116,7 +117,7 @@ export class ContentHttp implements Route {
       const expiry = expiryIn(queryOf(call));
       const body = await untimed(
         new Promise<Buffer | string>((resolve) =>
-          call.readBody({ bytesMax: this.bodyBytesMax, format: 'value' }, resolve),
+          call.readBody({ bytesMax: this.bodyBytesMax, format: call.budgets.valueFormat() }, resolve),
         ),
         context,
       );
@@ -125,7 +126,7 @@ export class ContentHttp implements Route {
         throw new InputError('the body is not compressed as its Content-Encoding says');
       answerWrite(
         call,
-        await records.transact([{ key, ...condition, ...valueOfBytes(body), ...expiry }], undefined, context),
+        await records.transact([{ key, ...condition, ...receiveValue(body), ...expiry }], undefined, context),
       );
     } else if (ifRevision !== undefined)
       answerWrite(call, await records.transact([{ key, ifRevision, delete: true }], undefined, context));
@@ -135,17 +136,18 @@ export class ContentHttp implements Route {
 
   private async sendValue(call: HttpCall, { value, encoding, revision }: KeyRecord): Promise<void> {
     const headers = headersOf(revision);
-    if (typeof value !== 'string')
+    if (typeof value !== 'string' && encoding === undefined)
       sendJsonPieces(call, 200, this.shared.of(value, call.budgets.caches), headers);
     else {
       if (call.answersPrecondition(headers)) return;
-      const bytes = Buffer.byteLength(value, encoding);
+      const spelled = spellBytes(value, encoding);
+      const bytes = Buffer.byteLength(...spelled);
       const wait = bytes > FREE_REPLY_BYTES ? call.ticket.reserve(bytes) : undefined;
       if (wait !== undefined) await wait;
       await call.sendPieces(
         200,
         encoding === undefined ? 'text/plain; charset=utf-8' : BYTES,
-        [Buffer.from(value, encoding)],
+        [Buffer.from(...spelled)],
         headers,
       );
     }

@@ -1,7 +1,8 @@
+import { toByteString } from '../../../util/bytes/byteStrings.js';
 import type { ReplicatedLog } from '../../service/replicatedLog.js';
 import { method, type Method } from './method.js';
 import type { MethodsForPeers } from './surfstoreMethods.js';
-import { flag, serverId, text } from './validate.js';
+import { flag, serverId, textOrBytes } from './validate.js';
 import type { Replica } from '../../replica/replica.js';
 import type { XmlRpcValue } from '../../../wire/xmlrpc/index.js';
 import type { DashboardCalls } from '../../peers/dashboardCalls.js';
@@ -86,7 +87,7 @@ function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Me
     method(
       name,
       'peer',
-      [text('message')],
+      [textOrBytes('message')],
       'string',
       'Only for the servers of this cluster: takes a message as JSON and gives the answer as JSON.',
       ([message], { caller }) => receiver.answer(message, caller.connection),
@@ -95,12 +96,17 @@ function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Me
     method(
       'surfstore.propose',
       'peer',
-      [text('command'), serverId('from')],
+      [textOrBytes('command'), serverId('from')],
       'string',
       'Only for the servers of this cluster: replicates a command that a client of the key/value service gave to one ' +
         'of them, and gives its result. On the leader only.',
       ([command, from], { caller }) =>
-        log.proposeForwarded(command, from, caller, (propose) => heard(from, propose)),
+        log.proposeForwarded(
+          typeof command === 'string' ? command : toByteString(command),
+          from,
+          caller,
+          (propose) => heard(from, propose),
+        ),
     ),
     method(
       'surfstore.readIndex',

@@ -32,6 +32,12 @@ export function text(name: string): Parameter<string> {
   });
 }
 
+/** A peer's text, which comes as base64 if it has attachments. */
+export function textOrBytes(name: string): Parameter<string | Buffer> {
+  const asText = text(name);
+  return parameter(name, 'string', (value) => (Buffer.isBuffer(value) ? value : asText.check(value)));
+}
+
 /** Accepts any text, because a file name that cannot be stored is harmless in a read. */
 export function anyFileName(name: string): Parameter<string> {
   return parameter(name, 'string', (value) => nameText(name, value));

@@ -1,0 +1,59 @@
+// Long text and binary values, which commands and snapshots carry as attachments. DESIGN.md has the reasons.
+import type { JsonValue } from '../../protocol/command.js';
+import { plainTextOf } from '../../protocol/records.js';
+import { BinaryValue } from '../../util/bytes/binaryValue.js';
+import {
+  type ByteString,
+  copyBytes,
+  decodeBase64,
+  decodeUtf8,
+  encodeUtf8,
+} from '../../util/bytes/byteStrings.js';
+
+/** The length of the text, or of the Base64, from which a value is long. Fingerprints depend on it, so it is fixed. */
+export const LONG_VALUE_CHARS = 1_024;
+
+/** A command, or a part of one, that may store a value under a key. */
+export interface ValueHolder {
+  value?: unknown;
+  readonly encoding?: unknown;
+}
+
+/** The one place where a `BinaryValue` takes the type of the string that it stands for. */
+export function wrapBytes(bytes: ByteString): JsonValue {
+  return new BinaryValue(bytes) as unknown as JsonValue;
+}
+
+/** The value as a server holds it: long Base64 becomes its bytes. */
+export function holdValue(value: JsonValue, encoding: unknown): JsonValue {
+  const bytes =
+    encoding !== undefined && typeof value === 'string' ? toAttachment(value, encoding) : undefined;
+  return bytes === undefined ? value : wrapBytes(bytes);
+}
+
+/** The value for code that does more with it than write it as JSON. */
+export function unwrapValue(value: JsonValue): JsonValue {
+  return value instanceof BinaryValue ? value.toJSON() : value;
+}
+
+/** The bytes that clients read of any value, as the arguments of `Buffer.from` and `Buffer.byteLength`. */
+export function spellBytes(value: JsonValue, encoding?: 'base64'): [string, BufferEncoding] {
+  return value instanceof BinaryValue ? [value.bytes, 'latin1'] : [plainTextOf(value), encoding ?? 'utf8'];
+}
+
+export function isLongValue(value: unknown): value is string | BinaryValue {
+  if (typeof value === 'string') return value.length >= LONG_VALUE_CHARS;
+  return value instanceof BinaryValue && value.base64Length >= LONG_VALUE_CHARS;
+}
+
+/** Undefined unless the value is long, and {@link fromAttachment} would restore it exactly. */
+export function toAttachment(value: unknown, encoding: unknown): ByteString | undefined {
+  if (!isLongValue(value)) return undefined;
+  if (encoding !== undefined) return typeof value === 'string' ? decodeBase64(value) : value.bytes;
+  return typeof value === 'string' && value.isWellFormed() ? encodeUtf8(value) : undefined;
+}
+
+/** The value shares no memory with its entry or chunk. */
+export function fromAttachment(bytes: ByteString, encoding: unknown): JsonValue {
+  return encoding === undefined ? decodeUtf8(bytes) : wrapBytes(copyBytes(bytes));
+}
