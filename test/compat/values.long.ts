@@ -17,7 +17,7 @@ const struct = (members) => new Map(Object.entries(members));
 function apisOf(cluster: Cluster, id: number) {
   const grpc = new KvConnection(cluster.port(id));
   const send = async (method, path, body) => {
-    const headers = { 'Content-Type': 'application/json' };
+    const headers = { 'Content-Type': 'application/json', 'SurfStore-Forward': '1' };
     const response = await fetch(`http://127.0.0.1:${cluster.port(id)}${path}`, { method, headers, body });
     const bytes = Buffer.from(await response.arrayBuffer());
     expect(response.ok, bytes.toString()).to.equal(true);
@@ -128,8 +128,8 @@ describe(`any bytes and any text (seed ${SEED})`, function () {
       [older, undefined, 6],
       [undefined, older, 5],
     ]) {
-      const backup = temporaryFolder();
-      await surfstore(['backup', 'save', cluster.configFile, backup], { main: saver }).output();
+      const saved = surfstore(['backup', 'save', cluster.configFile, temporaryFolder()], { main: saver });
+      const [backup] = (await saved.output()).split(': ');
       await surfstore(['backup', 'check', backup], { main }).output();
       const restored = await Cluster.prepare(1, flags, { durable: true, main, startMs: LONG_TIMEOUT_MS });
       await surfstore(

@@ -113,6 +113,10 @@ describe('surfstore member, while clients that know only server 0 are running', 
     expect(after).to.include({ state: 'voter', address: `localhost:${ports[3] ?? 0}` });
     expect(after?.directory).to.not.equal(before?.directory);
 
+    // A server that starts empty does not campaign for its longest election timeout, and a fast machine gets here sooner.
+    const mayCampaign = async () =>
+      (await (await fetch(`http://localhost:${ports[1]}/admin/status`)).json()).uptime >= 3;
+    await until('server 1 may campaign', mayCampaign, LONG_TIMEOUT_MS);
     const removal = await member('remove', first, '0');
     expect(removal).to.include('server 0 was removed').and.include('a cluster of two voters');
     expect(removal.trimEnd().split('\n').at(-1)).to.match(/surfstore blocks verify \S+ .*--repair$/);

@@ -34,7 +34,7 @@ describe('the first transaction of a new cluster', function () {
       });
       for (const id of cluster.ids)
         expect(await cluster.status(id)).to.deep.include({
-          clusterLevel: durable ? 5 : 2,
+          clusterLevel: durable ? 6 : 2,
           levelHeldBackBy: [],
           levelRisesInSeconds: -1,
         });

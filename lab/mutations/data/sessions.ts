@@ -378,9 +378,9 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/stateMachine/decodedCommands.ts',
-        find: 'request.opens === undefined ?',
-        replace: 'request.opens !== null ?',
+        file: 'src/server/stateMachine/commandForms.ts',
+        find: 'request?.opens === undefined ?',
+        replace: 'request?.opens !== null ?',
       },
     ],
   },

@@ -33,6 +33,7 @@ describe('the format of a data directory', () => {
     ['a snapshot of level 3', snapshot('[{"level":3}]'), 6],
     ['the entry that raises the level to 5', entry('{"type":"raiseLevel","level":5}'), 8],
     ['a snapshot of level 5', snapshot('[{"level":5}]'), 8],
+    ['a snapshot of level 6', snapshot('[{"level":6}]'), 9],
     [
       'a configuration',
       (writer: BatchWriter) =>

@@ -9,7 +9,7 @@ import type { Sender } from '../../../src/raft/types.js';
 import { authorIn, withAuthor } from '../../../src/server/stateMachine/authorText.js';
 import { encodeCommand, encodePut, entryLabel } from '../../../src/server/stateMachine/commandText.js';
 import { generateId } from '../../../src/server/storage/dataDirectory.js';
-import { packCommand } from '../../../src/server/stateMachine/commandForms.js';
+import { attachValues, packCommand } from '../../../src/server/stateMachine/commandForms.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import { LevelledNode } from '../../../src/server/upgrade/levelledNode.js';
@@ -250,6 +250,16 @@ describe('a command that needs level 3', () => {
   });
 });
 
+describe('a command with attachments', () => {
+  const attached = attachValues({ type: 'kvPut', key: 'k', value: 'x'.repeat(1_024) });
+
+  it('enters the log behind level 6, and never beside release 0.7', async () => {
+    const [result, log] = await outcomeOf(attached, { peers: [6, 6] });
+    expect([result, log[1]]).to.deep.equal(['applied', 'level 6']);
+    expect((await outcomeOf(attached, { peers: [5, 6] }))[1]).to.deep.equal(['no-op']);
+  });
+});
+
 describe('a packed command', () => {
   const put = { type: 'kvPut', key: 'k', value: 1 };
   const packed = completed(packCommand(put));
@@ -408,7 +418,7 @@ describe('the author of a command', () => {
     const leader = await Leader.elected({ peers: [LEVEL, LEVEL] });
     await leader.node.propose(keep).promise;
     await leader.node.propose(put).promise;
-    expect(outcome(leader)).to.deep.equal([CI, CI, LEVEL]);
+    expect(outcome(leader)).to.deep.equal([CI, CI, 5]);
   });
 
   it('is recorded directly behind the entry that turns the history on, even if its caller has gone', async () => {
@@ -416,7 +426,7 @@ describe('the author of a command', () => {
     await leader.node.propose(encodeCommand({ type: 'keepHistory', keys_bytes: 0 })).promise;
     leader.node.propose(keep).cancel();
     await leader.node.propose(put).promise;
-    expect(outcome(leader)).to.deep.equal([CI, CI, LEVEL]);
+    expect(outcome(leader)).to.deep.equal([CI, CI, 5]);
   });
 
   for (const isRestart of [false, true])

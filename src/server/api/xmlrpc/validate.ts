@@ -32,10 +32,12 @@ export function text(name: string): Parameter<string> {
   });
 }
 
-/** A peer's text, which comes as base64 if it has attachments. */
+/** A peer's text, which comes as base64 if it has attachments, and then has a line feed before them. */
 export function textOrBytes(name: string): Parameter<string | Buffer> {
   const asText = text(name);
-  return parameter(name, 'string', (value) => (Buffer.isBuffer(value) ? value : asText.check(value)));
+  return parameter(name, 'string', (value) =>
+    Buffer.isBuffer(value) && value.includes('\n') ? value : asText.check(value),
+  );
 }
 
 /** Accepts any text, because a file name that cannot be stored is harmless in a read. */
