@@ -90,6 +90,8 @@ export interface Sender extends Incarnation {
   readonly level?: number;
   /** The sender's cluster has run a binary of a lower feature level, and can still be downgraded to it. */
   readonly isUpgrading?: boolean;
+  /** In place of `isUpgrading`, the level of that binary, if the level is 5 or higher. */
+  readonly olderLevel?: number;
 }
 
 /**

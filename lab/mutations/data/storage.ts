@@ -251,9 +251,9 @@ export const storageMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: records,
-        find: 'const isUtf8 = text.isWellFormed();',
-        replace: 'const isUtf8 = text.length >= 0;',
+        file: 'src/server/storage/textEncodings.ts',
+        find: 'text.isWellFormed()',
+        replace: 'text.length >= 0',
       },
     ],
   },

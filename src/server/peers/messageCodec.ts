@@ -244,6 +244,7 @@ function senderOf(value: unknown): Sender {
   if (fields['level'] !== undefined) {
     sender.level = count(fields, 'level');
     if (fields['isUpgrading'] === true) sender.isUpgrading = true;
+    if (fields['olderLevel'] !== undefined) sender.olderLevel = count(fields, 'olderLevel');
   }
   if (fields['configuration'] === undefined) return sender;
   sender.configuration = count(fields, 'configuration');

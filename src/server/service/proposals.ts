@@ -84,8 +84,10 @@ export class Proposals {
     const room = this.bodyBytesMax - ENVELOPE_BYTES;
     const attached = this.mayAttach() ? attachValues(command) : undefined;
     // At the limit the other forms decide, so that every write that fitted before still fits.
-    if (attached !== undefined && attached.length <= Math.min(room, ATTACHED_BYTES_MAX))
+    if (attached !== undefined && attached.length <= Math.min(room, ATTACHED_BYTES_MAX)) {
+      yield* this.state.decodeAhead(attached);
       return withAuthor(attached, author);
+    }
     const check = this.names === 'bmp' && command.type === 'updateFile' ? refuseBeyondBmp : undefined;
     const plain = (yield* writeUnlessEscaped(command)) ?? (yield* this.writeUnlessPackable(command, room));
     if (plain !== undefined && plain.length <= SLICE_CHARS && plain.length * GROWTH_MAX <= room) {

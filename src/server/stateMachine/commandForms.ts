@@ -103,8 +103,8 @@ export function* decodeLongWithPrint(text: string): Sliced<DecodedCommand> {
 }
 
 /** The command's fingerprint of the same kind as `known`, for a retry that has another form than the first attempt. */
-export function fingerprintLike(known: number, command: Command): number {
-  if (!isChecksumPrint(known)) return completed(fingerprintAsPlain(command));
+export function* fingerprintLike(known: number, command: Command): Sliced<number> {
+  if (!isChecksumPrint(known)) return yield* fingerprintAsPlain(command);
   const { head, attachments } = splitValues(command);
   return fingerprintAsAttached(head, attachments, sumAttachments(attachments));
 }

@@ -1,13 +1,17 @@
-import type { Sliced } from '../../util/slices/sliced.js';
+import { peekHead } from '../../util/bytes/attachments.js';
+import { completed, type Sliced } from '../../util/slices/sliced.js';
 import { bodyOf } from './authorText.js';
 import {
   decodeCommand,
   type DecodedCommand,
   decodeLongWithPrint,
   decodeWithPrint,
+  fingerprintLike,
   isSlowToDecode,
 } from './commandForms.js';
 import { definitionOf, type Command } from './commandTable.js';
+import { isChecksumPrint } from './fingerprint.js';
+import type { Sessions } from './sessions.js';
 import { measure } from './sizes.js';
 
 /** Capacity of the cache in UTF-16 code units: as much as may be uncommitted by default. */
@@ -26,6 +30,8 @@ export class DecodedCommands {
   private keptChars = 0;
   /** The most recently applied long command. It stays cached, because a retry may have put it into the log twice. */
   private lastUsed: string | undefined;
+  /** The result of {@link fingerprintAhead}, until its entry is applied. */
+  private plainPrint: { readonly body: string; readonly print: number } | undefined;
 
   /** @param lastApplied the index of the last entry that is applied */
   *decodeAhead(text: string, lastApplied: number): Sliced<void> {
@@ -37,6 +43,23 @@ export class DecodedCommands {
     this.keptChars += body.length;
     for (const oldest of this.kept.keys())
       if (this.keptChars > KEPT_CHARS_MAX && this.kept.size > 1) this.forget(oldest);
+  }
+
+  /** For a command with attachments whose request id was used in another form, whose fingerprint is slow to compute. */
+  *fingerprintAhead(text: string, sessions: Pick<Sessions, 'findPrint'>): Sliced<void> {
+    const request = decodeCommand(peekHead(text))?.request;
+    const known = request && sessions.findPrint(request);
+    if (known === undefined || isChecksumPrint(known)) return;
+    const command = decodeCommand(text);
+    if (command !== undefined)
+      this.plainPrint = { body: bodyOf(text), print: yield* fingerprintLike(known, command) };
+  }
+
+  /** As `fingerprintLike`, for the entry that is being applied. */
+  takePrintLike(known: number, command: Command, text: string): number {
+    const { plainPrint } = this;
+    this.plainPrint = undefined;
+    return plainPrint?.body === bodyOf(text) ? plainPrint.print : completed(fingerprintLike(known, command));
   }
 
   /** Decodes a command that is not being applied yet. */

@@ -13,7 +13,7 @@ import type { CommandResult, JsonValue } from '../../protocol/command.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { ChangeIndex, type RemovalRecord } from './changeIndex.js';
 import { CollectionEpoch, type EpochRecord } from './collectionEpoch.js';
-import { fingerprintLike, isSlowToDecode } from './commandForms.js';
+import { isSlowToDecode } from './commandForms.js';
 import { definitionOf } from './commandTable.js';
 import { isNewerCommand } from './commandText.js';
 import { DecodedCommands } from './decodedCommands.js';
@@ -125,7 +125,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     if (isSlowToDecode(text)) {
       this.limitDecoded(this.decodedCharsMax);
       this.decodedChars += text.length;
-    }
+    } else if (text.length > SLICE_CHARS) return this.decoded.fingerprintAhead(text, this.sessions);
     return this.decoded.decodeAhead(text, this.applied);
   }
 
@@ -188,7 +188,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     if (command.request === undefined) return definitionOf(command).apply(this, command, index);
     // Below this level an older server may apply the same entry, and that server knows only one kind of fingerprint.
     const printLike = this.level.has('attachments')
-      ? (known: number) => fingerprintLike(known, command)
+      ? (known: number) => this.decoded.takePrintLike(known, command, entry.command)
       : undefined;
     return this.sessions.once({ request: command.request, print, printLike, index }, () =>
       definitionOf(command).apply(this, command, index),

@@ -72,6 +72,12 @@ export class Sessions implements StatePart<SessionRecord> {
     return sessionId;
   }
 
+  /** The fingerprint of the first attempt, if this request id has been used. */
+  findPrint({ clientId, sequence }: RequestId): number | undefined {
+    const known = (sequence === SINGLE ? this.singles : this.opened).get(clientId);
+    return known?.sequence === sequence ? known.print : undefined;
+  }
+
   /** Executes `run` and returns its result, or returns the stored result if the request is a retry. */
   once({ request, print: own, printLike, index }: NumberedRequest, run: () => RequestResult): RequestResult {
     const { clientId, sequence } = request;

@@ -226,8 +226,9 @@ export class SegmentWriter {
 
   private prepare(): Promise<Segment> {
     const { number, size } = this.current;
-    // For large groups, writing every byte twice costs more than the syncs of the metadata.
-    const isSparse = size >= this.sizes.max && this.largeBytes > this.position / 2;
+    // For large groups, writing every byte twice costs more than the syncs of the metadata. A disk that is short of
+    // space has smaller segments, which still claim their space in advance.
+    const isSparse = size >= SEGMENT_SIZES.max && this.largeBytes > this.position / 2;
     return Segment.create(this.directory, number + 1, Math.min(this.sizes.max, 2 * size), isSparse);
   }
 }

@@ -11,6 +11,9 @@ import { PeerLevels } from './peerLevels.js';
 /** The highest level to which the timer raises an in-memory cluster that has never included an older version. */
 const IN_MEMORY_LEVEL = 1;
 
+/** Only later releases need to be told of a server of this level, and they all read `olderLevel`. */
+const NAMED_LEVEL_MIN = 5;
+
 interface LevelOptions {
   readonly raft: Pick<RaftConfig, 'id' | 'servers' | 'hasDirectory'>;
   readonly level: Pick<ClusterLevel, 'current'>;
@@ -167,10 +170,12 @@ export class Levels {
     );
   }
 
-  /** Sets `isUpgrading` on the message during a rolling upgrade. */
+  /** Sets `olderLevel` or `isUpgrading` on the message during a rolling upgrade. */
   marked<M extends Message>(message: M): M {
     const { sender } = message;
     if (sender === undefined || !this.isUpgrading || this.current >= this.supported) return message;
+    if (this.lowestSeen >= NAMED_LEVEL_MIN)
+      return { ...message, sender: { ...sender, olderLevel: this.lowestSeen } };
     // The mark names no level, so it would stop the recipient from raising any level on demand.
     if (this.risesOnDemandTo(Math.max(LEVEL_OF.revisions, this.current + 1))) return message;
     return { ...message, sender: { ...sender, isUpgrading: true } };
@@ -178,7 +183,10 @@ export class Levels {
 
   heard({ sender }: Message): void {
     if (sender === undefined) return;
-    this.lowestSeen = Math.min(this.lowestSeen, sender.isUpgrading === true ? 0 : (sender.level ?? 0));
+    this.lowestSeen = Math.min(
+      this.lowestSeen,
+      sender.isUpgrading === true ? 0 : (sender.olderLevel ?? sender.level ?? 0),
+    );
   }
 
   /**

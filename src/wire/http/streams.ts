@@ -7,8 +7,8 @@ import { ignore } from '../net/connections.js';
 import type { HttpCall } from './httpCall.js';
 import { type Piece, splitForWriting, writeInSlices } from './slicedWrite.js';
 
-/** What a reply of {@link sendInTwoPasses} reserves of the budget for replies, so that only two run at a time. */
-const TWO_PASS_SHARE = 0.4;
+/** What a reply of {@link sendInTwoPasses} reserves of the budget for replies, for its source and its unread pieces. */
+const TWO_PASS_SHARE = 1 / 16;
 
 /** The body as it arrives, no faster than it is consumed. The iteration throws if the connection ends first. */
 export function bodyStream(call: HttpCall): AsyncIterable<Buffer> {

@@ -181,6 +181,13 @@ describe('an older version', () => {
     expect(mark()).to.equal(true);
   });
 
+  it('of level 5 lets a new cluster begin at that level, even if only a peer of the leader has heard from it', () => {
+    const [peer, leader] = [new Watch(true), new Watch(true)];
+    peer.ask(1, { ...older, level: 5 });
+    leader.levels.heard(decodeRequest(encodeMessage(peer.levels.marked({ ...asking, sender: newer }))));
+    expect(leader.levels.initialIn({ configuration: { index: 1 } })).to.equal(5);
+  });
+
   it('is told from a newer one by the level in its messages', () => {
     const answer: ResponseMessage = {
       type: 'preVoteResponse',

@@ -298,7 +298,6 @@ function callTogether(
   context: CallContext,
 ): Promise<(XmlRpcValue | XmlRpcFault)[]> {
   checkCount(calls);
-  context.ticket.isBatch = true;
   return Promise.all(
     calls.map(async (params) => {
       try {
@@ -317,6 +316,7 @@ async function updateFiles(
   updates: readonly ParsedValue[],
   context: CallContext,
 ): Promise<XmlRpcValue> {
+  context.ticket.isBatch = true;
   const outcomes = await callTogether(directory, UPDATE, 'update', updates, context);
   const faults = outcomes.filter((outcome) => outcome instanceof XmlRpcFault);
   // One fault stands for all updates, so it must not deny an update that may take effect.
