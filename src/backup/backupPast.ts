@@ -24,7 +24,6 @@ export function backupPast(
   scope: Scope,
 ): Past {
   const { header, state } = backup;
-  const names = [...state[scope.of].names()].filter((name) => covers(scope, name));
   const missing = (hash: string): never => {
     throw new RevertError(`the block ${hash} is missing or damaged in ${saved.folder}`);
   };
@@ -42,7 +41,7 @@ export function backupPast(
     title: 'period' in backup ? `revision ${backup.revision} of the backup` : `the backup of ${header.time}`,
     // The backup may be that of another cluster, so every current record counts as newer.
     revision: 0,
-    records: new Map(names.map((name) => [name, readRecord(state, scope.of, name)])),
+    records: listBackup(backup, scope),
     file: (name) => Promise.resolve(recordOf(state, 'files', name)),
     async *read({ hashlist }) {
       for (const hash of keysIn(hashlist))
@@ -74,10 +73,15 @@ export function backupPast(
   };
 }
 
-/** A record as a client gets it from a server. */
-function readRecord(state: Backup['state'], of: Scope['of'], name: string): NamedRecord {
-  const record = recordOf(state, of, name);
-  return 'encoding' in record ? { ...record, value: unwrapValue(record.value) } : record;
+/** The records of the scope, as a client gets them from a server. */
+export function listBackup({ state }: Pick<Backup, 'state'>, scope: Scope): Map<string, NamedRecord> {
+  const records = new Map<string, NamedRecord>();
+  for (const name of state[scope.of].names()) {
+    if (!covers(scope, name)) continue;
+    const record = recordOf(state, scope.of, name);
+    records.set(name, 'encoding' in record ? { ...record, value: unwrapValue(record.value) } : record);
+  }
+  return records;
 }
 
 /** The recorded changes after the moment. The state of the backup changes while its keys are read. */

@@ -9,7 +9,7 @@ const COLUMNS_MAX = 100;
 const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'Everyday commands:': {
     status: 'show all servers, and which of them is the leader',
-    kv: 'store and read keys: set, get, list, delete, log',
+    kv: 'store and read keys: set, get, list, delete, log, export, import',
     put: 'store the content of a file',
     cat: 'print the content of a file',
     rm: 'delete a file',
@@ -27,6 +27,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'More on files and keys:': {
     mv: 'rename a file atomically',
     undelete: 'restore a deleted file or key',
+    diff: 'compare files or keys with a moment, a backup or an export',
     watch: 'print each change of files or keys',
     transact: 'change several files and keys atomically',
     lease: 'let keys expire together: grant, keep-alive, revoke, list',
@@ -87,6 +88,13 @@ const EXAMPLES: readonly string[] = [
   'kv append myconfig.txt pets mouse',
   'kv list myconfig.txt services/',
   'kv delete myconfig.txt db/port',
+  'kv export app/ > app.jsonl',
+  'kv export --from-backup backups --at 2h',
+  'kv import app.jsonl',
+  'kv import app.jsonl --delete-missing app/ --dry-run',
+  'diff photos/ --at 2h',
+  'diff --keys --from-backup backups',
+  'diff app/ --file app.jsonl --patch',
   'watch myconfig.txt services/ --keys',
   'transact myconfig.txt --file steps.json',
   'lock myconfig.txt locks/deploy --fair -- ./deploy.sh',

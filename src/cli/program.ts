@@ -20,6 +20,7 @@ import { clusterCommand } from './run/clusterCommand.js';
 import { CommandError, EXIT, warn } from './shared/command.js';
 import { contentCommands } from './data/contentCommands.js';
 import { demoCommand } from './run/demoCommand.js';
+import { diffCommand } from './exchange/diffCommand.js';
 import { forgetCommand } from './undo/forgetCommand.js';
 import { healthCommand } from './operate/healthCommand.js';
 import { arrangeHelp } from './help.js';
@@ -76,6 +77,7 @@ export function createProgram(): Command {
   leaseCommand(program);
   logCommand(program, 'files');
   revertCommands(program);
+  diffCommand(program);
   historyCommand(program);
   blocksCommand(program);
   faultCommands(program);

@@ -27,6 +27,9 @@ const MEANT: Readonly<Record<string, readonly string[]>> = {
   'kv get': ['kv cat', 'kv read', 'kv show'],
   'kv list': ['keys', 'kv ls', 'kv keys'],
   'kv delete': ['kv rm', 'kv del', 'kv remove'],
+  'kv export': ['export', 'dump', 'kv dump'],
+  'kv import': ['import', 'kv load'],
+  'diff --keys': ['kv diff'],
   'watch --keys': ['kv watch'],
 };
 

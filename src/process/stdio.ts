@@ -8,10 +8,11 @@ import type { Readable } from 'node:stream';
  * What a process does when its output cannot be written:
  * - `result`: it fails, unless the reader has only closed the pipe. Then it finishes its work, so that the exit code still
  *   tells the outcome.
+ * - `comparison`: as `result`, but it fails with exit code 2, because 1 means a difference.
  * - `stream`: printing is its work, so it ends successfully with its reader, as in `surfstore watch | head`.
  * - `optional`: it continues, as servers do.
  */
-type OutputRole = 'result' | 'stream' | 'optional';
+type OutputRole = 'result' | 'comparison' | 'stream' | 'optional';
 
 let role: OutputRole = 'result';
 
@@ -39,7 +40,7 @@ export function watchOutput(failure = 1): void {
     if (code === 'EPIPE' && role === 'stream') process.exit(0);
     if (code === 'EPIPE' || role === 'optional') return;
     process.stderr.write(`surfstore: cannot write the answer to stdout: ${message}\n`);
-    process.exit(failure);
+    process.exit(role === 'comparison' ? 2 : failure);
   }
 }
 

@@ -41,6 +41,7 @@ export interface Listing<R = NamedRecord> {
 export async function listRecords<Of extends NameSpace>(
   client: RecordReader,
   query: ListingQuery<Of>,
+  onPage?: (recordsSoFar: number) => void,
 ): Promise<Listing<RecordOf<Of>>> {
   const records = new Map<string, RecordOf<Of>>();
   for (let cursor: string | undefined; ;) {
@@ -48,6 +49,7 @@ export async function listRecords<Of extends NameSpace>(
     for (const record of page.records)
       if ('removed' in record) records.delete(record.name);
       else records.set(record.name, record);
+    onPage?.(records.size);
     if (!page.more) return { records, revision: page.revision };
     ({ cursor } = page);
   }

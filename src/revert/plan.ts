@@ -115,7 +115,7 @@ export function planRevert(comparison: Comparison): Plan {
   return plan;
 }
 
-function expires(record: NamedRecord | undefined): boolean {
+export function expires(record: NamedRecord | undefined): boolean {
   return record !== undefined && ('lease' in record || 'ttl_ms' in record);
 }
 

@@ -8,7 +8,7 @@ import { CONCURRENT_WRITE, type Report } from './report.js';
 import type { RevertStore } from './store.js';
 
 /** Fits into the smallest request limit that a server can have. */
-const BATCH_BYTES = 60_000;
+export const BATCH_BYTES = 60_000;
 
 /** Well below the number of arguments at which a call overflows the stack. */
 const ARGUMENTS_MAX = 8_192;
@@ -90,7 +90,7 @@ export class StepWriter {
  * The step and its size in a request. A long text with many escapes might exceed the limit of a request, so it is sent as
  * base64, which the server stores as the same text.
  */
-function shorten(step: Step): [step: Step, bytes: number] {
+export function shorten(step: Step): [step: Step, bytes: number] {
   const size = byteLength(JSON.stringify(step));
   if (size <= BATCH_BYTES || !('key' in step) || typeof step.value !== 'string') return [step, size];
   const bytes = new TextEncoder().encode(step.value);

@@ -35,6 +35,8 @@ import {
   hintAtPlainText,
   type ValueFlags,
 } from '../shared/givenValues.js';
+import { exportCommand } from '../exchange/exportCommand.js';
+import { importCommand } from '../exchange/importCommand.js';
 import { noSuchKey } from '../shared/hints.js';
 import { parseLeaseId, withLeaseHint, type GivenLease } from './leaseCommand.js';
 import { logCommand } from '../undo/logCommand.js';
@@ -64,6 +66,8 @@ export function kvCommands(program: Command): void {
   listCommand(kv);
   deleteCommand(kv);
   logCommand(kv, 'keys');
+  exportCommand(kv);
+  importCommand(kv);
 }
 
 function getCommand(kv: Command): void {

@@ -343,9 +343,9 @@ async function warnOfAbsent(files: BackupFiles, absent: ReadonlySet<string>): Pr
 }
 
 /** Ends the command with one line for every error that is not a bug. */
-export async function explained(doing: string, action: () => Promise<void>): Promise<void> {
+export async function explained<Result>(doing: string, action: () => Promise<Result>): Promise<Result> {
   try {
-    await action();
+    return await action();
   } catch (error) {
     if (error instanceof BackupError) throw new CommandError(error.message, EXIT_CODES[error.kind]);
     if (error instanceof BlockStoreFullError)

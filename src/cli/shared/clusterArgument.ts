@@ -124,7 +124,8 @@ export function withDefaultCluster(command: Command, operands: string[], isEscap
   const declared = command.registeredArguments;
   if (declared[0]?.description !== CLUSTER_HELP) return operands;
   const [first = ''] = operands;
-  const cluster = defaultCluster();
+  const needsNone = command.name() === 'export' && command.getOptionValue('fromBackup') !== undefined;
+  const cluster = needsNone ? 'CLUSTER' : defaultCluster();
   const isShort = operands.length < declared.filter(({ required }) => required).length;
   if (cluster === '') {
     if (!isShort || isClusterFile(first) || parseServerAddresses(first) !== undefined) return operands;

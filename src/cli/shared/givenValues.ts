@@ -134,7 +134,7 @@ function parsed(text: string, name: string): JsonValue {
 }
 
 /** Numbers are stored as doubles, which cannot hold every integer above 2^53, such as a 64-bit id. */
-function warnOfRounding(json: string): void {
+export function warnOfRounding(json: string): void {
   const integers = outsideStrings(json).match(/(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/g) ?? [];
   const rounded = integers.find(
     (digits) => Number(digits).toLocaleString('en', { useGrouping: false }) !== digits,

@@ -1,5 +1,6 @@
 // Reads the input that `--file` names.
 import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { BODY_BYTES_LIMIT, serverFlags } from '../../config/flags.js';
 import { standardInput } from '../../process/stdio.js';
 import { decodeText } from '../../util/decodeText.js';
@@ -20,7 +21,27 @@ export function nameOf(file: string): string {
  * @throws CommandError
  */
 export async function readInput(file: string, config?: string): Promise<string> {
-  const text = decodeText(await readBytes(file, config, bytesSentAtLeast));
+  return requireText(file, await readBytes(file, config, bytesSentAtLeast));
+}
+
+/** Like {@link readInput}, for text that takes many requests. @param advice for a file that is too large */
+export async function readLongInput(file: string, mibMax: number, advice: string): Promise<string> {
+  const requireSize = (bytes = 0): void => {
+    if (bytes > mibMax * 1024 * 1024)
+      throw new CommandError(`${nameOf(file)} is larger than ${mibMax} MiB: ${advice}`, EXIT.usage);
+  };
+  if (file !== '-') requireSize((await stat(file).catch(() => undefined))?.size);
+  const chunks: Buffer[] = [];
+  let read = 0;
+  for await (const chunk of chunksOf(file)) {
+    requireSize((read += chunk.length));
+    chunks.push(chunk);
+  }
+  return requireText(file, Buffer.concat(chunks));
+}
+
+function requireText(file: string, bytes: Buffer): string {
+  const text = decodeText(bytes);
   // A command that failed before the pipe, or a file that was not saved, must not empty a key.
   if (text.trim() === '') throw new CommandError(`${nameOf(file)} is empty; nothing was written`, EXIT.usage);
   if (!text.includes('\0')) return text;
@@ -65,7 +86,7 @@ function bytesSentAtLeast(chunk: Buffer): number {
   return chunk.reduce((sum, byte) => sum + (byte === BACKSLASH ? -4 : Number(byte > SPACE)), 0);
 }
 
-async function requestLimitOf(config: string): Promise<number> {
+export async function requestLimitOf(config: string): Promise<number> {
   const reports = await askListed((await findCluster(config, FIND_MS)).servers);
   const limits = reports.map(({ bodyBytesMax = BODY_BYTES_LIMIT }) => bodyBytesMax);
   return limits.length === 0 ? BODY_BYTES_LIMIT : Math.max(...limits);

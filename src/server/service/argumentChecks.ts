@@ -1,16 +1,9 @@
 // The checks of the arguments that all transports share.
 import { isUtf8 } from 'node:buffer';
-import { isBinaryName, bytesOfName } from '../../protocol/binaryNames.js';
-import { type JsonValue, type RequestId, SINGLE, TIMEOUT_MS_MAX } from '../../protocol/command.js';
+import { type RequestId, SINGLE, TIMEOUT_MS_MAX } from '../../protocol/command.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
-import { namesOf } from '../../util/slices/values.js';
+import { KEY_BYTES_MAX } from '../../protocol/keyInput.js';
 import { InputError } from '../../protocol/inputError.js';
-
-/** Longest key, in bytes of UTF-8. */
-export const KEY_BYTES_MAX = 4096;
-
-/** The deepest nesting of lists and objects: more than real values need, and far below the limits of JSON libraries. */
-const DEPTH_MAX = 100;
 
 /** Longest name of a client or of a single request, in UTF-16 units. */
 const CLIENT_ID_CHARS_MAX = 256;
@@ -18,32 +11,6 @@ const CLIENT_ID_CHARS_MAX = 256;
 /** The default and the maximum for the number of keys in a page. */
 const PAGE_KEYS = 1_000;
 const PAGE_KEYS_MAX = 10_000;
-
-/** @throws InputError */
-export function checkKey(key: unknown): string {
-  if (typeof key !== 'string') throw new InputError('the key must be a string');
-  if (key === '') throw new InputError('the key must not be empty');
-  if (/\p{Cs}/u.test(key))
-    throw new InputError('the key must be whole characters: it holds half a surrogate pair');
-  const bytes = Buffer.byteLength(key);
-  if (bytes > KEY_BYTES_MAX)
-    throw new InputError(`the key is ${bytes} bytes long; at most ${KEY_BYTES_MAX} are allowed`);
-  return key;
-}
-
-/** Like {@link checkKey}, but also accepts a binary name. @throws InputError */
-export function checkAnyKey(key: unknown): string {
-  return isBinaryKey(key) ? key : checkKey(key);
-}
-
-export function isBinaryKey(key: unknown): key is string {
-  return (
-    typeof key === 'string' &&
-    key.length <= KEY_BYTES_MAX &&
-    isBinaryName(key) &&
-    bytesOfName(key).length <= KEY_BYTES_MAX
-  );
-}
 
 /**
  * Validates the parameters of a listing; null counts as omitted. Unknown parameters are rejected, because a client that
@@ -87,16 +54,6 @@ export function checkBound(name: string, text: unknown): string {
   throw new InputError(`${name} must be a string of whole characters, of at most ${KEY_BYTES_MAX} bytes`);
 }
 
-/**
- * Validates a value from JSON.parse: it must be present and not nested too deeply.
- * @throws InputError
- */
-export function checkValue(value: unknown): JsonValue {
-  if (value === undefined) throw new InputError('the value is missing');
-  checkParts(value, DEPTH_MAX);
-  return value as JsonValue;
-}
-
 /** @throws InputError */
 export function checkClientId(clientId: unknown): string {
   const isName =
@@ -124,16 +81,6 @@ export function checkTimeout(timeoutMs: unknown): number {
 }
 
 /** One pass that allocates nothing: a value may have millions of parts. @throws InputError */
-function checkParts(value: unknown, levels: number): void {
-  // JSON can hold numbers that become infinite when they are read.
-  if (typeof value === 'number' && !Number.isFinite(value))
-    throw new InputError('a number in the value is larger than any that can be kept');
-  if (typeof value !== 'object' || value === null) return;
-  if (levels === 0) throw new InputError(`the value is nested more than ${DEPTH_MAX} lists or objects deep`);
-  if (Array.isArray(value)) value.forEach((item) => checkParts(item, levels - 1));
-  else for (const name of namesOf(value)) checkParts((value as Record<string, unknown>)[name], levels - 1);
-}
-
 /**
  * The request id in an `Idempotency-Key` header, as Node.js gives it: a name for this single request, quoted or not, or the name of a client
  * with its `sequence` as parameter: `"laptop-7"; sequence=12`. Programs send characters beyond ASCII as UTF-8 or as

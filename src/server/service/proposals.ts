@@ -13,7 +13,8 @@ import { attachValues, decodeLongCommand, packCommand } from '../stateMachine/co
 import { commandOf } from '../stateMachine/commandText.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { bytesOnTheWire } from '../../wire/xml/text.js';
-import { checkClientId, checkKey, checkValue } from './argumentChecks.js';
+import { checkKey, checkValue } from '../../protocol/keyInput.js';
+import { checkClientId } from './argumentChecks.js';
 import { type Caller, NEVER_HANGS_UP, runJob, type WaitContext } from './context.js';
 import { checkSteps } from './revisionInput.js';
 

@@ -12,15 +12,8 @@ import type { ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { VersionQuery } from '../stateMachine/pastReads.js';
 import { isWholeNumber } from '../stateMachine/revisions.js';
 import { FILE_MEMBERS, KEY_MEMBERS } from '../stateMachine/transactionSteps.js';
-import {
-  checkBound,
-  checkKey,
-  checkPageLimit,
-  checkRange,
-  checkValue,
-  checkAnyKey,
-  isBinaryKey,
-} from './argumentChecks.js';
+import { checkKey, checkValue, checkAnyKey, isBinaryKey } from '../../protocol/keyInput.js';
+import { checkBound, checkPageLimit, checkRange } from './argumentChecks.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { BinaryValue } from '../../util/bytes/binaryValue.js';
 import { receiveValue } from './receivedValue.js';

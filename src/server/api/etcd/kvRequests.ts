@@ -2,7 +2,7 @@
 // or an InputError.
 import { InputError } from '../../../protocol/inputError.js';
 import type { RangeQuery } from '../../revisions/keyView.js';
-import { KEY_BYTES_MAX } from '../../service/argumentChecks.js';
+import { KEY_BYTES_MAX } from '../../../protocol/keyInput.js';
 import { receiveValue } from '../../service/receivedValue.js';
 import type { RangeAction } from '../../service/txnAnswers.js';
 import type { KeyRange } from '../../stateMachine/keyRange.js';

@@ -2,7 +2,7 @@
 // libraries that lock on the client's side use the same keys, so the two kinds of contender exclude each other.
 import { GrpcError, GRPC } from '../../../wire/grpc/status.js';
 import type { RangeQuery, KeyVersion } from '../../revisions/keyView.js';
-import { checkAnyKey } from '../../service/argumentChecks.js';
+import { checkAnyKey } from '../../../protocol/keyInput.js';
 import { type RequestContext, detached } from '../../service/context.js';
 import { ObstacleError } from '../../service/keyRangeService.js';
 import { valueOfBytes } from '../../../protocol/valueInput.js';

@@ -2,7 +2,7 @@
 import { nameOfBytes, bytesOfName } from '../../../protocol/binaryNames.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { KeyVersion } from '../../revisions/keyView.js';
-import { KEY_BYTES_MAX } from '../../service/argumentChecks.js';
+import { KEY_BYTES_MAX } from '../../../protocol/keyInput.js';
 import type { RequestContext } from '../../service/context.js';
 import { plainValueOf } from '../../stateMachine/etcdTxnCommand.js';
 import type { Needs } from '../access.js';

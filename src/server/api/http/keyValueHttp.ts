@@ -18,7 +18,8 @@ import {
   timeoutIn,
   decoded,
 } from './jsonCall.js';
-import { checkKey, checkKeyQuery } from '../../service/argumentChecks.js';
+import { checkKey } from '../../../protocol/keyInput.js';
+import { checkKeyQuery } from '../../service/argumentChecks.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
 import type { RecordService } from '../../service/recordService.js';
 import { isListOfStrings, SharedJson } from './sharedJson.js';

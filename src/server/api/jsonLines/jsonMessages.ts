@@ -13,13 +13,8 @@ import type { Members } from '../../peers/members.js';
 import { type Access, type Needs, refuse } from '../access.js';
 import { whenElsewhereOf } from '../forwarding.js';
 import { jsonLine, readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
-import {
-  checkKey,
-  checkKeyQuery,
-  checkTimeout,
-  checkValue,
-  requestIdFrom,
-} from '../../service/argumentChecks.js';
+import { checkKey, checkValue } from '../../../protocol/keyInput.js';
+import { checkKeyQuery, checkTimeout, requestIdFrom } from '../../service/argumentChecks.js';
 import { notJson } from '../../../protocol/valueInput.js';
 import { deadlineOf } from '../../service/context.js';
 import { optional } from '../../service/revisionInput.js';

@@ -5,7 +5,7 @@ import { STEPS_MAX, type NamedRecord } from '../../../protocol/records.js';
 import { parseJson } from '../../../util/slices/parseJson.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import type { ParsedValue, XmlRpcValue } from '../../../wire/xmlrpc/index.js';
-import { KEY_BYTES_MAX } from '../../service/argumentChecks.js';
+import { KEY_BYTES_MAX } from '../../../protocol/keyInput.js';
 import { notJson } from '../../../protocol/valueInput.js';
 import { type JsonOperation, runOperation } from '../jsonOperations.js';
 import { hashListFromXml } from './fileXml.js';

@@ -1,0 +1,115 @@
+import { type Command, Option } from 'commander';
+import { backupPast } from '../../backup/backupPast.js';
+import { SavedBlocks } from '../../backup/savedBlocks.js';
+import { readContent } from '../../client/api/contents.js';
+import { ClientError, MetadataClient, type Moment } from '../../client/index.js';
+import { terminalLines } from '../../config/savedText.js';
+import { treatOutputAs } from '../../process/stdio.js';
+import { NOUNS } from '../../protocol/records.js';
+import { contentOf, covers, type Scope } from '../../revert/plan.js';
+import { messageOf } from '../../util/errors.js';
+import { counted } from '../../util/format.js';
+import { withContents } from '../data/contentCommands.js';
+import { clientCommand, type ClientFlags, CommandError, EXIT, print, warn } from '../shared/command.js';
+import type { FileContents } from '../shared/fileContents.js';
+import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
+import { KeyFile } from './keyFile.js';
+import { BACKUP_HELP, listCluster, openBackup, prefixScope, quoteName, selectPermanent } from './listings.js';
+import { createPatch, type Side } from './patches.js';
+
+interface Flags extends ClientFlags {
+  readonly keys?: boolean;
+  readonly at?: Moment;
+  readonly fromBackup?: string;
+  readonly file?: string;
+  readonly patch?: boolean;
+  readonly json?: boolean;
+}
+
+export function diffCommand(program: Command): void {
+  clientCommand(
+    program,
+    'diff',
+    'list the files or keys that were added, changed or deleted since a moment, a backup or an export; exits with 1 if there are any',
+  )
+    .argument('[prefix]', 'only names that begin with this', '')
+    .option('--keys', 'compare keys instead of files')
+    .option('--at <when>', `compare with ${MOMENT_HELP}`, parseMoment)
+    .option('--from-backup <path>', `compare with ${BACKUP_HELP}`)
+    .addOption(
+      new Option('--file <file>', 'compare the keys with a file that kv import could read; - is stdin')
+        .conflicts(['at', 'fromBackup'])
+        .implies({ keys: true }),
+    )
+    .option('--patch', 'also show a unified diff of each text')
+    .option('--json', 'print each difference as a line of JSON')
+    .action((config: string, prefix: string, flags: Flags) => diff(config, prefix, flags).catch(failAsDiff));
+}
+
+/** As with diff(1), the exit code 1 means only that there is a difference. */
+function failAsDiff(error: unknown): never {
+  const hasOwnCode =
+    error instanceof ClientError
+      ? error.code === 'noLeader' || error.code === 'deadline'
+      : error instanceof CommandError && error.exitCode !== EXIT.failure;
+  throw hasOwnCode ? error : new CommandError(messageOf(error), EXIT.usage);
+}
+
+async function diff(config: string, prefix: string, flags: Flags): Promise<void> {
+  if ((flags.at ?? flags.fromBackup ?? flags.file) === undefined)
+    throw new CommandError('say what to compare with: --at, --from-backup or --file', EXIT.usage);
+  treatOutputAs('comparison');
+  const scope = prefixScope(flags.keys === true ? 'keys' : 'files', prefix);
+  await withContents(config, flags, async (contents) => {
+    const before = await readOtherSide(contents, scope, flags);
+    const after = await readCluster(contents, scope);
+    const names = [...new Set([...before.records.keys(), ...after.records.keys()])];
+    const differing = names.filter(
+      (name) => contentOf(before.records.get(name)) !== contentOf(after.records.get(name)),
+    );
+    for (const name of differing.sort()) await printDifference(name, before, after, flags);
+    const hint = names.length === 0 && scope.of === 'files' ? '; to compare keys, add --keys' : '';
+    warn(`${counted(differing.length, 'difference')} in ${counted(names.length, NOUNS[scope.of])}${hint}`);
+    if (differing.length > 0) process.exitCode = EXIT.failure;
+  });
+}
+
+async function readOtherSide(
+  contents: FileContents,
+  scope: Scope,
+  { at, fromBackup, file }: Flags,
+): Promise<Side> {
+  if (fromBackup !== undefined) {
+    const backup = await openBackup(fromBackup, scope, at);
+    const past = backupPast(backup, await SavedBlocks.beside(backup.file), contents.blocks, scope);
+    return { records: selectPermanent(past.records, 'the backup'), read: (record) => past.read(record) };
+  }
+  if (file === undefined) return readCluster(contents, scope, at);
+  const { records, title, whyIncomplete } = await KeyFile.read(file);
+  if (whyIncomplete !== undefined) warn(`warning: ${whyIncomplete}`);
+  for (const name of records.keys()) if (!covers(scope, name)) records.delete(name);
+  return toSide(contents, selectPermanent(records, title));
+}
+
+async function readCluster(contents: FileContents, scope: Scope, at?: Moment): Promise<Side> {
+  const { records, revision } = await listCluster(new MetadataClient(contents.session.connection), scope, at);
+  return toSide(
+    contents,
+    selectPermanent(records, at === undefined ? 'the cluster' : `revision ${revision}`),
+  );
+}
+
+function toSide({ blocks }: FileContents, records: Side['records']): Side {
+  return { records, read: ({ name, hashlist }) => readContent(blocks, name, hashlist) };
+}
+
+async function printDifference(name: string, before: Side, after: Side, flags: Flags): Promise<void> {
+  const change = before.records.has(name) ? (after.records.has(name) ? 'changed' : 'deleted') : 'added';
+  const patch = flags.patch === true ? await createPatch(name, before, after) : undefined;
+  if (flags.json === true) print(JSON.stringify({ change, name, patch }));
+  else {
+    print(`${change} ${quoteName(name)}`);
+    // `print` would pass on the escape sequences that select a colour.
+    if (patch !== undefined) print(process.stdout.isTTY ? terminalLines(patch) : patch);
+  }
+}

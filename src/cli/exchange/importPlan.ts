@@ -1,0 +1,84 @@
+// Plans an import as a revert to the keys of a file.
+import { type NamedRecord, type Step, STEPS_MAX } from '../../protocol/records.js';
+import { HistorySource } from '../../revert/historySource.js';
+import { type Comparison, type Plan, planRevert } from '../../revert/plan.js';
+import { BATCH_BYTES, shorten } from '../../revert/steps.js';
+import type { RevertStore } from '../../revert/store.js';
+import { requestLimitOf } from '../shared/inputFile.js';
+import { withProgress } from '../shared/progress.js';
+import type { KeyFile } from './keyFile.js';
+import { listCluster, prefixScope } from './listings.js';
+
+/** What a server takes from the limit of a request for the envelope of an entry, and the rest of the command. */
+const ENVELOPE_BYTES = 4_096 + 256;
+
+/**
+ * Reads only the keys of the file, and those under the prefix, so a token that is limited to them is enough.
+ * @param prefix under which the keys that the file lacks are deleted
+ */
+export async function planImport(
+  store: RevertStore,
+  { records }: KeyFile,
+  prefix: string | undefined,
+): Promise<{ readonly comparison: Comparison; readonly plan: Plan }> {
+  const scope = prefixScope('keys', prefix ?? '');
+  const present = new Map(prefix === undefined ? [] : (await listCluster(store.client, scope)).records);
+  const names = [...records.keys()].filter((name) => prefix === undefined || !name.startsWith(prefix));
+  await withProgress('comparing', 'keys', async (progress) => {
+    let done = 0;
+    for (const batch of splitNames(names)) {
+      for (const record of await readKeys(store, batch))
+        if (!('removed' in record)) present.set(record.name, record);
+      progress((done += batch.length), names.length);
+    }
+  });
+  const past = new HistorySource(store, scope).pastOf({ records, revision: 0 });
+  const comparison = { ...scope, past, present: { records: present, revision: 0 } };
+  return { comparison, plan: planRevert(comparison) };
+}
+
+/** @throws CommandError if the servers would refuse a step for its size */
+export async function requireSizes(
+  steps: ReadonlyMap<string, Step>,
+  file: KeyFile,
+  config: string,
+): Promise<void> {
+  let limit: number | undefined;
+  for (const [name, step] of steps) {
+    const [sent, size] = shorten(step);
+    if (size <= BATCH_BYTES) continue;
+    const bytes = Buffer.byteLength(JSON.stringify(sent)) + ENVELOPE_BYTES;
+    if (bytes > (limit ??= await requestLimitOf(config)))
+      throw file.refuseKey(
+        name,
+        `needs a request of ${bytes} bytes, and the servers accept ${limit}; raise their --body-bytes-max, or remove that key`,
+      );
+  }
+}
+
+function* splitNames(names: readonly string[]): Generator<string[], void> {
+  let batch: string[] = [];
+  let bytes = 0;
+  for (const name of names) {
+    const size = Buffer.byteLength(JSON.stringify(name)) + 1;
+    if (batch.length === STEPS_MAX || bytes + size > BATCH_BYTES) {
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(name);
+    bytes += size;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/** The sizes of the values are unknown, so an answer that is too large is read in halves. */
+async function readKeys(store: RevertStore, keys: readonly string[]): Promise<readonly NamedRecord[]> {
+  try {
+    return (await store.client.getRecords({ keys })).keys;
+  } catch (error) {
+    if (keys.length === 1 || store.kindOf(error) !== 'tooLarge') throw error;
+    const half = keys.length >> 1;
+    return [...(await readKeys(store, keys.slice(0, half))), ...(await readKeys(store, keys.slice(half)))];
+  }
+}

@@ -1,0 +1,67 @@
+// The listings that `kv export`, `kv import` and `diff` work on.
+import type { FoundBackup } from '../../backup/backupAt.js';
+import type { Moment } from '../../client/index.js';
+import { shown } from '../../config/savedText.js';
+import { type Listing, listRecords, type RecordReader } from '../../protocol/pagedReads.js';
+import {
+  CLUSTER_KEY,
+  type FileRecord,
+  type KeyRecord,
+  liveRecord,
+  type NameSpace,
+} from '../../protocol/records.js';
+import type { Scope } from '../../revert/plan.js';
+import { counted } from '../../util/format.js';
+import { explained } from '../operate/backupCommand.js';
+import { foundText, readMoment } from '../operate/followCommand.js';
+import { terminalText, warn } from '../shared/command.js';
+import { withProgress } from '../shared/progress.js';
+import { isExported } from './keyFormats.js';
+
+export const BACKUP_HELP = 'a backup file, or the latest moment or --at in a directory of backups';
+
+export function prefixScope(of: NameSpace, name: string): Scope {
+  return { of, name, isPrefix: true, deletesNewer: true };
+}
+
+/** The scope as of one revision. */
+export function listCluster(client: RecordReader, { of, name }: Scope, at?: Moment): Promise<Listing> {
+  return withProgress('reading', of, (progress) =>
+    listRecords(client, { of, prefix: name, at }, (count) => progress(count, 0)),
+  );
+}
+
+/** Says on stderr which moment it has found. @throws CommandError */
+export async function openBackup(path: string, { of }: Scope, at: Moment | undefined): Promise<FoundBackup> {
+  const backup = await explained(`cannot read ${path}`, () =>
+    readMoment(path, at, '--at', at === undefined && of === 'files'),
+  );
+  warn(foundText(backup));
+  return backup;
+}
+
+/** The files that exist, and the keys that an export has. The other keys are counted on stderr. */
+export function selectPermanent(
+  records: Listing['records'],
+  source: string,
+): Map<string, FileRecord | KeyRecord> {
+  const selected = new Map<string, FileRecord | KeyRecord>();
+  const expiring: string[] = [];
+  for (const [name, each] of records) {
+    const record = liveRecord(each);
+    if (record === undefined) continue;
+    if ('hashlist' in record || isExported(record)) selected.set(name, record);
+    else if (name !== CLUSTER_KEY) expiring.push(name);
+    else warn(`left out 1 key of ${source} by which sync identifies a cluster, ${CLUSTER_KEY}`);
+  }
+  if (expiring[0] !== undefined)
+    warn(
+      `left out ${counted(expiring.length, 'key')} of ${source} with a lease or a time to live, such as ${shown(expiring[0])}`,
+    );
+  return selected;
+}
+
+/** A name for a line of output. A name that could be mistaken for another, or for several lines, is a JSON string. */
+export function quoteName(name: string): string {
+  return terminalText(/^"|[\p{Cc}\p{Cs}]/u.test(name) ? JSON.stringify(name) : name);
+}
