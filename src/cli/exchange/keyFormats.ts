@@ -26,6 +26,8 @@ export function toExportLine({ name, value, encoding }: KeyRecord): object {
 
 /** Reads a line of `kv export` or of `kv get --prefix`. @throws InputError */
 export function readOwnEntry(entry: Members): KeyRecord {
+  if ('end' in entry)
+    throw new InputError(`the last line of an export must be exactly ${JSON.stringify(END_LINE)}`);
   const isRecord = 'name' in entry;
   const known = isRecord ? RECORD_MEMBERS : EXPORT_MEMBERS;
   const unknown = Object.keys(entry).find((member) => !known.includes(member));
@@ -50,7 +52,7 @@ export function readConsulEntry({ key, flags, value }: Members): KeyRecord {
   // Without this test, the text values in a list of our own lines would be decoded as Base64.
   if (typeof flags !== 'number')
     throw new InputError(
-      'a list must come from consul kv export, whose items have key, flags and value; otherwise write one object on each line',
+      'a list must come from consul kv export, whose items have a key, a value, and a number as flags; otherwise write one object on each line',
     );
   return toRecord(checkAnyKey(key), valueOfBytes(readBase64('value', value === null ? '' : value)), false);
 }
