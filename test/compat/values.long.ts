@@ -11,20 +11,27 @@ import { SEED } from '../support/seed.js';
 
 const older = join(import.meta.dirname, '310bcdb', 'surfstore.mjs');
 const flags = ['--etcd', '--snapshot-entries', '10'];
-const struct = (members) => new Map(Object.entries(members));
+const struct = (members: object) => new Map(Object.entries(members));
+
+type Put<T> = (key: string, value: T) => unknown;
+type Stored = Readonly<{ value: string; encoding?: 'base64' }>;
 
 /** One server through each of its APIs. */
 function apisOf(cluster: Cluster, id: number) {
   const grpc = new KvConnection(cluster.port(id));
-  const send = async (method, path, body) => {
+  const send = async (method: string, path: string, body: Buffer | string | null) => {
     const headers = { 'Content-Type': 'application/json', 'SurfStore-Forward': '1' };
     const response = await fetch(`http://127.0.0.1:${cluster.port(id)}${path}`, { method, headers, body });
     const bytes = Buffer.from(await response.arrayBuffer());
     expect(response.ok, bytes.toString()).to.equal(true);
     return bytes;
   };
-  const post = async (path, members) => JSON.parse(String(await send('POST', path, JSON.stringify(members))));
-  const inBase64 = (bytes) => ({ value: bytes.toString('base64'), encoding: 'base64' });
+  const post = async (path: string, members: object) =>
+    JSON.parse(String(await send('POST', path, JSON.stringify(members)))) as Record<
+      string,
+      Record<string, unknown>[]
+    >;
+  const inBase64 = (bytes: Buffer) => ({ value: bytes.toString('base64'), encoding: 'base64' });
   return {
     post,
     ofBytes: [
@@ -32,7 +39,7 @@ function apisOf(cluster: Cluster, id: number) {
       (key, value) => grpc.call('KV/Put', { key: Buffer.from(key), value }),
       (key, bytes) => post('/v3/kv/put', { key: btoa(key), value: bytes.toString('base64') }),
       (key, bytes) => post('/transactions', { steps: [{ key, ...inBase64(bytes) }] }),
-    ],
+    ] satisfies Put<Buffer>[],
     ofText: [
       (key, value) => post('/messages', { type: 'put', payload: { key, value } }),
       (key, value) => post('/transactions', { steps: [{ key, value }] }),
@@ -40,8 +47,8 @@ function apisOf(cluster: Cluster, id: number) {
         cluster.call(id, 'transact', [
           struct({ steps: [struct({ key, value: Buffer.from(JSON.stringify(text)) })] }),
         ]),
-    ],
-    async expectValue(key, stored) {
+    ] satisfies Put<string>[],
+    async expectValue(key: string, stored: Stored) {
       const bytes = Buffer.from(stored.value, stored.encoding).toString('base64');
       const { kvs } = await grpc.call('KV/Range', { key: Buffer.from(key) });
       expect(Buffer.from(kvs[0].value ?? '').toString('base64'), key).to.equal(bytes);
@@ -49,7 +56,10 @@ function apisOf(cluster: Cluster, id: number) {
       expect((await post('/v3/kv/range', { key: btoa(key) })).kvs[0].value ?? '').to.equal(bytes);
       expect((await post('/records', { keys: [key] })).keys[0]).to.include(stored);
       expect((await post('/versions', { of: 'keys', name: key })).versions[0]).to.include(stored);
-      const answer = await cluster.call(id, 'getrecords', [struct({ keys: [key] })]);
+      const answer = (await cluster.call(id, 'getrecords', [struct({ keys: [key] })])) as Map<
+        string,
+        Map<string, string>[]
+      >;
       expect(JSON.parse(answer.get('keys')[0].get('value'))).to.equal(stored.value);
       expect((await post('/messages', { type: 'get', payload: { key } })).payload).to.deep.equal({
         key,
@@ -64,7 +74,7 @@ describe(`any bytes and any text (seed ${SEED})`, function () {
   after(stopEverything);
 
   it('read as on release 0.7, at levels 5 and 6, after restarts, from snapshots and from backups', async () => {
-    const stored = new Map();
+    const stored = new Map<string, Stored>();
     const cluster = await Cluster.start(3, { durable: true, flags, main: older, startMs: LONG_TIMEOUT_MS });
     let round = 0;
     const write = async () => {
@@ -81,7 +91,7 @@ describe(`any bytes and any text (seed ${SEED})`, function () {
         }
       }
     };
-    const read = async (servers, clusterLevel) => {
+    const read = async (servers: Cluster, clusterLevel: number) => {
       await servers.leader(LONG_TIMEOUT_MS);
       const sizes = new Set();
       for (const id of servers.running) {

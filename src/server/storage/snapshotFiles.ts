@@ -25,6 +25,9 @@ const WRITE_BYTES = 1024 * 1024;
 /** Other work runs after this much has been encoded. Attachments are only copied, and do not count. */
 const SLICE_BYTES = 128 * 1024;
 
+/** Reused for each chunk, because V8 runs a full garbage collection for every 64 MiB of new buffers. */
+let readBuffer: Buffer | undefined;
+
 /** The log's reference to a snapshot file. `chars` is the total length of its chunks in UTF-16 code units. */
 export interface SnapshotRecord {
   readonly last: EntryId;
@@ -78,7 +81,9 @@ export class SnapshotFile {
     const { fd, record, offsets } = this;
     if (fd === null) throw new Error(`the snapshot up to entry ${record.last.index} is no longer kept`);
     const from = offsets[index] ?? record.bytes;
-    const bytes = Buffer.allocUnsafe((offsets[index + 1] ?? record.bytes) - from);
+    const size = (offsets[index + 1] ?? record.bytes) - from;
+    readBuffer ??= Buffer.allocUnsafeSlow(WRITE_BYTES);
+    const bytes = size > WRITE_BYTES ? Buffer.allocUnsafe(size) : readBuffer.subarray(0, size);
     const length = readSync(fd, bytes, 0, bytes.length, from);
     const chunk = length < bytes.length ? null : chunkAt(bytes, 0, record.id, index);
     if (chunk === null) throw corruptChunkError(this.path, from, index);

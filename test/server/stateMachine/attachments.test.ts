@@ -1,3 +1,4 @@
+import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import * as inBrowser from '../../../lab/playground/byteStrings.js';
@@ -28,8 +29,8 @@ const author = encodeAuthor({ author: { kind: 'token', name: 'é' }, note: 'buil
 const request = { clientId: 'laptop', sequence: 1 };
 const forms = {
   plain: encodeCommand,
-  packed: (command) => completed(packCommand(command)),
-  attached: (command) => attachValues(command) ?? encodeCommand(command),
+  packed: (command: Command) => completed(packCommand(command)),
+  attached: (command: Command) => attachValues(command) ?? encodeCommand(command),
 };
 
 const anyValue = fc.oneof(
@@ -56,12 +57,13 @@ const anyCommand = fc.tuple(anyValue, anyValue).chain(([one, other]) =>
   ),
 );
 
-const putOf = (bytes) =>
+const putOf = (bytes: Buffer) =>
   commandOf({ type: 'transact', steps: [{ key: 'a', ...valueOfBytes(bytes) }] }, request);
-const chunksOf = (reader) => [...{ [Symbol.iterator]: () => reader }];
-const holds = (property, numRuns = 40) => fc.assert(property, { seed: SEED, numRuns });
+const chunksOf = (reader: Iterator<string>) => [...{ [Symbol.iterator]: () => reader }];
+const holds = (property: fc.IProperty<never>, numRuns = 40) =>
+  fc.assert<never>(property, { seed: SEED, numRuns });
 
-function apply(state, command) {
+function apply(state: ServiceState, command: string) {
   completed(state.decodeAhead(command));
   return state.apply({ index: state.lastApplied + 1, term: 1, kind: 'command', command });
 }
@@ -72,7 +74,7 @@ function newState(historyBytes = 300_000) {
   return state;
 }
 
-function load(chunks, lastApplied = 9) {
+function load(chunks: string[], lastApplied = 9) {
   const state = new ServiceState();
   const loader = state.load();
   for (const chunk of chunks) loader.add(chunk);
@@ -80,7 +82,7 @@ function load(chunks, lastApplied = 9) {
   return state;
 }
 
-function* damage(text) {
+function* damage(text: string) {
   for (let at = 0; at < text.length; at += 1) {
     yield text.slice(0, at);
     yield text.slice(0, at) + String.fromCharCode(text.charCodeAt(at) ^ 1) + text.slice(at + 1);
@@ -123,7 +125,7 @@ describe(`long values as attachments (seed ${SEED})`, function () {
     ['packed', 'attached'],
     ['attached', 'packed'],
     ['attached', 'attached'],
-  ])
+  ] as const)
     it(`recognize a retry in the ${second} form after the ${first} form, also after a restore`, () => {
       for (const bytes of [Buffer.alloc(766, 0xff), Buffer.alloc(90_000, 0xff), Buffer.alloc(300_000, '€')]) {
         const state = newState();
@@ -177,7 +179,7 @@ describe(`long values as attachments (seed ${SEED})`, function () {
       ...{ leaderCommit: 0, hasQuorum: true, sequence: 1, readRound: 0 },
     };
     const body = Buffer.from(serializeMethodCall('surfstore.appendEntries', [encodeBinaryRequest(message)]));
-    const [bytes] = readBase64Call(body, 'text/xml').params;
+    const [bytes] = readBase64Call(body, 'text/xml').params as [Buffer];
     expect(decodeBinaryRequest(bytes)).to.deep.equal(message);
     for (const length of [0, 50, 1_000, bytes.length - 1])
       expect(() => decodeBinaryRequest(bytes.subarray(0, length))).to.throw(MessageError);
