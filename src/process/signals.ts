@@ -51,8 +51,8 @@ function exitUnlessHandled(signal: NodeJS.Signals): void {
   );
 }
 
-/** Calls the listener for each request to stop this process. */
-export function onStopSignal(listener: (signal: NodeJS.Signals) => void): void {
+/** Calls the listener for each request to stop this process. @returns a function that removes the listener */
+export function onStopSignal(listener: (signal: NodeJS.Signals) => void): () => void {
   let lastAt = -Infinity;
   const onSignal = (signal: NodeJS.Signals): void => {
     if (isIgnored(signal) || performance.now() - lastAt < DUPLICATE_MS) return;
@@ -60,4 +60,5 @@ export function onStopSignal(listener: (signal: NodeJS.Signals) => void): void {
     listener(signal);
   };
   for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
+  return () => STOP_SIGNALS.forEach((signal) => process.off(signal, onSignal));
 }

@@ -46,6 +46,7 @@ export function checkValue(value: unknown): JsonValue {
   return value as JsonValue;
 }
 
+/** One pass that allocates nothing: a value may have millions of parts. @throws InputError */
 function checkParts(value: unknown, levels: number): void {
   // JSON can hold numbers that become infinite when they are read.
   if (typeof value === 'number' && !Number.isFinite(value))

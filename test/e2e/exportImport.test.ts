@@ -1,3 +1,4 @@
+import type { KeyRecord, Step } from '../../src/protocol/records.js';
 import { truncateSync } from 'node:fs';
 import { expect } from 'chai';
 import fc from 'fast-check';
@@ -18,7 +19,7 @@ import { SEED } from '../support/seed.js';
 
 const END = '{"end":"surfstore kv export"}\n';
 const lines = (...items) => items.map((item) => `${JSON.stringify(item)}\n`).join('');
-const saved = (text) => temporaryFile('keys.jsonl', text);
+const saved = (text: string | Buffer) => temporaryFile('keys.jsonl', text);
 const A = lines({ key: 'a', value: '1' });
 
 describe(`kv export, kv import and diff (seed ${SEED})`, function () {
@@ -26,12 +27,12 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
   let cluster: Cluster;
   let client: MetadataClient;
 
-  async function run(...args) {
+  async function run(...args: string[]) {
     const program = callSurfstore(args, { env: { SURFSTORE_CLUSTER: cluster.configFile } });
     return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
   }
-  const exported = async (...args) => (await run('kv', 'export', ...args)).stdout;
-  const imported = (text, ...flags) => run('kv', 'import', saved(text), ...flags);
+  const exported = async (...args: string[]) => (await run('kv', 'export', ...args)).stdout;
+  const imported = (text: string | Buffer, ...flags: string[]) => run('kv', 'import', saved(text), ...flags);
   const clear = () => client.deletePrefix('', { all: true });
 
   before(async () => {
@@ -52,32 +53,38 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     );
     const anyKeys = fc.uniqueArray(fc.tuple(anyName, anyValue), { minLength: 3, selector: ([name]) => name });
     const anyChange = fc.constantFrom('added', 'changed', 'deleted');
-    const read = async (keys) =>
-      (await client.getRecords({ keys })).keys.map(({ value, encoding }) => [value, encoding]);
+    const read = async (keys: string[]) =>
+      (await client.getRecords({ keys })).keys.map(({ value, encoding }: KeyRecord) => [value, encoding]);
     await fc.assert(
-      fc.asyncProperty(anyKeys, anyChange, async ([[absent], ...keys], change) => {
-        const names = keys.map(([name]) => name);
-        await clear();
-        await client.transact(
-          JSON.parse(JSON.stringify(keys.map(([name, value]) => ({ ...stepOnKey(name), ...value })))),
-        );
-        const [text, values] = [await exported(), await read(names)];
-        await clear();
-        expect(await imported(text)).to.include({ status: 0, stderr: '' });
-        expect([await exported(), await read(names)]).to.deep.equal([text, values]);
-        expect((await imported(text)).stdout).to.equal(
-          `0 added, 0 changed, 0 deleted, ${keys.length} unchanged\n`,
-        );
-        expect(await run('diff', '--file', saved(text))).to.include({ status: 0, stdout: '' });
-        const name = change === 'added' ? absent : names[0];
-        await client.transact([
-          { ...stepOnKey(name), ...(change === 'deleted' ? { delete: true } : { value: 'another value' }) },
-        ]);
-        expect(await run('diff', '--file', saved(text), '--json')).to.include({
-          status: 1,
-          stdout: lines({ change, name }),
-        });
-      }),
+      fc.asyncProperty(
+        anyKeys,
+        anyChange,
+        async ([[absent], ...keys]: [[string], ...[string, object][]], change) => {
+          const names = keys.map(([name]) => name);
+          await clear();
+          await client.transact(
+            JSON.parse(
+              JSON.stringify(keys.map(([name, value]) => ({ ...stepOnKey(name), ...value }))),
+            ) as Step[],
+          );
+          const [text, values] = [await exported(), await read(names)];
+          await clear();
+          expect(await imported(text)).to.include({ status: 0, stderr: '' });
+          expect([await exported(), await read(names)]).to.deep.equal([text, values]);
+          expect((await imported(text)).stdout).to.equal(
+            `0 added, 0 changed, 0 deleted, ${keys.length} unchanged\n`,
+          );
+          expect(await run('diff', '--file', saved(text))).to.include({ status: 0, stdout: '' });
+          const name = change === 'added' ? absent : names[0];
+          await client.transact([
+            { ...stepOnKey(name), ...(change === 'deleted' ? { delete: true } : { value: 'another value' }) },
+          ]);
+          expect(await run('diff', '--file', saved(text), '--json')).to.include({
+            status: 1,
+            stdout: lines({ change, name }),
+          });
+        },
+      ),
       { seed: SEED, numRuns: 15 },
     );
   });
@@ -112,7 +119,7 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
       /left out 1 key/,
     ],
     ['PowerShell', Buffer.from(`\ufeff${own}\n${END}`.replaceAll('\n', '\r\n'), 'utf16le'), /^$/],
-  ])
+  ] as const)
     it(`read the output of ${source}`, async () => {
       expect((await imported(text)).stderr).to.match(warning);
       expect(await exported()).to.equal(own + END);
@@ -133,11 +140,12 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     ],
     [JSON.stringify(consul, null, 1).replace('"/w=="', 'oops'), [], /line 10: the text is not JSON/],
     ['\n', [], /is empty/],
+    [lines({ key: 'a', value: '1', header: {} }), [], /the member "header" is unknown/],
     [A, ['--delete-missing', 'a'], /lacks the last line/],
     [lines({ ...etcd, more: true }), ['--delete-missing', 'a'], /etcd has more keys/],
     [A + END, ['--delete-missing', 'b'], /no key that begins with "b"/],
     [A + END, ['--delete-missing', ''], /--all/],
-  ])
+  ] as const)
     it(`write nothing after the error ${reason.source}`, async () => {
       const { status, stderr } = await imported(text, ...flags);
       expect(stderr).to.match(reason);
@@ -175,13 +183,34 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     ]);
   });
 
-  it('leave a key that another client has written meanwhile, and finish in a second run', async () => {
+  async function beginLongImport() {
     const text =
       lines(...Array.from({ length: 200 }, (_, at) => ({ key: `k${100 + at}`, value: 'x'.repeat(55_000) }))) +
       END;
     const { cursor } = await client.getChanges({ of: 'keys' });
     const program = surfstore(['kv', 'import', cluster.configFile, saved(text)]);
     await client.getChanges({ of: 'keys', cursor, waitMs: 30_000 });
+    return { text, program };
+  }
+
+  it('print an undo of all their writes after Ctrl-C', async () => {
+    const { program } = await beginLongImport();
+    program.signal('SIGINT');
+    expect(await program.closed).to.equal(130);
+    await run(...program.stdout.trim().split('run: surfstore ')[1].split(' '));
+    expect(await exported()).to.equal(END);
+  });
+
+  it('write a value that shrinks before one that needs room', async () => {
+    const long = 'x'.repeat(70_000);
+    await client.transact([{ key: 'z', value: long }]);
+    await imported(lines({ key: 'a', value: long }, { key: 'z', value: '' }));
+    const [a, z] = (await client.getRecords({ keys: ['a', 'z'] })).keys;
+    expect(z.revision).to.be.below(a.revision);
+  });
+
+  it('leave a key that another client has written meanwhile, and finish in a second run', async () => {
+    const { text, program } = await beginLongImport();
     await client.transact([{ key: 'k299', value: 'theirs' }]);
     expect(await program.closed).to.equal(1);
     expect(program.stderr).to.include('"k299" could not be imported: another client has changed it');
@@ -189,7 +218,7 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
   });
 
   it('read a moment and a backup, and show patches of keys and files', async () => {
-    const put = (text) => run('put', temporaryFile('f', text), 'notes.txt');
+    const put = (text: string) => run('put', temporaryFile('f', text), 'notes.txt');
     await put('one\ntwo\n');
     const { revision } = await client.transact([
       { key: 'bytes', ...valueOfBytes(Buffer.alloc(2_000, 0xff)) },
@@ -204,6 +233,7 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
       { key: 'text', value: 'b\n' },
     ]);
     expect(await callSurfstore(['kv', 'export', '--from-backup', backups]).output()).to.equal(before.trim());
+    expect(await exported('--from-backup', backups, 'db:5432')).to.equal(END);
     for (const past of [
       ['--at', String(revision)],
       ['--from-backup', backups],
@@ -217,6 +247,14 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
         'deleted bytes\n(no patch: it is binary)\nchanged text\n--- a/text\n+++ b/text\n@@ -1,1 +1,1 @@\n-a\n+b\n',
       );
     }
+  });
+
+  it('call a key changed if it expires on one side, and warn of a prefix that matches nothing', async () => {
+    await client.transact([{ key: 'a', value: '1', ttl_ms: 600_000 }]);
+    expect(await run('diff', '--file', saved(A + END))).to.include({ status: 1, stdout: 'changed a\n' });
+    expect((await run('diff', 'absent.txt', '--file', saved(END))).stderr).to.include(
+      'neither a cluster file',
+    );
   });
 
   it('exit with 1 from diff only for a difference', async () => {

@@ -1,3 +1,4 @@
+import type { Listing } from '../../protocol/pagedReads.js';
 import { type Command, Option } from 'commander';
 import { backupPast } from '../../backup/backupPast.js';
 import { SavedBlocks } from '../../backup/savedBlocks.js';
@@ -5,7 +6,7 @@ import { readContent } from '../../client/api/contents.js';
 import { ClientError, MetadataClient, type Moment } from '../../client/index.js';
 import { terminalLines } from '../../config/savedText.js';
 import { treatOutputAs } from '../../process/stdio.js';
-import { NOUNS } from '../../protocol/records.js';
+import { liveRecord, NOUNS } from '../../protocol/records.js';
 import { contentOf, covers, type Scope } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
 import { counted } from '../../util/format.js';
@@ -63,11 +64,15 @@ async function diff(config: string, prefix: string, flags: Flags): Promise<void>
   await withContents(config, flags, async (contents) => {
     const before = await readOtherSide(contents, scope, flags);
     const after = await readCluster(contents, scope);
-    const names = [...new Set([...before.records.keys(), ...after.records.keys()])];
+    const names = [...new Set([...before.permanent.keys(), ...after.permanent.keys()])];
     const differing = names.filter(
-      (name) => contentOf(before.records.get(name)) !== contentOf(after.records.get(name)),
+      (name) => contentOf(before.permanent.get(name)) !== contentOf(after.permanent.get(name)),
     );
     for (const name of differing.sort()) await printDifference(name, before, after, flags);
+    if (names.length === 0 && prefix !== '')
+      warn(
+        `warning: ${JSON.stringify(prefix)} is neither a cluster file nor the prefix of any ${NOUNS[scope.of]}`,
+      );
     const hint = names.length === 0 && scope.of === 'files' ? '; to compare keys, add --keys' : '';
     warn(`${counted(differing.length, 'difference')} in ${counted(names.length, NOUNS[scope.of])}${hint}`);
     if (differing.length > 0) process.exitCode = EXIT.failure;
@@ -82,29 +87,30 @@ async function readOtherSide(
   if (fromBackup !== undefined) {
     const backup = await openBackup(fromBackup, scope, at);
     const past = backupPast(backup, await SavedBlocks.beside(backup.file), contents.blocks, scope);
-    return { records: selectPermanent(past.records, 'the backup'), read: (record) => past.read(record) };
+    return { ...toSide(contents, past.records, 'the backup'), read: (record) => past.read(record) };
   }
   if (file === undefined) return readCluster(contents, scope, at);
   const { records, title, whyIncomplete } = await KeyFile.read(file);
   if (whyIncomplete !== undefined) warn(`warning: ${whyIncomplete}`);
   for (const name of records.keys()) if (!covers(scope, name)) records.delete(name);
-  return toSide(contents, selectPermanent(records, title));
+  return toSide(contents, records, title);
 }
 
 async function readCluster(contents: FileContents, scope: Scope, at?: Moment): Promise<Side> {
   const { records, revision } = await listCluster(new MetadataClient(contents.session.connection), scope, at);
-  return toSide(
-    contents,
-    selectPermanent(records, at === undefined ? 'the cluster' : `revision ${revision}`),
-  );
+  return toSide(contents, records, at === undefined ? 'the cluster' : `revision ${revision}`);
 }
 
-function toSide({ blocks }: FileContents, records: Side['records']): Side {
-  return { records, read: ({ name, hashlist }) => readContent(blocks, name, hashlist) };
+function toSide({ blocks }: FileContents, records: Listing['records'], source: string): Side {
+  return {
+    permanent: selectPermanent(records, source),
+    find: (name) => liveRecord(records.get(name)),
+    read: ({ name, hashlist }) => readContent(blocks, name, hashlist),
+  };
 }
 
 async function printDifference(name: string, before: Side, after: Side, flags: Flags): Promise<void> {
-  const change = before.records.has(name) ? (after.records.has(name) ? 'changed' : 'deleted') : 'added';
+  const change = before.find(name) ? (after.find(name) ? 'changed' : 'deleted') : 'added';
   const patch = flags.patch === true ? await createPatch(name, before, after) : undefined;
   if (flags.json === true) print(JSON.stringify({ change, name, patch }));
   else {

@@ -1,3 +1,5 @@
+import type { Step } from '../../protocol/records.js';
+import { exitCodeOf, onStopSignal } from '../../process/signals.js';
 import type { Command } from 'commander';
 import { withLimits } from '../../client/api/collection.js';
 import { revertStore } from '../../client/api/revertStore.js';
@@ -12,7 +14,7 @@ import { withContents } from '../data/contentCommands.js';
 import { type ClientFlags, CommandError, EXIT, print, warn, writeCommand } from '../shared/command.js';
 import { withProgress } from '../shared/progress.js';
 import { revertLine } from '../undo/revertLine.js';
-import { planImport, requireSizes } from './importPlan.js';
+import { orderSteps, planImport, requireSizes } from './importPlan.js';
 import { KEY_FILE_MIB_MAX, KeyFile } from './keyFile.js';
 import { quoteName, selectPermanent } from './listings.js';
 
@@ -106,10 +108,7 @@ class Import {
 
   async write(comparison: Comparison): Promise<void> {
     const { plan, written, failures } = this;
-    // An interrupted import must not have deleted the old name of a key before it has written the new name.
-    const steps = [...plan.steps.values()].sort(
-      (one, other) => Number('delete' in one) - Number('delete' in other),
-    );
+    const steps = orderSteps(plan, comparison);
     try {
       await withProgress('importing', 'keys', (progress) => {
         const report = new Report({
@@ -122,11 +121,11 @@ class Import {
               reason === CONCURRENT_WRITE ? 'another client has changed it meanwhile' : reason,
             ),
         });
-        return new StepWriter(this.store, comparison, report).write(steps, plan.texts);
+        return new StepWriter(this.store, comparison, report).write(untilStopped(steps), plan.texts);
       });
     } catch (error) {
       this.nameFailures('could not be imported');
-      warn('the import is incomplete; the same command continues it');
+      warn('the import is incomplete; once the cause is fixed, the same command continues it');
       throw error;
     } finally {
       print(this.summarize(written, (verb) => PAST_TENSE[verb]) + (await this.adviseUndo()));
@@ -170,6 +169,23 @@ class Import {
       return '; the history of keys is too small to undo this import';
     const name = findCommonPrefix(this.written);
     return `; to undo, run: ${revertLine({ of: 'keys', name, isPrefix: true, to, deletesNewer: true, onlyRevisions: revisions })}`;
+  }
+}
+
+/** Ctrl-C ends the import between two transactions, so that the undo covers all its writes. A second one ends it at once. */
+function* untilStopped(steps: readonly Step[]): Generator<Step, void> {
+  let stop: CommandError | undefined;
+  const removeListener = onStopSignal((signal) => {
+    if (stop !== undefined) process.exit(stop.exitCode);
+    stop = new CommandError(`stopped by ${signal}`, exitCodeOf(signal));
+  });
+  try {
+    for (const step of steps) {
+      if (stop !== undefined) throw stop;
+      yield step;
+    }
+  } finally {
+    removeListener();
   }
 }
 

@@ -1,7 +1,7 @@
 // Plans an import as a revert to the keys of a file.
-import { type NamedRecord, type Step, STEPS_MAX } from '../../protocol/records.js';
+import { liveRecord, type NamedRecord, type Step, STEPS_MAX } from '../../protocol/records.js';
 import { HistorySource } from '../../revert/historySource.js';
-import { type Comparison, type Plan, planRevert } from '../../revert/plan.js';
+import { type Comparison, contentOf, type Plan, planRevert } from '../../revert/plan.js';
 import { BATCH_BYTES, shorten } from '../../revert/steps.js';
 import type { RevertStore } from '../../revert/store.js';
 import { requestLimitOf } from '../shared/inputFile.js';
@@ -35,6 +35,22 @@ export async function planImport(
   const past = new HistorySource(store, scope).pastOf({ records, revision: 0 });
   const comparison = { ...scope, past, present: { records: present, revision: 0 } };
   return { comparison, plan: planRevert(comparison) };
+}
+
+/**
+ * Values that shrink come first, to make room in a full store. Deletions come last, so that an interrupted import has not
+ * deleted the old name of a key before it has written the new name.
+ */
+export function orderSteps({ steps }: Plan, { past, present }: Comparison): Step[] {
+  const shrinking: Step[] = [];
+  const growing: Step[] = [];
+  const deleting: Step[] = [];
+  const sizeOf = (record: NamedRecord | undefined): number => contentOf(liveRecord(record))?.length ?? 0;
+  for (const [name, step] of steps) {
+    const shrinks = sizeOf(past.records.get(name)) < sizeOf(present.records.get(name));
+    (step.delete === true ? deleting : shrinks ? shrinking : growing).push(step);
+  }
+  return [...shrinking, ...growing, ...deleting];
 }
 
 /** @throws CommandError if the servers would refuse a step for its size */

@@ -56,7 +56,7 @@ export class KeyFile {
       return;
     }
     const members = Object(json) as Members;
-    if ('header' in members) this.addEtcd(members, text, line);
+    if ('header' in members && !('value' in members)) this.addEtcd(members, text, line);
     else if (members['end'] === END_LINE.end && Object.keys(members).length === 1) this.lacksEnd = false;
     else {
       this.add(json, readOwnEntry, line);
@@ -106,7 +106,7 @@ export class KeyFile {
     } catch (error) {
       const at = findSyntaxError(text, messageOf(error));
       const advice = /[\]}]\s*$/.test(text.slice(-100))
-        ? 'give the unchanged output of kv export, kv get --prefix, consul kv export or etcdctl get -w json'
+        ? 'write each key on one line, or give the unchanged output of kv export, kv get --prefix, consul kv export or etcdctl get -w json'
         : 'the input may have been cut off; etcdctl needs -w json';
       throw this.refuseLine(
         line + text.slice(0, at).split(LINE_END).length - 1,

@@ -11,7 +11,9 @@ const CHANGED_LINES_MAX = 5_000;
 
 /** One side of a comparison. */
 export interface Side extends Pick<Past, 'read'> {
-  readonly records: ReadonlyMap<string, FileRecord | KeyRecord>;
+  readonly permanent: ReadonlyMap<string, FileRecord | KeyRecord>;
+  /** Also finds an expiring key, which may be permanent on the other side. */
+  find(name: string): FileRecord | KeyRecord | undefined;
 }
 
 /** The patch without its last line feed, or a line in parentheses that says why there is none. */
@@ -23,9 +25,9 @@ export async function createPatch(name: string, before: Side, after: Side): Prom
     if (error instanceof RevertError || error instanceof ContentError) return `(no patch: ${error.message})`;
     throw error;
   }
-  if (texts[0] === texts[1]) return '(no patch: the text is empty, or only its type or its blocks differ)';
-  const label = ({ records }: Side, folder: string): string =>
-    records.has(name) ? `${folder}/${name}` : '/dev/null';
+  if (texts[0] === texts[1])
+    return '(no patch: the text is empty, or only its type, expiry or blocks differ)';
+  const label = (side: Side, folder: string): string => (side.find(name) ? `${folder}/${name}` : '/dev/null');
   const options = { context: 3, maxEditLength: CHANGED_LINES_MAX, headerOptions: FILE_HEADERS_ONLY };
   const patch = createTwoFilesPatch(
     label(before, 'a'),
@@ -40,7 +42,7 @@ export async function createPatch(name: string, before: Side, after: Side): Prom
 
 /** JSON values are indented, so that a patch shows only the members that differ. @throws RevertError */
 async function readText(side: Side, name: string): Promise<string> {
-  const record = side.records.get(name);
+  const record = side.find(name);
   if (record === undefined) return '';
   if ('hashlist' in record) {
     const bytes = await bytesOf(side.read(record), TEXT_BYTES_MAX);

@@ -125,7 +125,9 @@ export function withDefaultCluster(command: Command, operands: string[], isEscap
   if (declared[0]?.description !== CLUSTER_HELP) return operands;
   const [first = ''] = operands;
   const needsNone = command.name() === 'export' && command.getOptionValue('fromBackup') !== undefined;
-  const cluster = needsNone ? 'CLUSTER' : defaultCluster();
+  if (needsNone)
+    return operands.length > 1 || (!isEscaped && isClusterFile(first)) ? operands : ['CLUSTER', ...operands];
+  const cluster = defaultCluster();
   const isShort = operands.length < declared.filter(({ required }) => required).length;
   if (cluster === '') {
     if (!isShort || isClusterFile(first) || parseServerAddresses(first) !== undefined) return operands;

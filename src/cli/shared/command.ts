@@ -20,7 +20,7 @@ export class CommandError extends Error {
 
   constructor(
     message: string,
-    readonly exitCode: ExitCode = EXIT.failure,
+    readonly exitCode: number = EXIT.failure,
   ) {
     super(message);
   }

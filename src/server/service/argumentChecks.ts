@@ -80,7 +80,6 @@ export function checkTimeout(timeoutMs: unknown): number {
   return checkRange('timeout_ms', timeoutMs, 1, TIMEOUT_MS_MAX);
 }
 
-/** One pass that allocates nothing: a value may have millions of parts. @throws InputError */
 /**
  * The request id in an `Idempotency-Key` header, as Node.js gives it: a name for this single request, quoted or not, or the name of a client
  * with its `sequence` as parameter: `"laptop-7"; sequence=12`. Programs send characters beyond ASCII as UTF-8 or as
