@@ -22,6 +22,7 @@ from ._files import Files
 from ._keys import Keys
 from ._lease import Lease
 from ._lock import Lock
+from ._watch import Watch
 
 __version__ = "0.8.0"
 
@@ -45,5 +46,6 @@ __all__ = [
     "LockLostError",
     "NotFoundError",
     "RefusedError",
+    "Watch",
     "connect",
 ]

@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
+from ._cancel import cancellation, run_until
 from ._connection import Connection
 from ._entries import items_of
 from ._errors import Error, RefusedError
@@ -154,10 +155,11 @@ def _in_parallel(action: Callable[[Any], T], items: Sequence[Any]) -> list[T]:
     """Uses daemon threads, because a ThreadPoolExecutor would delay the exit after Ctrl-C."""
     results: dict[int, T] = {}
     errors: list[Exception] = []
+    canceled = cancellation.get()
 
     def run(place: int) -> None:
         try:
-            results[place] = action(items[place])
+            results[place] = run_until(canceled, action, items[place])
         except Exception as error:
             errors.append(error)
 

@@ -14,7 +14,7 @@ from ._files import Files
 from ._keys import Keys
 from ._lease import Lease
 from ._lock import Lock, acquire
-from ._records import transact
+from ._records import Fenced, transact
 from ._transport import Token, Transport
 
 
@@ -45,7 +45,7 @@ def connect(
 
 
 class Client:
-    """The result of ``connect``. ``with`` closes it."""
+    """The result of ``connect``. ``with`` closes it. A pickled client includes its token."""
 
     def __init__(self, connection: Connection) -> None:
         if not isinstance(connection, Connection):
@@ -58,7 +58,7 @@ class Client:
         self,
         steps: Iterable[Json],
         *,
-        lock: Lock | None = None,
+        lock: Fenced | None = None,
         note: str | None = None,
         timeout: float | None = None,
     ) -> int:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from datetime import datetime
 from typing import ClassVar, Generic
 
 from ._connection import Connection
 from ._entries import Author, Change, E, Json, Moment, bytes_of_name, encode_moment, is_live
-from ._errors import ClosedError
+from ._errors import ClosedError, DeadlineError
 from ._records import Fenced, conditional, follow, list_records, transact
+from ._watch import Watch
 
 
 class Collection(Generic[E]):
@@ -37,21 +38,37 @@ class Collection(Generic[E]):
         return (self._entry_of(each) for each in records if is_live(each) and self._shows(each["name"]))
 
     def watch(
-        self, prefix: str, *, exact: bool = False, every_change: bool = False, progress: bool = False
-    ) -> Generator[Change[E], None, None]:
-        """Yields the current entries under a prefix, and then their changes, until the client is closed.
+        self,
+        prefix: str,
+        *,
+        exact: bool = False,
+        every_change: bool = False,
+        progress: bool = False,
+        timeout: float | None = None,
+    ) -> Watch[E]:
+        """Yields the current entries under a prefix, and then their changes, until it is closed.
 
         The watch waits through outages, and may repeat entries afterwards. ``exact`` selects only that name.
         ``every_change`` skips no intermediate state, and needs a history. ``progress`` also marks the end
-        of the current entries, and of each later group of whole transactions.
+        of the current entries, and of each later group of whole transactions. A wait of more than
+        ``timeout`` for the next change raises DeadlineError, after which the watch can be continued.
         """
+        return Watch(lambda left: self._changes(prefix, exact, every_change, progress, left), timeout)
+
+    def _changes(
+        self, prefix: str, exact: bool, every_change: bool, progress: bool, seconds_left: Callable[[], float]
+    ) -> Generator[Change[E] | DeadlineError, None, None]:
         query = {"of": self._of, "name" if exact else "prefix": require_name(prefix)}
         known: set[str] = set()
         # The known names that a new listing has not confirmed yet.
         unconfirmed: set[str] = set()
         has_news = False
         with contextlib.suppress(ClosedError):
-            for page, is_reset in follow(self._connection, {**query, "every_change": every_change}):
+            for outcome in follow(self._connection, {**query, "every_change": every_change}, seconds_left):
+                if isinstance(outcome, DeadlineError):
+                    yield outcome
+                    continue
+                page, is_reset = outcome
                 records, revision = page["records"], page["revision"]
                 unconfirmed = set(known) if is_reset else unconfirmed
                 unconfirmed.difference_update(record["name"] for record in records)

@@ -21,7 +21,6 @@ from urllib.parse import quote
 from ._addresses import Address, parse_address, without_placeholders
 from ._entries import Json, parse_json
 from ._errors import (
-    ClosedError,
     CompactedError,
     DeadlineError,
     DeniedError,
@@ -65,11 +64,16 @@ class Connection:
         self._sessions: list[tuple[str, int]] = []
         self._pid = os.getpid()
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """A copy knows the same servers, and has sessions of its own."""
+        known = {"_servers": self._servers, "_current": self._current, "_configuration": self._configuration}
+        return Connection, (self._given, self.transport, self.timeout, self._note), known
+
     @contextlib.contextmanager
     def reopened(self) -> Iterator[Connection]:
         """For a clean-up after the client has been closed."""
         other = copy.copy(self)
-        other.transport = self.transport.reopened()
+        other.transport, other._sessions = copy.copy(self.transport), self._sessions
         with contextlib.closing(other.transport):
             yield other
 
@@ -129,8 +133,7 @@ class Connection:
                 servers, denials = self._servers, 0
                 first = servers.index(self._current) if self._current in servers else 0
                 for server in servers[first:] + servers[:first]:
-                    if self.transport.closed.is_set():
-                        raise ClosedError("the client is closed")
+                    self.transport.raise_if_ended()
                     if time.monotonic() >= deadline:
                         raise _deadline_error(list(failures.values()))
                     seconds = patience * (1 + min(attempt, 3))
@@ -143,6 +146,7 @@ class Connection:
                     if not isinstance(outcome, (DeadlineError, DeniedError)) or 2 * denials > len(servers):
                         raise outcome
                     is_in_doubt |= outcome.may_have_applied
+                    self.transport.raise_if_ended()
                     # An attempt that the deadline has cut off says less than the server's earlier answer.
                     if server not in failures or deadline - time.monotonic() > _LAST_MOMENT_SECONDS:
                         failures[server] = outcome
@@ -156,7 +160,7 @@ class Connection:
 
     def _log_retry(self, request: str, failure: Error, began: float, deadline: float) -> None:
         now, level = time.monotonic(), logging.INFO
-        if self.transport.closed.is_set() or now >= deadline:
+        if now >= deadline:
             return
         if now >= max(began + _QUIET_SECONDS, self._next_warning):
             self._next_warning, level = now + _WARNING_SECONDS, logging.WARNING

@@ -9,8 +9,7 @@ from typing import Any, TypeVar
 from ._collection import Collection, require_name
 from ._entries import Json, KeyEntry, Moment, key_entry, ttl_ms
 from ._errors import ConflictError, LockLostError, RefusedError
-from ._lease import Lease
-from ._records import Fenced, conditional, transact
+from ._records import Fenced, Leased, conditional, transact
 
 Value = TypeVar("Value", str, bytes)
 
@@ -42,7 +41,7 @@ class Keys(Collection[KeyEntry]):
         *,
         if_revision: int | None = None,
         ttl: float | None = None,
-        lease: Lease | str | None = None,
+        lease: Leased | str | None = None,
         lock: Fenced | None = None,
         note: str | None = None,
         timeout: float | None = None,

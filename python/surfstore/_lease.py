@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
+from ._cancel import Event, run_until
 from ._connection import PATIENCE, Connection
 from ._entries import ttl_ms
 from ._errors import ClosedError, DeadlineError, Error, NotFoundError, RefusedError
@@ -30,7 +31,7 @@ class Renewed:
     def __init__(self, connection: Connection, ttl: float, timeout: float | None) -> None:
         self._connection, self._ttl, self._pid = connection, ttl, os.getpid()
         self._on_lost: Callable[[], object] | None = None
-        self._ended = threading.Event()
+        self._ended = Event()
         self._once = threading.Lock()
         # The first answer may have been delayed by an election, and a late one does not prove anything.
         for _ in range(2):
@@ -42,7 +43,9 @@ class Renewed:
             raise DeadlineError(f"the cluster answers too slowly for a time to live of {ttl} s")
         connection.on_close.add(self._lose)
         for work in (self._keep_alive, self._watch_expiry):
-            threading.Thread(target=work, name="surfstore renewal", daemon=True).start()
+            threading.Thread(
+                target=run_until, args=(None, work), name="surfstore renewal", daemon=True
+            ).start()
 
     @property
     def is_held(self) -> bool:

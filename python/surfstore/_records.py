@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Protocol
 
 from ._connection import Connection
 from ._entries import Json, encode_step
-from ._errors import ConflictError, Error, LockLostError
+from ._errors import ConflictError, DeadlineError, Error, LockLostError
 from ._runtime import warn
 from ._streams import is_exhausted
 
@@ -20,6 +20,13 @@ class Fenced(Protocol):
 
     @property
     def fence(self) -> list[Json]: ...
+
+
+class Leased(Protocol):
+    """A lease."""
+
+    @property
+    def id(self) -> str: ...
 
 
 def transact(
@@ -65,16 +72,29 @@ def list_records(connection: Connection, query: Json, timeout: float | None) -> 
         query["cursor"] = page["cursor"]
 
 
-def follow(connection: Connection, query: Json) -> Iterator[tuple[Json, bool]]:
-    """Yields the pages of a listing and its change feed for ever, each with whether it begins a listing."""
+def follow(
+    connection: Connection, query: Json, seconds_left: Callable[[], float]
+) -> Iterator[tuple[Json, bool] | DeadlineError]:
+    """Yields the pages of a listing and its change feed for ever, each with whether it begins a listing.
+
+    When no time is left, the error is yielded instead of raised, so that the feed can be continued.
+    """
     position: Json = {}
+    has_more = True
     while True:
+        left = max(0, seconds_left())
+        wait = {} if has_more else {"wait_ms": math.ceil(min(POLL_SECONDS, left) * 1000)}
         try:
-            page = connection.call("/feed", {**query, **position, "binary_names": True}, math.inf)
+            page = connection.call("/feed", {**query, **position, **wait, "binary_names": True}, max(left, 1))
+        except DeadlineError as error:
+            yield error
+            continue
         except Error as error:
             if error.code != "cursorRefused" or not position or query.get("every_change"):
                 raise
-            position = {}
+            position, has_more = {}, True
             continue
         yield page, not position
-        position = {"cursor": page["cursor"], "wait_ms": 0 if page["more"] else POLL_SECONDS * 1000}
+        position, has_more = {"cursor": page["cursor"]}, page["more"]
+        if not has_more and seconds_left() <= 0:
+            yield DeadlineError("nothing has changed within the timeout of the watch")

@@ -11,6 +11,8 @@ import traceback
 import warnings
 from collections.abc import Callable, Iterator
 
+from ._cancel import run_until
+
 #: It has no NullHandler, so that a program that configures no logging still shows why it waits.
 log = logging.getLogger("surfstore")
 
@@ -45,11 +47,13 @@ def ignoring(*kinds: type[Exception]) -> Iterator[None]:
 
 
 def start(name: str, work: Callable[..., object], *args: object) -> Callable[[float | None], None]:
-    """Runs finite work in a daemon thread, and returns the function that waits for it."""
-    thread = threading.Thread(target=work, args=args, name=f"surfstore {name}", daemon=True)
+    """Runs finite work in a daemon thread, beyond a canceled call. Returns the function that waits for it."""
+    thread = threading.Thread(
+        target=run_until, args=(None, work, *args), name=f"surfstore {name}", daemon=True
+    )
     with ignoring(RuntimeError):
         thread.start()
         return thread.join
     # Python 3.12 starts no thread in a function of atexit.
-    work(*args)
+    run_until(None, work, *args)
     return lambda _timeout: None

@@ -57,6 +57,13 @@ def _forget_unused() -> None:
             _uses.pop(key, None)
 
 
+def claim(source: object) -> None:
+    """For a source that cannot be rewound. Raises ValueError unless this write is the first to read it."""
+    if id(source) in _uses:
+        raise ValueError(_ALREADY_READ)
+    _remember(source, _Use(has_failed=True))
+
+
 class Source:
     """If its ``with`` block fails, the content is rewound, or else remembered as incomplete."""
 

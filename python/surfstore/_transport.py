@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import os
 import re
 import socket
@@ -10,9 +9,10 @@ import ssl
 import threading
 import time
 from collections.abc import Callable, Mapping
-from typing import Union
+from typing import Any, Union
 
 from ._addresses import Address, read_text
+from ._cancel import Event, is_canceled, on_cancel
 from ._errors import ClosedError, ConfigError
 from ._exchange import Answer, Exchange, Limits
 from ._runtime import ignoring, raise_if_from_signal
@@ -29,13 +29,12 @@ class NotSentError(OSError):
 
 class Transport:
     def __init__(self, token: Token | None, ca: str | os.PathLike[str] | None, is_tls: bool) -> None:
-        self.closed = threading.Event()
+        self.closed = Event()
         self._token = os.environ.get("SURFSTORE_TOKEN", "") if token is None else token
         self._ca = os.environ.get("SURFSTORE_CA", "") if ca is None else os.fspath(ca)
         self._is_tls = is_tls or self._ca != ""
         #: The last usable content of the CA file.
         self._ca_text: str | None = None
-        self._context_class = ssl.SSLContext
         self.reset()
         # Reports unusable credentials at once.
         self._tls_context()
@@ -45,18 +44,26 @@ class Transport:
     def reset(self) -> None:
         """A forked process must not share the connections, the locks or the SSL context of its parent."""
         if not self.closed.is_set():
-            self.closed = threading.Event()
+            self.closed = Event()
         self._guard = threading.RLock()
         self._context: ssl.SSLContext | None = None
+        self._context_class = ssl.SSLContext
         self._idle: list[tuple[Address, float, socket.socket]] = []
         self._busy: set[Exchange] = set()
 
-    def reopened(self) -> Transport:
-        """A transport with the same credentials, which stays open when this one is closed."""
-        other = copy.copy(self)
-        other.closed = threading.Event()
-        other.reset()
-        return other
+    def __getstate__(self) -> dict[str, Any]:
+        """A copy has only the credentials, and is open even if this transport is closed."""
+        return {name: getattr(self, name) for name in ("_token", "_ca", "_is_tls", "_ca_text")}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state, closed=Event())
+        self.reset()
+
+    def raise_if_ended(self) -> None:
+        if self.closed.is_set():
+            raise ClosedError("the client is closed")
+        if is_canceled():
+            raise ClosedError("the call is canceled")
 
     def send(
         self, server: Address, request: str, body: bytes | None, headers: Mapping[str, str], limits: Limits
@@ -68,25 +75,25 @@ class Transport:
             context = self._tls_context() if exchange.sock is None else None
             self._busy.add(exchange)
         try:
-            if exchange.sock is None:
-                try:
-                    exchange.connect(context)
-                except OSError as error:
-                    raise_if_from_signal(error)
-                    raise NotSentError(str(error) or "no connection") from error
-            if self.closed.is_set():
-                raise ClosedError("the client is closed")
-            return exchange.run(request, body, headers)
+            with on_cancel(lambda: self._interrupt(exchange)):
+                if exchange.sock is None:
+                    try:
+                        exchange.connect(context)
+                    except OSError as error:
+                        raise_if_from_signal(error)
+                        raise NotSentError(str(error) or "no connection") from error
+                self.raise_if_ended()
+                return exchange.run(request, body, headers)
         except OSError:
             # A firewall that has dropped this connection without notice has dropped the older ones too.
             with self._guard:
-                while sock := self._take_idle(server):
+                while not is_canceled() and (sock := self._take_idle(server)):
                     sock.close()
             raise
         finally:
             with self._guard:
                 self._busy.discard(exchange)
-                if exchange.is_reusable and not self.closed.is_set():
+                if exchange.is_reusable and not self.closed.is_set() and not is_canceled():
                     self._idle.append((server, time.monotonic(), exchange.sock))
                 elif exchange.sock is not None:
                     exchange.sock.close()
@@ -98,9 +105,14 @@ class Transport:
             while self._idle:
                 self._idle.pop()[2].close()
             for exchange in self._busy:
-                with ignoring(OSError, TypeError, AttributeError):
-                    # The method of an SSLSocket would discard state that the other thread is using.
-                    socket.socket.shutdown(exchange.sock, socket.SHUT_RDWR)
+                self._interrupt(exchange)
+
+    def _interrupt(self, exchange: Exchange) -> None:
+        with self._guard, ignoring(OSError, TypeError, AttributeError):
+            # The socket of a finished exchange may already serve another call.
+            if exchange in self._busy:
+                # The method of an SSLSocket would discard state that the other thread is using.
+                socket.socket.shutdown(exchange.sock, socket.SHUT_RDWR)
 
     def _take_idle(self, server: Address) -> socket.socket | None:
         while self._idle and time.monotonic() - self._idle[0][1] > _IDLE_SECONDS:

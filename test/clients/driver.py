@@ -1,5 +1,7 @@
 """Makes the calls of the shared scenarios with the Python client: one JSON line in, one JSON line out."""
 
+import asyncio
+import inspect
 import json
 import logging
 import re
@@ -9,7 +11,11 @@ import warnings
 from datetime import datetime
 
 import surfstore
+import surfstore.aio
 
+package = sys.modules[sys.argv[1]]
+loop = asyncio.new_event_loop()
+threading.Thread(target=loop.run_forever, daemon=True).start()
 handles = []
 warned = []
 warnings.showwarning = lambda message, *_: warned.append(str(message))
@@ -76,11 +82,26 @@ def generate(parts):
         yield part
 
 
+def wait(result):
+    return asyncio.run_coroutine_threadsafe(result, loop).result() if inspect.isawaitable(result) else result
+
+
+def take(items):
+    """The next item of either kind of iterator, or None."""
+
+    async def first():
+        async for item in items:
+            return item
+        return None
+
+    return next(items, None) if package is surfstore else wait(first())
+
+
 def run(target, path, args, options):
     if path == "connect":
-        return surfstore.connect(*args, **keywords(options))
+        return package.connect(*args, **keywords(options))
     if path == "next":
-        return next(target, None)
+        return take(target)
     if path == "warnings":
         return warned
     if path == "generator":
@@ -93,7 +114,7 @@ def run(target, path, args, options):
     for name in path.split("."):
         target = getattr(target, snake(name))
     result = target(*args, **keywords(options)) if callable(target) else target
-    return list(result) if path.endswith((".list", ".versions")) else result
+    return list(iter(lambda: take(result), None)) if path.endswith((".list", ".versions")) else wait(result)
 
 
 def respond(number, call):

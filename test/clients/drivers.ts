@@ -31,9 +31,9 @@ function normalized(value: unknown): unknown {
   );
 }
 
-export function pythonDriver(): Driver {
+export function pythonDriver(module = 'surfstore'): Driver {
   const env = { PATH: process.env['PATH'], ...PYTHON_ENV };
-  const child = spawn('python3', [join(import.meta.dirname, 'driver.py')], {
+  const child = spawn('python3', [join(import.meta.dirname, 'driver.py'), module], {
     env,
     stdio: ['pipe', 'pipe', 'inherit'],
   });

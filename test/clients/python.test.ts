@@ -33,13 +33,15 @@ def failure(call, *args, **options):
 /** Makes a test of each function `test_*` of a module in this folder. An unexpected warning is a failure. */
 function addCases(module: string, cluster = (): string => ''): void {
   const source = readFileSync(join(import.meta.dirname, `${module}.py`), 'utf8');
-  for (const [, name = ''] of source.matchAll(/^def test_(\w+)/gm))
+  for (const [, name = ''] of source.matchAll(/^(?:async )?def test_(\w+)/gm))
     it(name.replaceAll('_', ' '), async () => {
       const script = `
 sys.path.append(sys.argv[1])
 import warnings, ${module}
 warnings.simplefilter("error", UserWarning)
-${module}.test_${name}()`;
+if coroutine := ${module}.test_${name}():
+    import asyncio
+    asyncio.run(coroutine)`;
       await python(script, cluster(), import.meta.dirname).output();
     });
 }
@@ -53,6 +55,7 @@ describe('the Python client', function () {
     after(stopEverything);
 
     addCases('source_cases', () => cluster.configFile);
+    addCases('waiting_cases', () => cluster.configFile);
   });
 
   describe('on a cluster', () => {

@@ -420,8 +420,9 @@ describe('the clients in TypeScript and Python', function () {
   after(stopEverything);
 
   const languages = { TypeScript: () => typeScriptDriver, Python: pythonDriver };
-  for (const [first, driverOfA] of Object.entries(languages))
-    for (const [second, driverOfB] of Object.entries(languages))
+  const asyncio = { asyncio: () => pythonDriver('surfstore.aio') };
+  for (const [first, driverOfA] of Object.entries({ ...languages, ...asyncio }))
+    for (const [second, driverOfB] of Object.entries(first in asyncio ? asyncio : languages))
       describe(`${first}, then ${second}`, () => {
         let [a, b] = [] as unknown as [Remote, Remote];
         before(async () => {

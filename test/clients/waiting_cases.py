@@ -1,0 +1,167 @@
+"""Waits that another thread, a timeout or a canceled task ends, and clients in other processes."""
+
+import asyncio
+import inspect
+import math
+import multiprocessing
+import os
+import pickle
+import threading
+import time
+
+import surfstore
+from support import raises, serve
+from surfstore import aio
+
+
+def threads(name="surfstore"):
+    return [each for each in threading.enumerate() if each.name.startswith(name)]
+
+
+async def until(condition):
+    while not condition():
+        await asyncio.sleep(0.01)
+
+
+async def failure(call):
+    [outcome] = await asyncio.gather(call, return_exceptions=True)
+    return type(outcome)
+
+
+async def cancel(task):
+    task.cancel()
+    assert await failure(task) is asyncio.CancelledError
+
+
+def silent_server():
+    """Also returns the requests whose connections are still open."""
+    requests = []
+
+    def answer(request):
+        requests.append(request)
+        request.rfile.read()
+        requests.remove(request)
+
+    return serve(answer), requests
+
+
+async def test_closes_a_watch_from_another_thread():
+    address, requests = silent_server()
+    watch = surfstore.connect(address).keys.watch("k")
+    reading = asyncio.create_task(asyncio.to_thread(list, watch))
+    await until(lambda: requests)
+    watch.close()
+    assert await reading == []
+    await until(lambda: not requests)
+
+
+def test_has_watches_that_are_generators():
+    watch = surfstore.connect().keys.watch("generator/", progress=True)
+    assert inspect.isgenerator(watch) and isinstance(watch, surfstore.Watch) and iter(watch) is watch
+    assert watch.send(None).type == "progress"
+    raises(KeyError, watch.throw, KeyError())
+    assert inspect.getgeneratorstate(watch) == inspect.GEN_CLOSED
+
+
+def test_continues_a_watch_after_its_timeout():
+    client = surfstore.connect()
+    with client.keys.watch("timeout/", timeout=0.2) as watch:
+        for value in "ab":
+            raises(surfstore.DeadlineError, next, watch)
+            client.keys.set("timeout/k", value)
+            assert next(watch).entry.text == value
+    assert list(watch) == []
+    raises(surfstore.DeadlineError, next, surfstore.connect(silent_server()[0]).keys.watch("k", timeout=0.2))
+
+
+def test_passes_a_client_to_spawned_processes():
+    client = surfstore.connect()
+    client.keys.set("spawned/0", "v")
+    with multiprocessing.get_context("spawn").Pool(2) as pool:
+        pool.starmap(client.keys.set, [(f"spawned/{number}", "v") for number in range(1, 9)])
+    client.keys.set("spawned/9", "v")
+    assert len(list(pickle.loads(pickle.dumps(client)).keys.list("spawned/"))) == 10
+    assert asyncio.run(pickle.loads(pickle.dumps(aio.connect())).keys.get("spawned/9")) == "v"
+
+
+def test_has_every_call_under_asyncio_too():
+    def members(owner):
+        found = {name: getattr(owner, name) for name in dir(owner) if name[0] != "_"}
+        return {
+            name: callable(each)
+            and [(p.name, p.default) for p in inspect.signature(each).parameters.values()]
+            for name, each in found.items()
+        }
+
+    plain, client = surfstore.connect(), aio.connect()
+    with plain.lock("same") as lock, plain.lease(10) as lease:
+        ours = [client, client.keys, client.files, aio.Lock(lock), aio.Lease(lease)]
+        assert list(map(members, ours)) == list(map(members, [plain, plain.keys, plain.files, lock, lease]))
+
+
+async def test_ends_the_call_of_a_canceled_task():
+    address, requests = silent_server()
+    client = aio.connect(address, timeout=math.inf)
+    watch = client.keys.watch("k")
+    for call in (client.keys.set("k", "v"), client.lock("k"), client.files.open("f"), watch.__anext__()):
+        task = asyncio.create_task(call)
+        await until(lambda: requests)
+        await cancel(task)
+        await until(lambda: not requests and not threads())
+    assert [change async for change in watch] == []
+
+
+async def test_leaves_the_queue_of_a_lock_when_the_task_is_canceled():
+    plain, client = surfstore.connect(), aio.connect()
+    async with client.lock("queue", ttl=3600) as lock:
+        waits = [asyncio.create_task(each) for each in (client.lock("queue", ttl=3600), lock.wait_lost())]
+        await until(lambda: len(list(plain.keys.list("queue/"))) == 2)
+        await asyncio.gather(*map(cancel, waits))
+        await until(lambda: len(list(plain.keys.list("queue/"))) == 1 and not threads("surfstore call"))
+    assert list(plain.keys.list("queue")) == []
+
+
+async def test_releases_a_lock_that_arrives_as_the_task_is_canceled():
+    plain, task = surfstore.connect(), asyncio.create_task(aio.connect().lock("late", ttl=3600))
+    await asyncio.sleep(0)
+    # The loop is blocked, so the task cannot take the result.
+    while threads("surfstore call"):
+        time.sleep(0.01)
+    assert plain.keys.entry("late") is not None
+    await cancel(task)
+    await until(lambda: not list(plain.keys.list("late")) and not threads())
+
+
+async def test_answers_many_calls_beside_many_waiting_watches():
+    client = aio.connect()
+    waits = asyncio.gather(*(client.keys.watch("many/end").__anext__() for _ in range(80)))
+    await asyncio.gather(*(client.keys.set(f"many/{number}", "v") for number in range(200)))
+    await asyncio.to_thread(surfstore.connect().keys.set, "many/end", "v")
+    assert {change.name for change in await waits} == {"many/end"}
+    assert len([entry async for entry in client.keys.list("many/")]) == 201
+
+
+async def test_reports_a_loss_on_the_event_loop():
+    losses = asyncio.Queue()
+    async with aio.connect() as client:
+        await client.lease(60, on_lost=lambda: losses.put(threading.current_thread()))
+    assert await losses.get() is threading.current_thread()
+
+
+async def test_stores_all_of_an_asynchronous_source_or_nothing():
+    client, content, stalled = aio.connect(), os.urandom(200_000), asyncio.Event()
+    await client.files.write("original", content)
+    async with client.files.open("original") as file:
+        await client.files.write("copy", file)
+
+    async def stall():
+        yield b"part"
+        stalled.set()
+        await asyncio.Future()
+
+    source = stall()
+    task = asyncio.create_task(client.files.write("copy", source))
+    await stalled.wait()
+    await cancel(task)
+    assert await failure(client.files.write("copy", source)) is ValueError
+    assert await client.files.read("copy") == content
