@@ -67,6 +67,21 @@ function condensed(text) {
     .join('\n\n');
 }
 
+/** A type links to the types that it extends, so its table need not repeat their properties. */
+function withoutInherited(text) {
+  const parts = text.split(/^(?=#+ )/m);
+  const ownPart = (part) => {
+    const parents = [...(/^Extends \[.*/m.exec(part)?.[0] ?? '').matchAll(/\[`(\w+)`\]/g)];
+    const inherited = parents
+      .map(([, name]) => parts.find((each) => each.startsWith(`### ${name}\n`)))
+      .join('');
+    return part
+      .replaceAll(/^\| `.*\n/gm, (row) => (inherited.includes(row) ? '' : row))
+      .replace(/^\| Property .*\n\| -.*\n(?!\|)/m, '');
+  };
+  return parts.map(ownPart).join('');
+}
+
 /** TypeDoc's anchors count headings that this page lacks. So each link is resolved again, by its text and its class. */
 function relinked(text) {
   const parts = text.split(/^(?=#+ )/m);
@@ -147,7 +162,7 @@ try {
   await app.generateOutputs(project);
   const text = onePage(project.children.map(({ name }) => readFileSync(join(out, `${name}.md`), 'utf8')));
   const options = { ...(await resolveConfig(page)), filepath: page, proseWrap: 'always', printWidth: 100 };
-  writeFileSync(target, await format(relinked(condensed(text)), options));
+  writeFileSync(target, await format(relinked(withoutInherited(condensed(text))), options));
 } finally {
   rmSync(out, { recursive: true });
 }
