@@ -3,7 +3,7 @@
 #   docker run --init -v ./cluster.txt:/etc/surfstore/cluster.txt:ro -v data0:/var/lib/surfstore -p 9001:9001 surfstore \
 #     server /etc/surfstore/cluster.txt 0 --data-dir /var/lib/surfstore --no-chaos-hooks
 
-FROM node:22-bookworm-slim AS build
+FROM node:24-bookworm-slim AS build
 WORKDIR /opt/surfstore
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts
@@ -14,7 +14,7 @@ COPY lab lab
 COPY src src
 RUN npm run build && npm prune --omit=dev --ignore-scripts
 
-FROM node:22-bookworm-slim
+FROM node:24-bookworm-slim
 COPY --from=build /opt/surfstore/package.json /opt/surfstore/
 COPY --from=build /opt/surfstore/node_modules /opt/surfstore/node_modules
 COPY --from=build /opt/surfstore/dist /opt/surfstore/dist
