@@ -18,15 +18,7 @@ import type { CalledServer } from './calls/agent.js';
 import { attachedCluster, findDialect } from './cluster/attached.js';
 import { ClusterError, type Cluster } from './cluster/cluster.js';
 import { ManagedCluster, serverProgram } from './cluster/managed.js';
-import {
-  addFlags,
-  type Flags,
-  commandLine,
-  flagsOf,
-  monkeyCommand,
-  splitArguments,
-  UsageError,
-} from './flags.js';
+import { addFlags, type Flags, commandLine, flagsOf, splitArguments, UsageError } from './flags.js';
 import { evaluationText } from './output/evaluationText.js';
 import { createFolder, writeRun } from './output/files.js';
 import { scenarioList } from './output/scenarioList.js';
@@ -47,12 +39,12 @@ const QUOTE_HINT = "put the whole command in quotes, as in --run 'python3 app.py
 const { own, serverFlags } = splitArguments(process.argv.slice(2));
 
 function createProgram(): Command {
-  const program = new Command('chaos')
+  const program = new Command('surfstore chaos')
     .description(
       'Inject faults into a SurfStore cluster while clients use it, and check whether the cluster kept its guarantees. ' +
         'With --managed, flags after -- are passed to the servers.',
     )
-    .configureHelp({ helpWidth: 80, commandUsage: (command) => `${monkeyCommand()} ${command.usage()}` })
+    .configureHelp({ helpWidth: 80 })
     .argument(
       '[config]',
       'cluster file, HOST:PORT or URL of a running cluster; its existing files and keys are not touched',

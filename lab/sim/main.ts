@@ -45,7 +45,7 @@ Error.stackTraceLimit = 1;
 disableDebuggerSignal();
 watchOutput();
 
-const program = new Command('sim')
+const program = new Command('surfstore sim')
   .description('deterministic simulation: run the production code in simulated clusters under random faults')
   .configureHelp({ helpWidth: 80 })
   .addHelpText('after', '\n`surfstore sim --open LINK` replays a link to raft.html.')

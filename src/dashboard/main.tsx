@@ -1,3 +1,4 @@
+import { authorText } from '../protocol/authors.js';
 import { type JSX, render } from 'preact';
 import 'uplot/dist/uPlot.min.css';
 import { grantText } from '../util/grants.js';
@@ -34,10 +35,11 @@ function App(): JSX.Element {
           SurfStore
         </a>
         <Tabs />
+        <Identity />
         {!isLimited.value && <Connection />}
       </header>
       <main>
-        {isLimited.value ? <Limits /> : <HealthBanner />}
+        {isLimited.value ? <Limits /> : <HealthBanner mayShrink={shown !== null || id !== undefined} />}
         {shown !== null && <DataBrowser place={shown} />}
         {id === 'history' && <HistoryPage key={filter} initialFilter={filter} />}
         {id === 'leases' && <LeasesPage key={filter} initialFilter={filter} />}
@@ -87,6 +89,15 @@ function Tabs(): JSX.Element {
         </a>
       ))}
     </nav>
+  );
+}
+
+/** Tells the pages of two clusters apart, and shows in whose name a change would be made. */
+function Identity(): JSX.Element | null {
+  if (permissions.value === undefined) return null;
+  const { cluster = `at ${location.host}`, author } = permissions.value;
+  return (
+    <bdi class="identity muted">{`cluster ${cluster}, ${author === undefined ? 'no token' : authorText(author)}`}</bdi>
   );
 }
 

@@ -164,10 +164,11 @@ const marks: Readonly<Record<HealthStatus['level'], string>> = {
 };
 
 /** The first line of the page: the cluster's health status, and what to do next. */
-export function HealthBanner(): JSX.Element {
+export function HealthBanner({ mayShrink }: { readonly mayShrink: boolean }): JSX.Element {
   const { level, headline, next, notes, warnings, backupAgeMs } = health.value;
+  const isSmall = mayShrink && level === 'healthy' && warnings.length === 0;
   return (
-    <section class={`verdict ${level}`} aria-label="Cluster health">
+    <section class={`verdict ${level}${isSmall ? ' small' : ''}`} aria-label="Cluster health">
       <div class="verdict-head">
         <svg class="verdict-mark" viewBox="0 0 24 24" width="40" height="40" aria-hidden="true">
           <circle cx="12" cy="12" r="11" />

@@ -266,8 +266,7 @@ function waitingText(calls: number): string {
 function mayFail(spare: number, { all, voters }: ClusterSummary): string {
   if (voters.length === 1)
     return `and it is ${all.length === 1 ? 'alone' : 'the only voter'}: it must not fail`;
-  if (spare === 0) return 'no more may fail';
-  return `${numberWord(spare)} more may fail`;
+  return `tolerates ${spare === 0 ? 'no further' : numberWord(spare)} failure${spare > 1 ? 's' : ''}`;
 }
 
 function asking(views: readonly ServerView[]): string {

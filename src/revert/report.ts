@@ -2,6 +2,14 @@ export type Action = 'restore' | 'delete' | 'attributes' | 'keep' | 'skip';
 
 export const CONCURRENT_WRITE = 'another client has changed it during the revert';
 
+const LABELS: Readonly<Record<Action, Readonly<Record<'planned' | 'done', string>>>> = {
+  restore: { planned: 'to restore', done: 'restored' },
+  delete: { planned: 'to delete', done: 'deleted' },
+  attributes: { planned: 'to change only in attributes', done: 'changed only in attributes' },
+  keep: { planned: 'newer to keep', done: 'newer kept' },
+  skip: { planned: 'to skip', done: 'skipped' },
+};
+
 /** Shows a revert to its user. In a dry run the actions are only planned. */
 export interface RevertListener {
   /** The plan is complete, and nothing has been written yet. */
@@ -55,11 +63,13 @@ export class Report {
     return this.failed.has(name);
   }
 
-  /** Such as `3 restored, 1 skipped`. */
-  summary(labels: Readonly<Record<Action, string>>): string {
-    const actions = (Object.keys(labels) as Action[]).filter(
+  /** Such as `3 restored, 1 skipped`. @param keepHint follows the count of the newer names */
+  summary(isDryRun: boolean, keepHint = ''): string {
+    const actions = (Object.keys(LABELS) as Action[]).filter(
       (action) => action === 'restore' || this.counts[action] > 0,
     );
-    return actions.map((action) => `${this.counts[action]} ${labels[action]}`).join(', ');
+    const labelOf = (action: Action): string =>
+      LABELS[action][isDryRun ? 'planned' : 'done'] + (action === 'keep' ? keepHint : '');
+    return actions.map((action) => `${this.counts[action]} ${labelOf(action)}`).join(', ');
   }
 }

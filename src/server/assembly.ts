@@ -235,6 +235,7 @@ function buildDashboard(
         totalBytes: disk.space?.totalBytes ?? null,
       })),
     chaosHooks: options.chaosHooks,
+    clusterName: options.clusterName,
     monkey: monkeyProgram,
     tokenIn: tokens && tokenIn,
     caFile: options.tls && tlsPathsIn(options.tls).ca,

@@ -239,7 +239,7 @@ describe('chaos: the monkey', () => {
     expect(await program.closed).to.equal(2);
     expect(program.stdout).to.equal('');
     expect(program.stderr)
-      .to.match(/^Usage: npm run chaos -- /)
+      .to.match(/^Usage: surfstore chaos /)
       .and.contain('--server-program <file>');
   });
 

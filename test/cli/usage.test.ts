@@ -62,10 +62,13 @@ describe('command line: help', () => {
     // The other commands pass --help on to a program of their own.
     const documented = commands.filter(({ registeredArguments: [first] }) => first?.name() !== 'args');
     for (const command of documented) {
-      const examples = helpOf(command).match(/(?<=^ {2}surfstore )[^>&\n]*/gm) ?? [];
+      const examples = helpOf(command).match(/(?<=^ {2}surfstore )[^<>&\n]*/gm) ?? [];
       expect(examples, pathOf(command)).not.to.be.empty;
       for (const example of examples)
-        expect(parsed(example, command === program ? DEFAULT : ''), example).to.have.property('args');
+        expect(
+          parsed(example, / (?:myconfig|cluster)\.txt/.test(example) ? '' : DEFAULT),
+          example,
+        ).to.have.property('args');
     }
   });
 

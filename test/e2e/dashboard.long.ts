@@ -56,7 +56,7 @@ describe('the dashboard in a browser', () => {
     });
     await page.goto(at((leader + 1) % 3));
     expect(await reads(/^healthy: /)).to.match(
-      new RegExp(`^healthy: server ${leader} leads in term \\d+, 3 of 3 answer, one more may fail$`),
+      new RegExp(`^healthy: server ${leader} leads in term \\d+, 3 of 3 answer, tolerates one failure$`),
     );
     expect(await page.locator('.table [role=row]:not(.head)').count()).to.equal(3);
   });
@@ -91,7 +91,9 @@ describe('the dashboard in a browser', () => {
     await until('the clock goes on', async () => (await textOf('.connection')) !== clock);
     await press('Crash the leader');
     await reads(
-      new RegExp(`^degraded: server (?!${old})\\d leads in term \\d+, 2 of 3 answer, no more may fail$`),
+      new RegExp(
+        `^degraded: server (?!${old})\\d leads in term \\d+, 2 of 3 answer, tolerates no further failure$`,
+      ),
       `restore server ${old}`,
     );
     expect(await cluster.call(old, 'isCrashed')).to.equal(true);

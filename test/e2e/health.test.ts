@@ -15,7 +15,7 @@ describe('surfstore health', function () {
     const { configFile } = cluster;
     const healthy = await health(configFile, ['--wait', '60s']);
     expect(healthy.text).to.match(
-      /^healthy: server \d leads in term \d+, 3 of 3 answer, one more may fail\n/,
+      /^healthy: server \d leads in term \d+, 3 of 3 answer, tolerates one failure\n/,
     );
     expect(healthy.status).to.equal(0);
 

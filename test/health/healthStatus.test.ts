@@ -35,7 +35,7 @@ describe('the health status', () => {
   it('is healthy when all servers answer and follow one leader', () => {
     expect(verdict(fiveServers())).to.deep.equal({
       level: 'healthy',
-      headline: 'healthy: server 2 leads in term 7, 5 of 5 answer, two more may fail',
+      headline: 'healthy: server 2 leads in term 7, 5 of 5 answer, tolerates two failures',
       next: null,
       notes: [],
       warnings: [],
@@ -44,11 +44,11 @@ describe('the health status', () => {
 
   for (const [size, spare] of [
     [1, 'and it is alone: it must not fail'],
-    [2, 'no more may fail'],
-    [3, 'one more may fail'],
-    [4, 'one more may fail'],
-    [7, 'three more may fail'],
-    [10, 'four more may fail'],
+    [2, 'tolerates no further failure'],
+    [3, 'tolerates one failure'],
+    [4, 'tolerates one failure'],
+    [7, 'tolerates three failures'],
+    [10, 'tolerates four failures'],
   ] as const)
     it(`says of ${size}: ${spare}`, () => {
       const servers = Array.from({ length: size }, (_, id) =>
@@ -61,7 +61,9 @@ describe('the health status', () => {
   it('says which servers to restore and which to start', () => {
     const told = verdict(fiveServers({ 0: crashed(0), 4: gone(4) }));
     expect(told.level).to.equal('degraded');
-    expect(told.headline).to.equal('degraded: server 2 leads in term 7, 3 of 5 answer, no more may fail');
+    expect(told.headline).to.equal(
+      'degraded: server 2 leads in term 7, 3 of 5 answer, tolerates no further failure',
+    );
     expect(told.next).to.equal(`restore server 0; start server 4${OR_LOG}`);
     expect(told.notes).to.deep.equal([
       'server 0 was crashed by its crash hook',
@@ -166,7 +168,9 @@ describe('the health status', () => {
     ];
     const told = verdict(servers);
     expect(serversToHeal(servers), 'the rows that offer to heal').to.deep.equal([4]);
-    expect(told.headline).to.equal('degraded: server 2 leads in term 7, 4 of 5 in touch, one more may fail');
+    expect(told.headline).to.equal(
+      'degraded: server 2 leads in term 7, 4 of 5 in touch, tolerates one failure',
+    );
     expect(told.next).to.equal('heal server 4');
     expect(told.notes).to.deep.equal([
       'server 4 is cut off: fault injection isolates it from all other servers',
@@ -216,7 +220,7 @@ describe('the health status', () => {
       expect(verdict(fiveServers({ 4: viewOf(4, { disk }) }))).to.deep.equal({
         level: 'degraded',
         headline:
-          'degraded: server 2 leads in term 7, 5 of 5 answer, one with a full disk, one more may fail',
+          'degraded: server 2 leads in term 7, 5 of 5 answer, one with a full disk, tolerates one failure',
         next: 'make room in /data/4 for server 4',
         notes: ['server 4 has a full disk, and will exit when a write fails: 0 MiB left in /data/4'],
         warnings: [],
@@ -234,7 +238,9 @@ describe('the health status', () => {
 
     it('does not take a small disk that is half empty for a full one', () => {
       const small = { ...disk, freeBytes: 4e6, totalBytes: 8e6 };
-      expect(verdict(fiveServers({ 4: viewOf(4, { disk: small }) })).headline).to.match(/two more may fail$/);
+      expect(verdict(fiveServers({ 4: viewOf(4, { disk: small }) })).headline).to.match(
+        /tolerates two failures$/,
+      );
     });
   });
 
@@ -258,7 +264,7 @@ describe('the health status', () => {
       it(`is degraded while ${note}`, () => {
         const told = verdict(fiveServers(changes));
         expect(told).to.deep.include({ level: 'degraded', notes: [note], warnings: [] });
-        expect(told.headline).to.include(`${spare} more may fail`);
+        expect(told.headline).to.include(`tolerates ${spare}`);
       });
 
     it('gives the reason why the leader ignores a server of an older version', () => {

@@ -38,14 +38,14 @@ describe('health: members', () => {
 
   it('is healthy with gaps in the ids, whatever a removed server does', () => {
     expect(healthOf(three, { 0: 'down' })).to.deep.include({
-      headline: 'healthy: server 1 leads in term 7, 3 of 3 answer, one more may fail',
+      headline: 'healthy: server 1 leads in term 7, 3 of 3 answer, tolerates one failure',
       warnings: [],
     });
   });
 
   it('takes the majority from the voter slots, and notes the learners', () => {
     const { headline, notes, next } = healthOf({ ...three, 5: 'learner', 6: 'learner' }, { 6: 'down' });
-    expect(headline).to.equal('degraded: server 1 leads in term 7, 4 of 5 answer, one more may fail');
+    expect(headline).to.equal('degraded: server 1 leads in term 7, 4 of 5 answer, tolerates one failure');
     expect(notes).to.include('server 5 is a learner: it votes once it has caught up');
     expect(next).to.include('if server 6 should not join, use surfstore member remove');
   });
@@ -53,7 +53,7 @@ describe('health: members', () => {
   it('counts a vacant slot like a voter that is down, which no restart brings back', () => {
     const states = { ...three, 4: 'vacant' } as const;
     const { headline, notes } = healthOf(states, { 4: 'down' });
-    expect(headline).to.include('no more may fail');
+    expect(headline).to.include('tolerates no further failure');
     expect(notes.join()).to.include('the voter slot of server 4 is vacant');
     expect(healthOf(states, { 1: 'down', 4: 'down' }).next).to.include('(2 of 3 are needed, one is there)');
   });
@@ -78,7 +78,7 @@ describe('health: members', () => {
 
   it('does not count a server without a data directory, and says why', () => {
     const { headline, notes, next } = healthOf(three, { 3: { disk: null } });
-    expect(headline).to.include('no more may fail');
+    expect(headline).to.include('tolerates no further failure');
     expect(notes.join()).to.include('server 3 runs without --data-dir, so it never votes');
     expect(next).to.equal('restart server 3 with --data-dir');
   });

@@ -53,7 +53,7 @@ export function healthOf(
   }
   const inTouch = reached(leader);
   const spare = inTouch - needed;
-  const more = spare === 0 ? 'none may fail now' : `${numberWords[spare] ?? spare} may fail`;
+  const more = `tolerates ${spare === 0 ? 'no further' : (numberWords[spare] ?? spare)} failure${spare > 1 ? 's' : ''}`;
   return {
     word: inTouch === servers.length ? 'healthy' : 'degraded',
     text: `server ${leader.id} leads in term ${leader.term}, ${inTouch} of ${servers.length} in touch, ${more}`,

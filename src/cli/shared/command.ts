@@ -136,11 +136,11 @@ export function parseCount(text: string): number {
   return Number(text);
 }
 
-const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/** A duration such as `500ms`, `5s`, `2m` or `24h`, in milliseconds; a bare number counts seconds. */
+/** A duration such as `500ms`, `5s`, `2m`, `12h` or `1d`, in milliseconds; a bare number counts seconds. */
 export function parseDuration(text: string): number {
-  const found = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text);
+  const found = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text);
   if (found === null) throw new InvalidArgumentError('Write a duration such as 500ms, 5s or 2m.');
   return Number(found[1]) * (unitsMs[found[2] ?? 's'] ?? 1_000);
 }

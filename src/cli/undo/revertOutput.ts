@@ -8,14 +8,6 @@ import { type RevertArguments, revertLine } from './revertLine.js';
 
 const NAMES_SHOWN = 10;
 
-const LABELS: Readonly<Record<Action, string>> = {
-  restore: 'restored',
-  delete: 'deleted',
-  attributes: 'changed only in attributes',
-  keep: 'newer kept (see --delete-newer)',
-  skip: 'skipped',
-};
-
 type Planned = Parameters<RevertListener['planned']>[0];
 
 /** Prints a line for each name of a revert, and the summary. */
@@ -39,7 +31,7 @@ export class RevertOutput implements RevertListener {
   }
 
   failure(name: string, reason: string): void {
-    warn(`${JSON.stringify(name)} was not reverted: ${reason}`);
+    warn(`${JSON.stringify(name)} ${this.request.isDryRun ? 'cannot be' : 'was not'} reverted: ${reason}`);
   }
 
   warning(text: string): void {
@@ -60,15 +52,15 @@ export class RevertOutput implements RevertListener {
     const { hasChanges, nowExpiring, failures, isPartial } = report;
     const undoLine = canUndo ? this.undoLine() : undefined;
     const undo = undoLine === undefined ? '' : `; to undo, run: ${undoLine}`;
-    print(
-      isDryRun ? `dry run: ${report.summary(LABELS)}; nothing was changed` : report.summary(LABELS) + undo,
-    );
+    const summary = report.summary(isDryRun, ' (see --delete-newer)');
+    print(isDryRun ? `dry run: ${summary}; nothing was changed` : summary + undo);
+    const problem = `${counted(failures, 'name')} ${isDryRun ? 'cannot' : 'could not'} be reverted`;
     this.warnOfExpiring(nowExpiring);
     if (isPartial)
       throw new CommandError(
-        `the revert is partial: ${counted(failures, 'name')} could not be reverted, and names that were removed before the history begins are unknown; revert --from-backup can restore the rest`,
+        `the revert is partial: ${problem}, and names that were removed before the history begins are unknown; revert --from-backup can restore the rest`,
       );
-    if (failures > 0) throw new CommandError(`${counted(failures, 'name')} could not be reverted`);
+    if (failures > 0) throw new CommandError(problem);
     if (!hasChanges && of === 'files' && !isSelective(this.request) && process.stderr.isTTY)
       warn(
         'the store already has these versions; if files are missing only in a folder, run sync with --fetch-missing',

@@ -7,6 +7,9 @@ import { duration } from '../../util/format.js';
 
 const COLUMNS = 48;
 
+/** The other kinds are routine writes, which are grey. */
+export const COLORED_KINDS = ['created', 'overwritten', 'deleted'] as const;
+
 export type Row = Line & { readonly of: NameSpace };
 
 /**
@@ -56,6 +59,14 @@ export function ActivityChart({
         <span>{`${duration(COLUMNS * stepMs)} ago`}</span>
         <span>now</span>
       </div>
+      <ul class="kinds muted" aria-label="Legend">
+        {[...COLORED_KINDS, 'routine'].map((kind) => (
+          <li key={kind}>
+            <span class={`kind ${kind}`} />
+            {kind === 'routine' ? 'frequent, expiring or attributes' : kind}
+          </li>
+        ))}
+      </ul>
     </figure>
   );
 }

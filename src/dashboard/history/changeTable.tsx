@@ -3,7 +3,7 @@ import { joined, lineText, pauseMs } from '../../protocol/activityLines.js';
 import { authorText, isAttributed } from '../../protocol/authors.js';
 import { AuthorCell, Table } from '../data/parts.js';
 import { clockTime } from '../format.js';
-import type { Row } from './activityChart.js';
+import { COLORED_KINDS, type Row } from './activityChart.js';
 
 /** A longer pause separates an author's latest work from that author's earlier changes. */
 const PAUSE_MS = 60_000;
@@ -29,7 +29,9 @@ export function ChangeTable({ label, rows, onChoose }: Props): JSX.Element | nul
         {rows.map((row) => (
           <tr key={`${row.of} ${row.kind} ${row.before}`}>
             <th scope="row">
-              <span class={`kind ${row.kind}`} />
+              {markedKinds(row).map((kind) => (
+                <span key={kind} class={`kind ${kind}`} />
+              ))}
               <bdi>{lineText(row.of, row)}</bdi> <span class="badge">{row.of}</span>
             </th>
             <AuthorCell {...row} />
@@ -64,8 +66,13 @@ export function latestWork(rows: readonly Row[]): Row[] {
     latest.set(JSON.stringify(who), { ...(continues ? row.parts.reduce(joined, known) : line), ...who });
   }
   const work = [...latest.values()].sort((a, b) => b.revision - a.revision);
-  // Without anything to join, the table of changes says the same.
-  return work.length < rows.length ? work.slice(0, AUTHORS_MAX) : [];
+  // A row that joins nothing is in the table of changes already.
+  return work.filter(({ parts }) => !rows.some((row) => row.parts === parts)).slice(0, AUTHORS_MAX);
+}
+
+function markedKinds({ kind, parts }: Row): string[] {
+  const kinds = COLORED_KINDS.filter((each) => parts.some((part) => part.kind === each));
+  return kinds.length > 0 ? kinds : [kind];
 }
 
 function periodOf({ first_time: first, last_time: last }: Row): string {

@@ -115,7 +115,8 @@ export function RevertPanel({
             </th>
             <td>
               <bdi class={action === 'restore' || action === 'delete' ? 'preview' : undefined}>
-                {reason === undefined ? action : `${action}: ${reason}`}
+                {(action === 'failed' && !isDone ? 'not possible' : action) +
+                  (reason === undefined ? '' : `: ${reason}`)}
               </bdi>
             </td>
           </tr>

@@ -9,21 +9,6 @@ import { withCluster } from '../store.js';
 /** For each action, so that a thousand restored files do not hide one deletion. */
 const LINES_MAX = 100;
 
-const PLANNED = {
-  restore: 'to restore',
-  delete: 'to delete',
-  attributes: 'to change only in attributes',
-  keep: 'newer to keep',
-  skip: 'to skip',
-};
-const DONE = {
-  restore: 'restored',
-  delete: 'deleted',
-  attributes: 'changed only in attributes',
-  keep: 'newer kept',
-  skip: 'skipped',
-};
-
 const ORDER = ['failed', 'delete', 'skip', 'restore', 'attributes', 'keep'] as const;
 
 /** The outcome of a revert or of its dry run. */
@@ -63,8 +48,7 @@ export async function runRevert(
     warnings.unshift(
       'The history no longer reaches this revision, so the revert is partial. The command line can restore the rest from a backup: see surfstore revert --help',
     );
-  const summary =
-    report.summary(request.isDryRun ? PLANNED : DONE) + (failures > 0 ? `, ${failures} not possible` : '');
+  const summary = report.summary(request.isDryRun) + (failures > 0 ? `, ${failures} not possible` : '');
   return {
     request,
     from: isPlanned ? result.from : undefined,

@@ -36,6 +36,7 @@ const NO_HOOKS = 'This server runs with --no-chaos-hooks: nothing can be crashed
 
 interface DashboardOptions {
   readonly browser: BrowseService;
+  readonly clusterName?: string | undefined;
   readonly source: StatusSource;
   readonly node: Pick<RaftNode<unknown>, 'crash' | 'restore' | 'makeUnreachableFrom' | 'status' | 'logTail'>;
   readonly metrics: ReadingsSource;
@@ -131,7 +132,7 @@ export class Dashboard implements Route {
         else this.restIfIdle();
       },
     });
-    this.data = new DataRoutes(options.browser);
+    this.data = new DataRoutes(options.browser, options.clusterName);
     this.actions = new FaultActions({
       self: source.id,
       get servers() {

@@ -35,10 +35,16 @@ export class DataRoutes {
     ],
     ['leases', (query, context) => this.service.leases(query.get('filter') ?? '', context)],
     ['blocks', (query, context) => this.service.blocks(query.get('name') ?? '', context)],
-    ['permissions', (_query, { principal }, call) => permissionsOf(principal, call)],
+    [
+      'permissions',
+      (_query, { principal }, call) => ({ ...permissionsOf(principal, call), cluster: this.clusterName }),
+    ],
   ]);
 
-  constructor(private readonly service: BrowseService) {}
+  constructor(
+    private readonly service: BrowseService,
+    private readonly clusterName?: string,
+  ) {}
 
   /** The paths below `/ui/`. */
   get paths(): string[] {
@@ -65,8 +71,9 @@ export class DataRoutes {
   }
 }
 
-function permissionsOf({ level, grants }: Principal, { request }: HttpCall): Permissions {
+function permissionsOf({ level, grants, author }: Principal, { request }: HttpCall): Permissions {
   return {
+    author,
     mayWrite: request.headers.authorization === undefined || isAtLeast(level, 'write'),
     ...(grants.length > 0 && { mayReadAll: isAtLeast(level, 'read'), grants }),
   };

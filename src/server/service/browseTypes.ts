@@ -1,5 +1,5 @@
 // The JSON that the data browser reads. The page imports this module, so nothing here may depend on Node.js.
-import type { Attribution } from '../../protocol/authors.js';
+import type { Attribution, Author } from '../../protocol/authors.js';
 import type { NamedRecord } from '../../protocol/records.js';
 import type { Grant } from '../../util/grants.js';
 
@@ -58,6 +58,10 @@ export interface Permissions {
   /** The next two are present if the token has permissions by prefix. */
   readonly mayReadAll?: boolean;
   readonly grants?: readonly Grant[];
+  /** Absent without a credential. */
+  readonly author?: Author | undefined;
+  /** The `--cluster-name`, if there is one. */
+  readonly cluster?: string | undefined;
 }
 
 /** The first blocks of a file, and the servers that store them. */

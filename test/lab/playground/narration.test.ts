@@ -141,9 +141,11 @@ describe('the health status above the picture', () => {
   };
 
   it('counts the servers that the leader reaches, not those that run', () => {
-    expect(verdict(led())).to.equal('healthy: server 0 leads in term 1, 5 of 5 in touch, two may fail');
+    expect(verdict(led())).to.equal(
+      'healthy: server 0 leads in term 1, 5 of 5 in touch, tolerates two failures',
+    );
     expect(verdict(led().divide(0, 1).elect(2))).to.equal(
-      'degraded: server 2 leads in term 2, 3 of 5 in touch, none may fail now',
+      'degraded: server 2 leads in term 2, 3 of 5 in touch, tolerates no further failure',
     );
   });
 

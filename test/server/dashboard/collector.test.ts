@@ -162,7 +162,7 @@ describe('dashboard: the collector', () => {
     collector.start();
     await pass(6);
     expect(published.at(-1)?.verdict.headline).to.equal(
-      'healthy: server 2 leads in term 7, 5 of 5 answer, two more may fail',
+      'healthy: server 2 leads in term 7, 5 of 5 answer, tolerates two failures',
     );
     answers[2] = new Error('connection refused');
     await pass(12);
