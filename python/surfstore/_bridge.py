@@ -10,11 +10,12 @@ import inspect
 import itertools
 import threading
 from collections.abc import AsyncIterable, AsyncIterator, Callable, Coroutine, Generator, Iterator
-from concurrent.futures import Future
+from concurrent.futures import CancelledError, Future
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ._cancel import Event, on_cancel, run_until
-from ._runtime import log
+from ._errors import ClosedError
+from ._runtime import log, warn
 from ._source import claim
 
 if TYPE_CHECKING:
@@ -30,6 +31,8 @@ _CLEAN_UP_SECONDS = 0.5
 #: Each running call takes a thread, a socket and a session.
 _CALLS_MAX = 64
 _ITEMS_PER_CALL = 1_000
+#: An event loop keeps only weak references to its tasks.
+_callbacks: set[object] = set()
 
 
 async def in_thread(work: Callable[[], T], discard: Callable[[T], object] = lambda _: None) -> T:
@@ -68,6 +71,9 @@ class Calls(threading.local):
     """Limits the ordinary calls of one client on each event loop."""
 
     _loop: asyncio.AbstractEventLoop | None = None
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return Calls, ()
 
     async def run(self, work: Callable[[], T]) -> T:
         if self._loop is not asyncio.get_running_loop():
@@ -127,11 +133,14 @@ def on_this_loop(callback: Callable[[], object] | None) -> Callable[[], None] | 
     loop = asyncio.get_running_loop()
 
     async def call() -> None:
+        _callbacks.add(task := asyncio.current_task())
         try:
             if inspect.isawaitable(result := callback()):
                 await result
         except Exception:
             log.exception("on_lost has failed")
+        finally:
+            _callbacks.discard(task)
 
     def schedule() -> None:
         with contextlib.suppress(RuntimeError):
@@ -140,17 +149,27 @@ def on_this_loop(callback: Callable[[], object] | None) -> Callable[[], None] | 
     return schedule
 
 
-def read_from_loop(source: AsyncIterable[Any], loop: asyncio.AbstractEventLoop) -> Iterator[Any]:
+def read_from_loop(
+    source: AsyncIterable[Any], loop: asyncio.AbstractEventLoop, closed: Event
+) -> Iterator[Any]:
     """The parts of an asynchronous source, for the thread of a call."""
 
     async def read() -> Any:
         return await parts.__anext__()
 
     claim(source)
+    if getattr(source, "ag_frame", True) is None:
+        warn("the iterator is at its end, so an empty file is stored; give each write a new source")
     parts = source.__aiter__()
     while True:
         reading = asyncio.run_coroutine_threadsafe(read(), loop)
-        with on_cancel(reading.cancel):
-            if isinstance(reading.exception(), StopAsyncIteration):
-                return
-        yield reading.result()
+        try:
+            with on_cancel(reading.cancel), closed.calling(reading.cancel):
+                part = reading.result()
+        except StopAsyncIteration:
+            return
+        except CancelledError:
+            raise (
+                ClosedError("the client is closed") if closed.is_set() else asyncio.CancelledError()
+            ) from None
+        yield part

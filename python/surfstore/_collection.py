@@ -53,10 +53,10 @@ class Collection(Generic[E]):
         of the current entries, and of each later group of whole transactions. A wait of more than
         ``timeout`` for the next change raises DeadlineError, after which the watch can be continued.
         """
-        return Watch(lambda left: self._changes(prefix, exact, every_change, progress, left), timeout)
+        return Watch(lambda end: self._changes(prefix, exact, every_change, progress, end), timeout)
 
     def _changes(
-        self, prefix: str, exact: bool, every_change: bool, progress: bool, seconds_left: Callable[[], float]
+        self, prefix: str, exact: bool, every_change: bool, progress: bool, deadline: Callable[[], float]
     ) -> Generator[Change[E] | DeadlineError, None, None]:
         query = {"of": self._of, "name" if exact else "prefix": require_name(prefix)}
         known: set[str] = set()
@@ -64,7 +64,7 @@ class Collection(Generic[E]):
         unconfirmed: set[str] = set()
         has_news = False
         with contextlib.suppress(ClosedError):
-            for outcome in follow(self._connection, {**query, "every_change": every_change}, seconds_left):
+            for outcome in follow(self._connection, {**query, "every_change": every_change}, deadline):
                 if isinstance(outcome, DeadlineError):
                     yield outcome
                     continue

@@ -8,7 +8,15 @@ from collections.abc import Callable
 
 from ._connection import Connection
 from ._entries import Json
-from ._errors import ConflictError, DeadlineError, Error, LockLostError, NotFoundError, RefusedError
+from ._errors import (
+    ClosedError,
+    ConflictError,
+    DeadlineError,
+    Error,
+    LockLostError,
+    NotFoundError,
+    RefusedError,
+)
 from ._lease import Renewed
 from ._records import POLL_SECONDS, list_records, transact
 from ._runtime import warn
@@ -37,6 +45,9 @@ class Lock(Renewed):
                 transact(self._connection, [{**step, "delete": True} for step in self.fence], timeout=timeout)
         except ConflictError:
             was_held = False
+        except ClosedError:
+            self._revoke_quietly()
+            raise
         if not self._connection.transport.closed.is_set():
             self._revoke_quietly()
         return was_held

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Protocol
 
@@ -73,7 +74,7 @@ def list_records(connection: Connection, query: Json, timeout: float | None) -> 
 
 
 def follow(
-    connection: Connection, query: Json, seconds_left: Callable[[], float]
+    connection: Connection, query: Json, deadline: Callable[[], float]
 ) -> Iterator[tuple[Json, bool] | DeadlineError]:
     """Yields the pages of a listing and its change feed for ever, each with whether it begins a listing.
 
@@ -82,7 +83,8 @@ def follow(
     position: Json = {}
     has_more = True
     while True:
-        left = max(0, seconds_left())
+        end = deadline()
+        left = max(0, end - time.monotonic())
         wait = {} if has_more else {"wait_ms": math.ceil(min(POLL_SECONDS, left) * 1000)}
         try:
             page = connection.call("/feed", {**query, **position, **wait, "binary_names": True}, max(left, 1))
@@ -96,5 +98,6 @@ def follow(
             continue
         yield page, not position
         position, has_more = {"cursor": page["cursor"]}, page["more"]
-        if not has_more and seconds_left() <= 0:
+        # Another deadline belongs to a new wait, which has not asked the servers yet.
+        if not has_more and deadline() == end <= time.monotonic():
             yield DeadlineError("nothing has changed within the timeout of the watch")

@@ -22,7 +22,7 @@ class Watch(Generator[Change[E], None, None], Generic[E]):
         follow: Callable[[Callable[[], float]], Generator[Change[E] | DeadlineError, None, None]],
         timeout: float | None,
     ) -> None:
-        self._changes = follow(lambda: self._deadline - time.monotonic())
+        self._changes = follow(lambda: self._deadline)
         self._timeout = math.inf if timeout is None else timeout
         self._deadline: float = math.inf
         self._closed = Event()

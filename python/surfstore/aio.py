@@ -88,6 +88,9 @@ class _Collection(Generic[E]):
         self._collection: Collection[E] = collection
         self.delete = calls.awaitable(collection.delete)
 
+    def __reduce__(self) -> tuple[object, ...]:
+        return type(self), (self._collection, Calls())
+
     def watch(
         self,
         prefix: str,
@@ -153,7 +156,7 @@ class Files(_Collection[FileEntry]):
         )
         if not isinstance(content, AsyncIterable):
             return await self._calls.run(lambda: write(content))
-        parts = read_from_loop(content, asyncio.get_running_loop())
+        parts = read_from_loop(content, asyncio.get_running_loop(), self._files._connection.transport.closed)
         # The source may itself wait for a call of this client, so this call is outside the limit.
         return await in_thread(lambda: write(parts))
 
@@ -233,7 +236,7 @@ class _Renewed(Generic[_Held]):
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
         # As after Ctrl-C, a canceled task does not wait through an outage.
-        reason = KeyboardInterrupt if kind is asyncio.CancelledError else kind
+        reason = KeyboardInterrupt if kind in (asyncio.CancelledError, GeneratorExit) else kind
         await shielded(lambda: self._held.__exit__(reason))
 
 

@@ -65,9 +65,9 @@ def test_has_watches_that_are_generators():
 
 def test_continues_a_watch_after_its_timeout():
     client = surfstore.connect()
-    with client.keys.watch("timeout/", timeout=0.2) as watch:
+    with client.keys.watch("timeout/", timeout=0) as watch:
+        raises(surfstore.DeadlineError, next, watch)
         for value in "ab":
-            raises(surfstore.DeadlineError, next, watch)
             client.keys.set("timeout/k", value)
             assert next(watch).entry.text == value
     assert list(watch) == []
@@ -81,6 +81,7 @@ def test_passes_a_client_to_spawned_processes():
         pool.starmap(client.keys.set, [(f"spawned/{number}", "v") for number in range(1, 9)])
     client.keys.set("spawned/9", "v")
     assert len(list(pickle.loads(pickle.dumps(client)).keys.list("spawned/"))) == 10
+    assert asyncio.run(pickle.loads(pickle.dumps(aio.connect().files)).read("none")) is None
     assert asyncio.run(pickle.loads(pickle.dumps(aio.connect())).keys.get("spawned/9")) == "v"
 
 
@@ -165,3 +166,12 @@ async def test_stores_all_of_an_asynchronous_source_or_nothing():
     await cancel(task)
     assert await failure(client.files.write("copy", source)) is ValueError
     assert await client.files.read("copy") == content
+
+    ended = stall()
+    await ended.aclose()
+    assert await failure(client.files.write("copy", ended)) is UserWarning
+    stalled.clear()
+    task = asyncio.create_task(client.files.write("copy", stall()))
+    await stalled.wait()
+    await client.close()
+    assert await failure(task) is surfstore.ClosedError
