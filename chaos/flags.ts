@@ -98,7 +98,7 @@ export function splitArguments(all: readonly string[]): {
 }
 
 /** The command that starts the monkey from the current folder. */
-export function monkeyCommand(): string {
+function monkeyCommand(): string {
   return toolCommand('chaos', fileURLToPath(new URL('main.js', import.meta.url)));
 }
 

@@ -39,12 +39,12 @@ const QUOTE_HINT = "put the whole command in quotes, as in --run 'python3 app.py
 const { own, serverFlags } = splitArguments(process.argv.slice(2));
 
 function createProgram(): Command {
-  const program = new Command('surfstore chaos')
+  const program = new Command('chaos')
     .description(
       'Inject faults into a SurfStore cluster while clients use it, and check whether the cluster kept its guarantees. ' +
         'With --managed, flags after -- are passed to the servers.',
     )
-    .configureHelp({ helpWidth: 80 })
+    .configureHelp({ helpWidth: 80, commandUsage: (command) => `surfstore chaos ${command.usage()}` })
     .argument(
       '[config]',
       'cluster file, HOST:PORT or URL of a running cluster; its existing files and keys are not touched',

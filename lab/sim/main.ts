@@ -45,9 +45,9 @@ Error.stackTraceLimit = 1;
 disableDebuggerSignal();
 watchOutput();
 
-const program = new Command('surfstore sim')
+const program = new Command('sim')
   .description('deterministic simulation: run the production code in simulated clusters under random faults')
-  .configureHelp({ helpWidth: 80 })
+  .configureHelp({ helpWidth: 80, commandUsage: (command) => `surfstore sim ${command.usage()}` })
   .addHelpText('after', '\n`surfstore sim --open LINK` replays a link to raft.html.')
   .option('--seeds <n>', 'how many seeds to run', wholeNumber, 1000)
   .option('--seed <n>', 'the first seed', wholeNumber, 1)

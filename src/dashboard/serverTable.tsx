@@ -166,7 +166,12 @@ const marks: Readonly<Record<HealthStatus['level'], string>> = {
 /** The first line of the page: the cluster's health status, and what to do next. */
 export function HealthBanner({ mayShrink }: { readonly mayShrink: boolean }): JSX.Element {
   const { level, headline, next, notes, warnings, backupAgeMs } = health.value;
-  const isSmall = mayShrink && level === 'healthy' && warnings.length === 0;
+  const isSmall =
+    mayShrink &&
+    level !== 'degraded' &&
+    level !== 'down' &&
+    notes.length + warnings.length === 0 &&
+    stream.value.kind !== 'lost';
   return (
     <section class={`verdict ${level}${isSmall ? ' small' : ''}`} aria-label="Cluster health">
       <div class="verdict-head">

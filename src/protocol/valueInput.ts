@@ -16,6 +16,14 @@ export function notJson(what: string, text: string, error: unknown): string {
   return `${what} is not JSON: ${(error as Error).message}${hint === undefined ? '' : `; JSON ${hint}`}`;
 }
 
+/** V8 gives the position of an error, or the ten characters on either side of it, or neither at the end of the text. */
+export function findSyntaxError(text: string, message: string): number {
+  const [, dots, excerpt] =
+    /^Unexpected token .*?, (\.{3})?"(.*)"(?:\.{3})? is not valid JSON$/s.exec(message) ?? [];
+  if (excerpt !== undefined) return dots === undefined ? 0 : text.indexOf(excerpt) + 10;
+  return Number(/at position (\d+)/.exec(message)?.[1] ?? text.trimEnd().length);
+}
+
 /** Searching all of a long text for the mistake would block a server. */
 const HINT_CHARS_MAX = 256 * 1024;
 

@@ -490,6 +490,8 @@ describe('the data browser of the dashboard', function () {
     await write({ key: 'app-a/mixed/c', value: 'better' });
     await open('history?filter=app-a/mixed/');
     await sees(MARKUP);
+    expect(await page.locator('header').textContent()).to.match(/cluster at .*, token editor/);
+    expect(await button(/^Plan a revert of token app-a/).count()).to.equal(1);
     await page.getByLabel('Filter by author').fill('editor');
     await until('the list is filtered', async () => (await page.getByText('token app-a').count()) === 0);
     await page.getByLabel('Filter by author').fill('');

@@ -198,7 +198,7 @@ describe('undoing a mistake', function () {
       await server.expectFailure(
         `cp -r backups torn; grep -rlx one torn/blocks | xargs rm; ${revert} torn --dry-run`,
         1,
-        '"app/saved/d/a" was not reverted: some of its blocks',
+        '"app/saved/d/a" cannot be reverted: some of its blocks',
       );
       await server.expectFailure(`${revert} backups; ${sync}`, 0, 'if that is after the damage');
       expect(describeTree(`${server.folder}/tree`)).to.deep.equal(original);

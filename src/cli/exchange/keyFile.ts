@@ -2,7 +2,7 @@
 import { shown } from '../../config/savedText.js';
 import { InputError } from '../../protocol/inputError.js';
 import type { KeyRecord } from '../../protocol/records.js';
-import { notJson } from '../../protocol/valueInput.js';
+import { findSyntaxError, notJson } from '../../protocol/valueInput.js';
 import { contentOf } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
 import { counted } from '../../util/format.js';
@@ -118,14 +118,6 @@ export class KeyFile {
   private refuseLine(line: number, reason: string): CommandError {
     return new CommandError(`${this.title}, line ${line}: ${terminalText(reason, true)}`, EXIT.usage);
   }
-}
-
-/** V8 gives the position of an error, or the ten characters on either side of it, or neither at the end of the text. */
-function findSyntaxError(text: string, message: string): number {
-  const [, dots, excerpt] =
-    /^Unexpected token .*?, (\.{3})?"(.*)"(?:\.{3})? is not valid JSON$/s.exec(message) ?? [];
-  if (excerpt !== undefined) return dots === undefined ? 0 : text.indexOf(excerpt) + 10;
-  return Number(/at position (\d+)/.exec(message)?.[1] ?? text.trimEnd().length);
 }
 
 function warnOfConsul(entries: readonly Members[]): void {
