@@ -26,11 +26,12 @@ class Event:
         for callback in self._callbacks.copy():
             callback()
 
-    def wait(self, seconds: float | None) -> bool:
-        if cancellation.get() is None:
+    def wait(self, seconds: float | None, canceled: Event | None = None) -> bool:
+        canceled = canceled or cancellation.get()
+        if canceled is None:
             return self._event.wait(seconds)
         woken = threading.Event()
-        with self.calling(woken.set), on_cancel(woken.set):
+        with self.calling(woken.set), canceled.calling(woken.set):
             woken.wait(seconds)
         return self.is_set()
 
@@ -57,11 +58,6 @@ def run_until(canceled: Event | None, work: Callable[..., T], *args: object) -> 
         return work(*args)
     finally:
         cancellation.reset(outer)
-
-
-def is_canceled() -> bool:
-    canceled = cancellation.get()
-    return canceled is not None and canceled.is_set()
 
 
 def on_cancel(callback: Callable[[], object]) -> contextlib.AbstractContextManager[None]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Generator, Iterator
 from datetime import datetime
 from typing import ClassVar, Generic
 
@@ -11,7 +11,7 @@ from ._connection import Connection
 from ._entries import Author, Change, E, Json, Moment, bytes_of_name, encode_moment, is_live
 from ._errors import ClosedError, DeadlineError
 from ._records import Fenced, conditional, follow, list_records, transact
-from ._watch import Watch
+from ._watch import Wait, Watch
 
 
 class Collection(Generic[E]):
@@ -53,10 +53,11 @@ class Collection(Generic[E]):
         of the current entries, and of each later group of whole transactions. A wait of more than
         ``timeout`` for the next change raises DeadlineError, after which the watch can be continued.
         """
-        return Watch(lambda end: self._changes(prefix, exact, every_change, progress, end), timeout)
+        wait = Wait(timeout)
+        return Watch(self._changes(prefix, exact, every_change, progress, wait), wait)
 
     def _changes(
-        self, prefix: str, exact: bool, every_change: bool, progress: bool, deadline: Callable[[], float]
+        self, prefix: str, exact: bool, every_change: bool, progress: bool, wait: Wait
     ) -> Generator[Change[E] | DeadlineError, None, None]:
         query = {"of": self._of, "name" if exact else "prefix": require_name(prefix)}
         known: set[str] = set()
@@ -64,7 +65,7 @@ class Collection(Generic[E]):
         unconfirmed: set[str] = set()
         has_news = False
         with contextlib.suppress(ClosedError):
-            for outcome in follow(self._connection, {**query, "every_change": every_change}, deadline):
+            for outcome in follow(self._connection, {**query, "every_change": every_change}, wait):
                 if isinstance(outcome, DeadlineError):
                     yield outcome
                     continue

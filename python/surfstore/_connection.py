@@ -19,6 +19,7 @@ from typing import Any
 from urllib.parse import quote
 
 from ._addresses import Address, parse_address, without_placeholders
+from ._cancel import Event, cancellation
 from ._entries import Json, parse_json
 from ._errors import (
     CompactedError,
@@ -80,14 +81,23 @@ class Connection:
     def deadline(self, timeout: float | None) -> float:
         return time.monotonic() + (self.timeout if timeout is None else timeout)
 
-    def pause(self, attempt: int, deadline: float) -> None:
+    def pause(self, attempt: int, deadline: float, canceled: Event | None = None) -> None:
         """An exponential backoff with jitter, from 50 ms to 1 s."""
         seconds = min(1.0, 0.05 * 2 ** min(attempt, 5)) * (0.5 + random.random() / 2)
-        self.transport.closed.wait(max(0, min(seconds, deadline - time.monotonic())))
+        self.transport.closed.wait(max(0, min(seconds, deadline - time.monotonic())), canceled)
 
-    def call(self, path: str, members: Json, timeout: float | None, patience: float = PATIENCE) -> Json:
+    def call(
+        self,
+        path: str,
+        members: Json,
+        timeout: float | None,
+        patience: float = PATIENCE,
+        canceled: Event | None = None,
+    ) -> Json:
         """For a read, or a write that may be repeated."""
-        return _read_result(self.request(f"POST {path}", members, self.deadline(timeout), patience=patience))
+        return _read_result(
+            self.request(f"POST {path}", members, self.deadline(timeout), None, patience, canceled)
+        )
 
     def write(self, path: str, members: Json, timeout: float | None, note: str | None = None) -> Json:
         self.notice_fork()
@@ -122,9 +132,11 @@ class Connection:
         deadline: float,
         headers: Mapping[str, str] | None = None,
         patience: float = PATIENCE,
+        canceled: Event | None = None,
     ) -> bytes:
         """Returns the body of the first successful answer."""
         self.notice_fork()
+        canceled = canceled or cancellation.get() or Event()
         is_write = isinstance(content, dict) and "request" in content
         is_in_doubt, began = False, time.monotonic()
         failures: dict[Address, Error] = {}
@@ -133,11 +145,13 @@ class Connection:
                 servers, denials = self._servers, 0
                 first = servers.index(self._current) if self._current in servers else 0
                 for server in servers[first:] + servers[:first]:
-                    self.transport.raise_if_ended()
+                    self.transport.raise_if_ended(canceled)
                     if time.monotonic() >= deadline:
                         raise _deadline_error(list(failures.values()))
                     seconds = patience * (1 + min(attempt, 3))
-                    outcome = self._attempt(server, request, content, headers or {}, seconds, deadline)
+                    outcome = self._attempt(
+                        server, request, content, headers or {}, seconds, deadline, canceled
+                    )
                     if isinstance(outcome, bytes):
                         self._current = server
                         return outcome
@@ -146,13 +160,13 @@ class Connection:
                     if not isinstance(outcome, (DeadlineError, DeniedError)) or 2 * denials > len(servers):
                         raise outcome
                     is_in_doubt |= outcome.may_have_applied
-                    self.transport.raise_if_ended()
+                    self.transport.raise_if_ended(canceled)
                     # An attempt that the deadline has cut off says less than the server's earlier answer.
                     if server not in failures or deadline - time.monotonic() > _LAST_MOMENT_SECONDS:
                         failures[server] = outcome
                     self._log_retry(request, outcome, began, deadline)
                     self._current = servers[(servers.index(server) + 1) % len(servers)]
-                self.pause(attempt, deadline)
+                self.pause(attempt, deadline, canceled)
         except Error as error:
             error.may_have_applied = is_write and is_in_doubt
             raise
@@ -174,6 +188,7 @@ class Connection:
         headers: Mapping[str, str],
         patience: float,
         deadline: float,
+        canceled: Event,
     ) -> bytes | Error:
         """A failure that another server, or a later attempt, may not have is a DeadlineError."""
         servers, left = self._servers, max(deadline - time.monotonic(), 0.001)
@@ -196,7 +211,7 @@ class Connection:
             probe = Probe(self.transport, server, servers, wait + seconds / 4)
             limits = limits._replace(is_frozen=probe.is_frozen)
         try:
-            answer = self.transport.send(server, request, content, headers, limits)
+            answer = self.transport.send(server, request, content, headers, limits, canceled)
         except (OSError, http.client.HTTPException) as cause:
             raise_if_from_signal(cause)
             if isinstance(cause.__cause__, ssl.SSLCertVerificationError):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from typing import Protocol
 
 from ._connection import Connection
@@ -12,6 +12,7 @@ from ._entries import Json, encode_step
 from ._errors import ConflictError, DeadlineError, Error, LockLostError
 from ._runtime import warn
 from ._streams import is_exhausted
+from ._watch import Wait
 
 POLL_SECONDS = 10
 
@@ -73,9 +74,7 @@ def list_records(connection: Connection, query: Json, timeout: float | None) -> 
         query["cursor"] = page["cursor"]
 
 
-def follow(
-    connection: Connection, query: Json, deadline: Callable[[], float]
-) -> Iterator[tuple[Json, bool] | DeadlineError]:
+def follow(connection: Connection, query: Json, wait: Wait) -> Iterator[tuple[Json, bool] | DeadlineError]:
     """Yields the pages of a listing and its change feed for ever, each with whether it begins a listing.
 
     When no time is left, the error is yielded instead of raised, so that the feed can be continued.
@@ -83,11 +82,12 @@ def follow(
     position: Json = {}
     has_more = True
     while True:
-        end = deadline()
+        end = wait.deadline
         left = max(0, end - time.monotonic())
-        wait = {} if has_more else {"wait_ms": math.ceil(min(POLL_SECONDS, left) * 1000)}
+        poll = {} if has_more else {"wait_ms": math.ceil(min(POLL_SECONDS, left) * 1000)}
         try:
-            page = connection.call("/feed", {**query, **position, **wait, "binary_names": True}, max(left, 1))
+            members = {**query, **position, **poll, "binary_names": True}
+            page = connection.call("/feed", members, max(left, 1), canceled=wait.closed)
         except DeadlineError as error:
             yield error
             continue
@@ -99,5 +99,5 @@ def follow(
         yield page, not position
         position, has_more = {"cursor": page["cursor"]}, page["more"]
         # Another deadline belongs to a new wait, which has not asked the servers yet.
-        if not has_more and deadline() == end <= time.monotonic():
+        if not has_more and wait.deadline == end <= time.monotonic():
             yield DeadlineError("nothing has changed within the timeout of the watch")

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Union
 
 from ._addresses import Address, read_text
-from ._cancel import Event, is_canceled, on_cancel
+from ._cancel import Event
 from ._errors import ClosedError, ConfigError
 from ._exchange import Answer, Exchange, Limits
 from ._runtime import ignoring, raise_if_from_signal
@@ -59,41 +59,48 @@ class Transport:
         vars(self).update(state, closed=Event())
         self.reset()
 
-    def raise_if_ended(self) -> None:
+    def raise_if_ended(self, canceled: Event) -> None:
         if self.closed.is_set():
             raise ClosedError("the client is closed")
-        if is_canceled():
+        if canceled.is_set():
             raise ClosedError("the call is canceled")
 
     def send(
-        self, server: Address, request: str, body: bytes | None, headers: Mapping[str, str], limits: Limits
+        self,
+        server: Address,
+        request: str,
+        body: bytes | None,
+        headers: Mapping[str, str],
+        limits: Limits,
+        canceled: Event | None = None,
     ) -> Answer:
         """Sends a request such as ``GET /path``. Raises OSError or HTTPException if no answer arrives."""
         headers = {**headers, **self._authorization()}
+        canceled = canceled or Event()
         with self._guard:
             exchange = Exchange(server, self._take_idle(server), limits)
             context = self._tls_context() if exchange.sock is None else None
             self._busy.add(exchange)
         try:
-            with on_cancel(lambda: self._interrupt(exchange)):
+            with canceled.calling(lambda: self._interrupt(exchange)):
                 if exchange.sock is None:
                     try:
                         exchange.connect(context)
                     except OSError as error:
                         raise_if_from_signal(error)
                         raise NotSentError(str(error) or "no connection") from error
-                self.raise_if_ended()
+                self.raise_if_ended(canceled)
                 return exchange.run(request, body, headers)
         except OSError:
             # A firewall that has dropped this connection without notice has dropped the older ones too.
             with self._guard:
-                while not is_canceled() and (sock := self._take_idle(server)):
+                while not canceled.is_set() and (sock := self._take_idle(server)):
                     sock.close()
             raise
         finally:
             with self._guard:
                 self._busy.discard(exchange)
-                if exchange.is_reusable and not self.closed.is_set() and not is_canceled():
+                if exchange.is_reusable and not self.closed.is_set() and not canceled.is_set():
                     self._idle.append((server, time.monotonic(), exchange.sock))
                 elif exchange.sock is not None:
                     exchange.sock.close()

@@ -9,23 +9,26 @@ import types
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic
 
-from ._cancel import Event, run_until
+from ._cancel import Event
 from ._entries import Change, E
 from ._errors import DeadlineError, Error
+
+
+class Wait:
+    """What ends the wait for a change. A signal handler that interrupts the wait is not affected."""
+
+    def __init__(self, timeout: float | None) -> None:
+        self.timeout = math.inf if timeout is None else timeout
+        self.deadline = math.inf
+        self.closed = Event()
 
 
 class Watch(Generator[Change[E], None, None], Generic[E]):
     """Unlike a plain generator, it can be closed while another thread waits in it. ``with`` closes it."""
 
-    def __init__(
-        self,
-        follow: Callable[[Callable[[], float]], Generator[Change[E] | DeadlineError, None, None]],
-        timeout: float | None,
-    ) -> None:
-        self._changes = follow(lambda: self._deadline)
-        self._timeout = math.inf if timeout is None else timeout
-        self._deadline: float = math.inf
-        self._closed = Event()
+    def __init__(self, changes: Generator[Change[E] | DeadlineError, None, None], wait: Wait) -> None:
+        self._changes: Generator[Change[E] | DeadlineError, None, None] = changes
+        self._wait, self._closed = wait, wait.closed
 
     def send(self, value: None) -> Change[E]:
         return self._resume(self._changes.send, value)
@@ -46,12 +49,13 @@ class Watch(Generator[Change[E], None, None], Generic[E]):
         self.close()
 
     def _resume(self, step: Callable[..., Change[E] | DeadlineError], *args: object) -> Change[E]:
-        self._deadline = time.monotonic() + self._timeout
+        was_closed = self._closed.is_set()
+        self._wait.deadline = time.monotonic() + self._wait.timeout
         try:
-            outcome = run_until(self._closed, step, *args)
+            outcome = step(*args)
         except (Error, ValueError):
             # Closing can cut an answer short, or coincide with this call.
-            if not self._closed.is_set():
+            if not self._closed.is_set() or (was_closed and step == self._changes.throw):
                 raise
         if self._closed.is_set():
             raise StopIteration

@@ -189,13 +189,17 @@ function addLayout(command: Command): void {
     subcommandTerm: (subcommand) => subcommand.name(),
   });
   // The argument is declared as required, and the default cluster is inserted before the arguments are parsed.
-  if (command.registeredArguments[0]?.description === CLUSTER_HELP)
-    command.usage(command.usage().replace(/<(\w+)>/, '[$1]'));
+  const takesCluster = command.registeredArguments[0]?.description === CLUSTER_HELP;
+  if (takesCluster) command.usage(command.usage().replace(/<(\w+)>/, '[$1]'));
   const examples = EXAMPLES.filter((example) => `${example} `.startsWith(`${pathOf(command)} `));
   if (examples.length > 0)
     command.addHelpText(
       'after',
-      ['', 'Examples:', ...examples.map((line) => `  surfstore ${line}`)].join('\n'),
+      [
+        '',
+        takesCluster ? `Examples (the default cluster is $${CLUSTER_VARIABLE}):` : 'Examples:',
+        ...examples.map((line) => `  surfstore ${line}`),
+      ].join('\n'),
     );
   command.commands.forEach(addLayout);
 }

@@ -167,11 +167,7 @@ const marks: Readonly<Record<HealthStatus['level'], string>> = {
 export function HealthBanner({ mayShrink }: { readonly mayShrink: boolean }): JSX.Element {
   const { level, headline, next, notes, warnings, backupAgeMs } = health.value;
   const isSmall =
-    mayShrink &&
-    level !== 'degraded' &&
-    level !== 'down' &&
-    notes.length + warnings.length === 0 &&
-    stream.value.kind !== 'lost';
+    mayShrink && level !== 'degraded' && level !== 'down' && notes.length + warnings.length === 0;
   return (
     <section class={`verdict ${level}${isSmall ? ' small' : ''}`} aria-label="Cluster health">
       <div class="verdict-head">

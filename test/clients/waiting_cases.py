@@ -6,8 +6,10 @@ import math
 import multiprocessing
 import os
 import pickle
+import signal
 import threading
 import time
+import weakref
 
 import surfstore
 from support import raises, serve
@@ -61,6 +63,17 @@ def test_has_watches_that_are_generators():
     assert watch.send(None).type == "progress"
     raises(KeyError, watch.throw, KeyError())
     assert inspect.getgeneratorstate(watch) == inspect.GEN_CLOSED
+    watch.close()
+    raises(ValueError, watch.throw, ValueError())
+    assert weakref.ref(surfstore.connect().keys.watch("k"))() is None
+
+
+def test_lets_a_signal_handler_close_a_watch_and_then_write():
+    client = surfstore.connect()
+    watch = client.keys.watch("signal/")
+    signal.signal(signal.SIGALRM, lambda *_: (watch.close(), client.keys.set("handled", "v")))
+    signal.setitimer(signal.ITIMER_REAL, 0.2)
+    assert (list(watch), client.keys.get("handled")) == ([], "v")
 
 
 def test_continues_a_watch_after_its_timeout():
