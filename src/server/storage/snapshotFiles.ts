@@ -1,7 +1,6 @@
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { open, readdir, unlink, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { SnapshotAbandoned, type StreamedSnapshot } from '../../node/storage.js';
 import type { Entry, EntryId, Snapshot, SnapshotChunks } from '../../raft/types.js';
@@ -22,7 +21,7 @@ const HEADER_BYTES = 12;
 
 /** The size of one write, unless a single chunk is longer. Larger writes would delay the syncs of the log. */
 const WRITE_BYTES = 1024 * 1024;
-/** Other work runs after this much has been encoded. Attachments are only copied, and do not count. */
+/** A write holds only this much JSON, so that encoding leaves time for calls. Attachments are only copied, and do not count. */
 const SLICE_BYTES = 128 * 1024;
 
 /** Reused for each chunk, because V8 runs a full garbage collection for every 64 MiB of new buffers. */
@@ -153,9 +152,9 @@ async function writeChunks(
   for await (const chunk of chunks) {
     const encoding = chooseEncoding(chunk);
     const length = HEADER_BYTES + Buffer.byteLength(chunk, encoding);
-    if (filled + length > WRITE_BYTES) {
+    if (filled + length > WRITE_BYTES || sliceBytes >= SLICE_BYTES) {
       await writeAll(handle, buffer, filled, written.bytes - filled);
-      filled = 0;
+      filled = sliceBytes = 0;
     }
     const isLong = length > WRITE_BYTES;
     const encoded = isLong ? Buffer.allocUnsafe(length) : buffer.subarray(filled, (filled += length));
@@ -167,9 +166,7 @@ async function writeChunks(
     written.chars += chunk.length;
     written.bytes += length;
     written.digest = addToDigest(encoded, written.digest);
-    if (encoding === 'latin1' || (sliceBytes += length) < SLICE_BYTES) continue;
-    sliceBytes = 0;
-    await nextTurn();
+    if (encoding !== 'latin1') sliceBytes += length;
   }
   await writeAll(handle, buffer, filled, written.bytes - filled);
   return written;
