@@ -47,7 +47,14 @@ export async function differingRuns(
 
 /** The same modules as the page has, bundled as they are for it. */
 async function bundledPlayer(): Promise<string> {
+  const path = fileURLToPath(new URL('../../../lab/playground/byteStrings.ts', import.meta.url));
   const { outputFiles } = await build({
+    plugins: [
+      {
+        name: 'byte strings',
+        setup: (bundler) => bundler.onResolve({ filter: /\/byteStrings\.js$/ }, () => ({ path })),
+      },
+    ],
     entryPoints: [fileURLToPath(new URL('playedRuns.ts', import.meta.url))],
     write: false,
     bundle: true,
