@@ -67,9 +67,13 @@ function condensed(text) {
     .join('\n\n');
 }
 
-/** A type links to the types that it extends, so its table need not repeat their properties. */
+/** A type links to the types that it extends, so it need not repeat their properties and methods. */
 function withoutInherited(text) {
-  const parts = text.split(/^(?=#+ )/m);
+  const parts = text
+    .split(/^(?=#{1,4} )/m)
+    .map((part) => part.replace(/^#### [^]*^#+ Inherited from\s+.*/m, ''))
+    .join('')
+    .split(/^(?=#{1,3} )/m);
   const ownPart = (part) => {
     const parents = [...(/^Extends \[.*/m.exec(part)?.[0] ?? '').matchAll(/\[`(\w+)`\]/g)];
     const inherited = parents
