@@ -108,7 +108,7 @@ await runAndCleanUp(async () => {
   const steps = flags.sweep ? ofKind('write').flatMap(listBursts).slice(0, flags.rounds) : drawn;
   for (const step of flags.all ? prng.shuffle(operations) : steps) {
     if (overload.hasAborted) break;
-    if (!collection.isRunning && prng.chance(0.2)) collection = overload.startCollection();
+    if (prng.chance(0.2) && !collection.isRunning) collection = overload.startCollection();
     const round = 'operation' in step ? step : drawRound(step, prng);
     const startedMs = performance.now();
     const outcomes = await overload.run(round);

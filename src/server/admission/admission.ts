@@ -10,6 +10,7 @@ import { type Plan, planBudgets } from './plan.js';
 import { termsOf } from './terms.js';
 
 const CHECK_MS = 1_000;
+const MANY_REPLIES_BYTES = 2 * 1024 * 1024;
 
 /** The owner of a server's memory: its budgets, and the measurements that they follow. */
 export class Admission {
@@ -44,6 +45,7 @@ export class Admission {
     memory.account.logBytes = () => node.heldLogBytes;
     // The pieces of replies are buffers, which are not on the heap.
     memory.account.transientBytes = () => work.used + budgets.renewals.used + budgets.replies.plainUsed;
+    memory.account.isReplying = () => budgets.replies.used >= MANY_REPLIES_BYTES;
     memory.guard.dropCaches = () => budgets.caches.evictAll();
   }
 

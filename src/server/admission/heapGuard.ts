@@ -27,6 +27,8 @@ export class HeapGuard {
   isFull = false;
   /** The heap after the last full collection; 0 before the first. */
   measuredBytes = 0;
+  /** Whether the last forced collection has measured many replies along with the data. */
+  includesReplies = false;
   /** Drops all caches, which may keep replaced data alive. Set once the server has any. */
   dropCaches: () => void = () => undefined;
   /** What the heap certainly holds beyond the account. Negative only while the heap is short although the account is higher. */
@@ -41,7 +43,7 @@ export class HeapGuard {
     private readonly heap: Heap,
     private readonly account: Pick<
       MemoryAccount,
-      'bytes' | 'pinnedBytes' | 'transientBytes' | 'paddingShare' | 'correct'
+      'bytes' | 'pinnedBytes' | 'transientBytes' | 'isReplying' | 'paddingShare' | 'correct'
     >,
     private readonly nowMs: () => number,
   ) {}
@@ -102,6 +104,7 @@ export class HeapGuard {
     this.dropCaches();
     const startedAtMs = this.nowMs();
     this.heap.collect();
+    this.includesReplies = this.account.isReplying();
     this.forcedAtMs = this.nowMs();
     this.forcedForMs = this.forcedAtMs - startedAtMs;
     this.noteCollection();
@@ -110,6 +113,7 @@ export class HeapGuard {
   private isCollectionDue(expectedBytes: number, sinceMs: number): boolean {
     const { usableBytes } = this.heap;
     if (sinceMs < PAUSE_FACTOR * this.forcedForMs) return false;
+    if (this.includesReplies && !this.account.isReplying()) return true;
     if (this.isFull) return expectedBytes < ROOM * usableBytes || sinceMs >= this.retryMs;
     const isUnconfirmed = Math.abs(this.suspectedBytes - this.unaccountedBytes) > TOLERANCE * usableBytes;
     const threshold = (isUnconfirmed ? SHORT : FULL) * usableBytes;

@@ -41,6 +41,8 @@ export class MemoryAccount {
   logBytes: () => number = () => 0;
   /** What the calls in progress have reserved of the heap. Most of them take less. */
   transientBytes: () => number = () => 0;
+  /** Whether many replies are in progress. Their encoders hold text on the heap that no budget counts. */
+  isReplying: () => boolean = () => false;
   private readonly layout: typeof DURABLE;
   /** The estimate for state and history at the last measurement, and by how much it was too high. */
   private measurement = { dataBytes: 0, excessBytes: 0 };
@@ -77,7 +79,7 @@ export class MemoryAccount {
     // A correction that the calls in progress could hide stays in force, or a large read would discard versions.
     const excessBytes = Math.max(
       certainBytes,
-      Math.min(this.excessBytes, certainBytes + this.transientBytes()),
+      Math.min(this.excessBytes, this.isReplying() ? Infinity : certainBytes + this.transientBytes()),
     );
     this.measurement = { dataBytes, excessBytes };
   }

@@ -16,6 +16,8 @@ const REPORT_COUNTS_MS = 3_000;
 const PINNED_SHARE = 0.02;
 /** A server without a data directory takes a snapshot early if its heap is this full, and the snapshot frees this much. */
 const EARLY_SNAPSHOT = { usedShare: 0.7, freedShare: 0.1 };
+/** The share of the heap by which small writes may still enlarge the history while replies fill the heap. */
+const GROWTH_SHARE = 0.01;
 /** How long backups may keep a heap full, and thus hold up writes. */
 const BACKUP_GRACE_MS = 5_000;
 /** Decoded commands may fill the heap up to the first share, and may always take the second. */
@@ -143,8 +145,13 @@ export class MemoryLimit {
     guard.check();
     const dataBytes = state.bytes + state.historyBytes;
     this.peakBytes = Math.max(this.peakBytes, dataBytes);
+    // A heap that replies have filled stops the history from growing, but discards none of it.
+    const keptBytes = Math.min(
+      this.own.measuredBytesMax ?? Infinity,
+      dataBytes + Math.floor(GROWTH_SHARE * heap.bytesMax),
+    );
     const measuredBytesMax = Math.max(
-      0,
+      guard.includesReplies ? keptBytes : 0,
       Math.floor(Math.min(dataBytes + guard.headroomBytes, Number.MAX_SAFE_INTEGER)),
     );
     const dataBytesMax = Math.min(Math.floor(account.dataBytesMax), measuredBytesMax);

@@ -337,6 +337,15 @@ describe('the memory limit', () => {
       expect([limit.isFull, limit.guard.headroomBytes > 20 * MIB]).to.deep.equal([false, true]);
     });
 
+    it('only stops the growth of the history while replies fill the heap, and measures again after them', () => {
+      limit.account.isReplying = () => true;
+      collected(92);
+      expect(limit.historyBytesMax).to.equal(state.historyBytes + MIB);
+      limit.account.isReplying = () => false;
+      collected(92);
+      expect(limit.historyBytesMax).to.equal(0);
+    });
+
     it('does not let the calls in progress shorten the history', () => {
       const { historyBytesMax } = limit;
       limit.account.transientBytes = () => 60 * MIB;
