@@ -116,7 +116,9 @@ describe('.ci/nightly', () => {
 
   for (const signal of ['SIGTERM', 'SIGHUP'])
     it(`stops a simulator and shows its output after ${signal} to the process group`, async () => {
-      const simulator = 'trap "touch .git/stopped" TERM; echo progress; touch .git/began; sleep 300 & wait';
+      // Children get the signal first, so the simulator must not end together with its `sleep`.
+      const simulator =
+        'trap "touch .git/stopped; exit" TERM; echo progress; touch .git/began; while [ -d .git ]; do sleep 0.05; done';
       write('bin/npm', `#!/bin/sh\ncase "$*" in *sim*) ${simulator} ;; esac\n`);
       const { pid, stdout } = spawn('bash', ['.ci/nightly', '--only', 'simulator'], {
         cwd,
