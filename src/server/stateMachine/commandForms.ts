@@ -114,7 +114,10 @@ function decodeAttached(text: string): DecodedCommand {
     const { head, attachments, checksum } = detach(bodyOf(text));
     const command = text.endsWith('}') ? commandIn(JSON.parse(head)) : undefined;
     if (command === undefined) return NO_COMMAND;
-    const print = fingerprintAsAttached(definitionOf(command).write(command), attachments, checksum);
+    const print =
+      command.request === undefined
+        ? 0
+        : fingerprintAsAttached(definitionOf(command).write(command), attachments, checksum);
     const holders = listHolders(command);
     for (const { position, bytes } of attachments) {
       const holder = holders[position];

@@ -3,7 +3,7 @@ import type { Entry, EntryId, HardState, Identity } from '../../raft/types.js';
 import type { LogMeta } from './logMeta.js';
 import { NewerData } from './storage.js';
 import type { SnapshotRecord } from './snapshotFiles.js';
-import { chooseEncoding, decodeText, TEXT_ENCODINGS } from './textEncodings.js';
+import { chooseEncoding, decodeStoredText, TEXT_ENCODINGS } from './textEncodings.js';
 
 /**
  * The write-ahead log format. A segment is a sequence of groups, each written at once and synced before the next:
@@ -264,7 +264,7 @@ class RecordReader {
     const from = this.at + 4;
     this.at = from + this.bytes.readUInt32LE(this.at);
     if (!isWanted) return '';
-    return decodeText(this.bytes, encoding, from, this.at);
+    return decodeStoredText(this.bytes, encoding, from, this.at);
   }
 }
 

@@ -9,7 +9,7 @@ import { snapshotNameOf, snapshotsAmong } from './fileNames.js';
 import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
 import { isDsyncDurable, writeAll } from './logFiles.js';
 import { Corruption } from './storage.js';
-import { chooseEncoding, decodeText, TEXT_ENCODINGS } from './textEncodings.js';
+import { chooseEncoding, decodeStoredText, TEXT_ENCODINGS } from './textEncodings.js';
 
 /**
  * Snapshots, each in a file of its own. A file is a sequence of chunks: length in bytes u32, encoding u32 (0: UTF-8, 1:
@@ -238,7 +238,7 @@ function chunkAt(
   if (from + length > bytes.length) return null;
   if (bytes.readUInt32LE(at + 8) !== checksumOf(bytes, at, length, id, index)) return null;
   const encoding = bytes.readUInt32LE(at + 4);
-  return { end: from + length, text: () => decodeText(bytes, encoding, from, from + length) };
+  return { end: from + length, text: () => decodeStoredText(bytes, encoding, from, from + length) };
 }
 
 function checksumOf(bytes: Buffer, at: number, length: number, id: number, index: number): number {

@@ -10,7 +10,7 @@ export function chooseEncoding(text: string): (typeof TEXT_ENCODINGS)[number] {
   return text.isWellFormed() ? 'utf8' : 'utf16le';
 }
 
-export function decodeText(bytes: Buffer, number: number, from: number, to: number): string {
+export function decodeStoredText(bytes: Buffer, number: number, from: number, to: number): string {
   const encoding = TEXT_ENCODINGS[number];
   return encoding === 'latin1' ? toByteString(bytes.subarray(from, to)) : bytes.toString(encoding, from, to);
 }
