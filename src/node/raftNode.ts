@@ -190,6 +190,10 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return this.snapshots.isDecoding;
   }
 
+  get isTakingSnapshot(): boolean {
+    return this.snapshots.isTaking;
+  }
+
   /** Starts a snapshot before one is due, and returns whether it did. Must not be called from a listener. */
   takeSnapshot(): boolean {
     return this.lifecycle.state === 'running' && this.snapshots.takeEarly();

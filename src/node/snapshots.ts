@@ -138,6 +138,10 @@ export class Snapshots {
     return this.taker.bytes;
   }
 
+  get isTaking(): boolean {
+    return this.taker.isTaking;
+  }
+
   /** Returns false if a snapshot is in progress, or nothing was applied since the last. */
   takeEarly(): boolean {
     return !this.receiver.isStreaming && this.taker.takeEarly(this.parts.stateMachine.lastApplied);
@@ -194,6 +198,10 @@ export class SnapshotTaker {
     private readonly stream?: (snapshot: StreamedSnapshot, done: (staged: Snapshot) => void) => void,
   ) {}
 
+  get isTaking(): boolean {
+    return this.giveUp !== undefined;
+  }
+
   /** Restarts the counters from a stored or installed snapshot and the entries that were applied after it. */
   reset(snapshot: Snapshot | null, applied: readonly Entry[]): void {
     this.cancel();
@@ -220,13 +228,13 @@ export class SnapshotTaker {
   /** Starts a snapshot up to `last`, the last applied entry, if one is due and none is in progress. */
   takeIfDue(last: EntryId): void {
     const { entriesMax, bytesMax } = this.policy;
-    if (this.giveUp !== undefined || this.bytes < this.lastSize) return;
+    if (this.isTaking || this.bytes < this.lastSize) return;
     if (this.entries < entriesMax && this.bytes < bytesMax) return;
     this.take(last);
   }
 
   takeEarly(lastApplied: number): boolean {
-    if (this.giveUp !== undefined || this.uncovered?.index !== lastApplied) return false;
+    if (this.isTaking || this.uncovered?.index !== lastApplied) return false;
     this.take(this.uncovered);
     return true;
   }

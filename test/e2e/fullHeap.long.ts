@@ -45,11 +45,19 @@ describe('a server with a small heap', function () {
     }
   }
 
+  /** The earlier refusals end by themselves, when a snapshot has freed memory. */
+  function fillUntilDataIsRefused(id: number, reader: number, value: string): Promise<string> {
+    const findLastingRefusal = async () => {
+      const refusal = await fill(id, reader, value);
+      return refusal.includes('delete keys') && refusal;
+    };
+    return until('the heap stays full', findLastingRefusal, 4 * LONG_TIMEOUT_MS);
+  }
+
   /** Fills the heap of a single server with its state alone. */
   async function fillHeap(value: string): Promise<void> {
     await keep('--keys', '0');
-    const staysFull = async () => (await fill(0, 0, value)).includes('delete keys');
-    await until('the heap stays full', staysFull, LONG_TIMEOUT_MS);
+    await fillUntilDataIsRefused(0, 0, value);
   }
 
   async function metric(id: number, name: string): Promise<number> {
@@ -183,28 +191,15 @@ describe('a server with a small heap', function () {
     await cluster.restart(0, 1);
     const leader = await cluster.leader(LONG_TIMEOUT_MS);
     await cluster.launch(2, flags, heapOf(128)).firstLine(LONG_TIMEOUT_MS);
-    // The first refusals end by themselves, when a snapshot or a collection has freed memory.
-    const observeFullHeap = async () => {
-      const refusal = await fill(leader, 2, 'x'.repeat(100_000));
-      const put = await fetch(url(1 - leader, '/v3/kv/put'), {
-        method: 'POST',
-        headers: { 'Content-Type': 'application/json' },
-        body: JSON.stringify({ key: btoa('new'), value: btoa('x') }),
-      });
-      const seen = { refusal, etcd: await put.text(), report: (await health(cluster.configFile)).text };
-      const isStillFull =
-        (await send(leader, 'PUT', `last${await metric(leader, 'server_keys')}`, 'x'.repeat(100_000))) !==
-        undefined;
-      return refusal.includes('delete keys') && isStillFull && seen;
-    };
-    const { refusal, etcd, report } = await until(
-      'the heap stays full',
-      observeFullHeap,
-      4 * LONG_TIMEOUT_MS,
-    );
+    const refusal = await fillUntilDataIsRefused(leader, 2, 'x'.repeat(100_000));
     expect(refusal).to.include('overloaded').and.include('the heap of server 2 is nearly full');
-    expect(etcd).to.include('database space exceeded');
-    expect(report).to.include('server 2 has a full heap');
+    const put = await fetch(url(1 - leader, '/v3/kv/put'), {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json' },
+      body: JSON.stringify({ key: btoa('new'), value: btoa('x') }),
+    });
+    expect(await put.text()).to.include('database space exceeded');
+    expect((await health(cluster.configFile)).text).to.include('server 2 has a full heap');
     expect(await send(leader, 'DELETE', 'k0')).to.equal(undefined);
     await cluster.kill(2);
     await untilAccepted(leader, 'new', 'x');

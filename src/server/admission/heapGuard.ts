@@ -29,6 +29,8 @@ export class HeapGuard {
   measuredBytes = 0;
   /** Whether the last forced collection has measured many replies along with the data. */
   includesReplies = false;
+  /** Whether pinned values were released after the last forced collection. A full heap is then measured again soon. */
+  isOutdated = false;
   /** Drops all caches, which may keep replaced data alive. Set once the server has any. */
   dropCaches: () => void = () => undefined;
   /** What the heap certainly holds beyond the account. Negative only while the heap is short although the account is higher. */
@@ -105,6 +107,7 @@ export class HeapGuard {
     const startedAtMs = this.nowMs();
     this.heap.collect();
     this.includesReplies = this.account.isReplying();
+    this.isOutdated = false;
     this.forcedAtMs = this.nowMs();
     this.forcedForMs = this.forcedAtMs - startedAtMs;
     this.noteCollection();
@@ -114,7 +117,7 @@ export class HeapGuard {
     const { usableBytes } = this.heap;
     if (sinceMs < PAUSE_FACTOR * this.forcedForMs) return false;
     if (this.includesReplies && !this.account.isReplying()) return true;
-    if (this.isFull) return expectedBytes < ROOM * usableBytes || sinceMs >= this.retryMs;
+    if (this.isFull) return this.isOutdated || expectedBytes < ROOM * usableBytes || sinceMs >= this.retryMs;
     const isUnconfirmed = Math.abs(this.suspectedBytes - this.unaccountedBytes) > TOLERANCE * usableBytes;
     const threshold = (isUnconfirmed ? SHORT : FULL) * usableBytes;
     return expectedBytes >= threshold && this.read() >= threshold;

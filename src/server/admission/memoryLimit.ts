@@ -68,7 +68,12 @@ export class MemoryLimit {
   node:
     | Pick<
         RaftNode<unknown>,
-        'bytesSinceSnapshot' | 'takeSnapshot' | 'isLoadingSnapshot' | 'isReplaying' | 'uncommittedBytes'
+        | 'bytesSinceSnapshot'
+        | 'takeSnapshot'
+        | 'isTakingSnapshot'
+        | 'isLoadingSnapshot'
+        | 'isReplaying'
+        | 'uncommittedBytes'
       >
     | undefined;
   private readonly stateLimit: StateLimit;
@@ -79,6 +84,8 @@ export class MemoryLimit {
   private unburdenedAtMs = 0;
   /** The largest size of state and history since the last early snapshot. */
   private peakBytes = 0;
+  /** The result of {@link awaitsRelease} at the last check. */
+  private wasAwaitingRelease = false;
   private own: MemoryReport = { dataBytesMax: Number.MAX_SAFE_INTEGER };
 
   constructor(private readonly parts: MemoryLimitParts) {
@@ -142,7 +149,9 @@ export class MemoryLimit {
     state.limitDecoded(this.decodedCharsMax);
     // While a snapshot is loaded, the heap holds a second state for a short time, and the account lacks it.
     if (this.node?.isLoadingSnapshot === true) return;
+    if (this.wasAwaitingRelease && !this.awaitsRelease()) guard.isOutdated = true;
     guard.check();
+    this.wasAwaitingRelease = this.awaitsRelease();
     const dataBytes = state.bytes + state.historyBytes;
     this.peakBytes = Math.max(this.peakBytes, dataBytes);
     // A heap that replies have filled stops the history from growing, but discards none of it.
@@ -155,10 +164,10 @@ export class MemoryLimit {
       Math.floor(Math.min(dataBytes + guard.headroomBytes, Number.MAX_SAFE_INTEGER)),
     );
     const dataBytesMax = Math.min(Math.floor(account.dataBytesMax), measuredBytesMax);
-    const isPinning = guard.isFull && account.pinnedBytes >= PINNED_SHARE * heap.bytesMax;
-    const full = isPinning || this.needsSnapshot() ? 'pinned' : 'data';
+    // Clients do not retry the refusal for data, so that refusal needs a measurement without pinned values.
+    const full = this.wasAwaitingRelease || guard.isOutdated ? 'pinned' : 'data';
     this.own = guard.isFull ? { dataBytesMax, measuredBytesMax, full } : { dataBytesMax, measuredBytesMax };
-    if (this.backups.size > 0) this.limitBackups(isPinning);
+    if (this.backups.size > 0) this.limitBackups(guard.isFull && this.isPinning);
   }
 
   get heapBytesMax(): number {
@@ -221,6 +230,16 @@ export class MemoryLimit {
     if (reason === undefined) return held;
     this.refusals = { count: this.refusals.count + 1, reason };
     throw storeFull('memory', reason);
+  }
+
+  private get isPinning(): boolean {
+    return this.account.pinnedBytes >= PINNED_SHARE * this.heapBytesMax;
+  }
+
+  /** Whether the heap is full, and the end of a snapshot or backup will free a part of it. */
+  private awaitsRelease(): boolean {
+    const isFreeingLog = !this.parts.isDurable && this.node?.isTakingSnapshot === true;
+    return this.guard.isFull && (this.isPinning || isFreeingLog || this.needsSnapshot());
   }
 
   /** Without a data directory, only a snapshot frees the log, and the removed values that the last snapshot holds. */

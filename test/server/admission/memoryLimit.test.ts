@@ -235,6 +235,20 @@ describe('the memory limit', () => {
       expect([logged(0, 91), refusalOf(put('k0'))]).to.deep.equal([1, undefined]);
     });
 
+    it('blames the data only when a measurement after the snapshot still finds the heap full', () => {
+      const kindOfRefusal = () => classifyRefusal(refusalOf(put('new')) ?? '');
+      logged(10, 91);
+      Object.assign(limit.node ?? {}, { bytesSinceSnapshot: 0, isTakingSnapshot: true });
+      limit.check();
+      expect(kindOfRefusal()).to.equal('brieflyFull');
+      Object.assign(limit.node ?? {}, { isTakingSnapshot: false });
+      limit.check();
+      expect(kindOfRefusal()).to.equal('brieflyFull');
+      nowMs += 100;
+      limit.check();
+      expect(refusalOf(put('new'))).to.include('delete keys');
+    });
+
     it('frees deleted values by one snapshot', () => {
       expect(logged(0, 91)).to.equal(0);
       for (const key of ['k0', 'k1']) apply({ type: 'kvDelete', key });
@@ -310,6 +324,20 @@ describe('the memory limit', () => {
       nowMs += 5_000;
       limit.check();
       expect(isEnded).to.equal(true);
+    });
+
+    it('does not blame the data between the end of a backup and the next measurement', () => {
+      const backup = state.frozenView(1_000);
+      for (const key of ['k0', 'k1']) apply(put(key));
+      collected(50);
+      collected(91);
+      backup.return?.();
+      heap.liveBytes = 80 * MIB;
+      limit.check();
+      expect(classifyRefusal(refusalOf(put('new')) ?? '')).to.equal('brieflyFull');
+      nowMs += 100;
+      limit.check();
+      expect(refusalOf(put('new'))).to.equal(undefined);
     });
 
     it('keeps its report while a snapshot is loaded', () => {
