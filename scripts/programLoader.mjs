@@ -7,6 +7,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
+import { setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
 
 const fileAt = (name) => fileURLToPath(new URL(name, import.meta.url));
@@ -18,6 +19,11 @@ function compiledByTheBuild() {
     return undefined;
   }
 }
+
+// V8 also refuses code that was compiled under other flags, and most servers set the size of their heap. The heap keeps
+// that size; only worker threads would lose it, and a server has none.
+if (process.argv[2] === 'server' && process.env.SURFSTORE_TUNE_V8 !== '0')
+  setFlagsFromString('--max-old-space-size=0');
 
 const filename = fileAt('program.bundle.js');
 // The bundle is plain ASCII, which is read soonest, and kept in a byte per character, as Latin-1.

@@ -28,15 +28,21 @@ const TUNABLE_NODE_MAX = 26;
  *
  * Node.js makes no guarantees about flags that change at run time, but the garbage limits cannot be set on the command
  * line because they depend on the heap size. So `SURFSTORE_TUNE_V8=0` disables the tuning.
+ *
+ * @param isLoading whether the process is still loading its stored data
  */
-export function tuneV8(): void {
+export function tuneV8(isLoading: () => boolean = () => false): void {
   const nodeVersion = Number.parseInt(process.versions.node, 10);
   if (nodeVersion > TUNABLE_NODE_MAX || process.env['SURFSTORE_TUNE_V8'] === '0') return;
   // Otherwise V8 discards functions that did not run between its last few full collections, as after a pause.
   setFlagsFromString('--no-flush-bytecode');
   // The young generation is only a few megabytes. Coordinating several threads to collect it costs a tenth of the
-  // JavaScript time of a write.
-  setFlagsFromString('--no-parallel-scavenge');
+  // JavaScript time of a write. The threads pay off only during loading, when most new objects survive.
+  const stopObserving = observeCollections(() => {
+    if (isLoading()) return;
+    setFlagsFromString('--no-parallel-scavenge');
+    stopObserving();
+  });
   limitGarbage();
 }
 

@@ -17,6 +17,8 @@ import { followTlsFiles, tlsOfferOf, trustOf } from './listener/tls.js';
 
 /** A server that is listening. */
 export interface RunningServer {
+  /** Whether the stored log is still being applied. */
+  readonly isReplaying: () => boolean;
   /** Waits briefly until the latest changes have a timestamp. Await it first, also when all servers stop together. */
   awaitTimestamps(): Promise<void>;
   /** Begins a graceful shutdown: transfers leadership and drains in-flight calls. Await it before a planned `stop`. */
@@ -114,5 +116,10 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     await listener.drainGrpc();
     await drain(setup, replica);
   };
-  return { stop, drain: drainCalls, awaitTimestamps: () => awaitTimestamps(replica) };
+  return {
+    stop,
+    isReplaying: () => replica.node.isReplaying,
+    drain: drainCalls,
+    awaitTimestamps: () => awaitTimestamps(replica),
+  };
 }

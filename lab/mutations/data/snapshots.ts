@@ -383,8 +383,8 @@ export const snapshotMutations: readonly Mutation[] = [
     edits: [
       {
         file: taker,
-        find: 'this.giveUp !== undefined || this.bytes < this.lastSize',
-        replace: 'this.giveUp !== undefined',
+        find: 'this.isTaking || this.bytes < this.lastSize',
+        replace: 'this.isTaking',
       },
     ],
   },

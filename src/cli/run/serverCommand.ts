@@ -38,9 +38,11 @@ export function embedServer(
 }
 
 async function run(config: string, idText: string, flags: Partial<ServerOptions>): Promise<void> {
-  tuneV8();
+  let isLoading = (): boolean => true;
+  tuneV8(() => isLoading());
   treatOutputAs('optional');
   const { running, log, failed, announce } = await launchServer(config, idText, flags);
+  isLoading = running.isReplaying;
   const ended = untilStopped(failed, log);
   const allStop = watchForAllStop();
   announce((line) => process.stdout.write(line));

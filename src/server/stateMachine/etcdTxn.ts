@@ -89,23 +89,26 @@ export function writesKeyTwice({ success, failure }: Txn): boolean {
   return [success, failure].some((branch) => {
     if (branch.some((operation) => 'compare' in operation && writesKeyTwice(operation))) return true;
     if (branch.length < 2) return false;
-    const puts: ByteString[] = [];
+    const puts = new Set<ByteString>();
     const deletes: NameRange[] = [];
     for (const operation of branch) {
-      const parts = 'compare' in operation ? partsOfTxn(operation) : [operation];
-      const keys = parts.flatMap((part) => ('put' in part ? bytesOfName(part.put) : []));
-      const ranges = parts.flatMap((part) => ('delete' in part ? boundsOf(part.delete) : []));
-      if (keys.some((key) => puts.includes(key)) || covers(deletes, keys) || covers(ranges, puts))
-        return true;
-      pushAll(puts, keys);
+      const keys: ByteString[] = [];
+      const ranges: NameRange[] = [];
+      for (const part of 'compare' in operation ? partsOfTxn(operation) : [operation]) {
+        if ('put' in part) keys.push(bytesOfName(part.put));
+        if ('delete' in part) ranges.push(boundsOf(part.delete));
+      }
+      if (keys.some((key) => puts.has(key)) || covers(deletes, keys) || covers(ranges, puts)) return true;
+      for (const key of keys) puts.add(key);
       pushAll(deletes, ranges);
     }
     return false;
   });
 }
 
-function covers(ranges: readonly NameRange[], keys: readonly ByteString[]): boolean {
-  return ranges.some((range) => keys.some((key) => isWithin(range, key)));
+function covers(ranges: readonly NameRange[], keys: Iterable<ByteString>): boolean {
+  for (const range of ranges) for (const key of keys) if (isWithin(range, key)) return true;
+  return false;
 }
 
 /** The transaction as it is written to the log: only the members that the state machine reads, in a fixed order. */

@@ -42,14 +42,11 @@ function firstRecord(k: string, v: JsonValue, metadata: KeyMetadata): FirstRecor
 /** Release 0.4 ignores `created` and `version` in a backup. */
 function metadataFields({ revision: r, expiry, created, version, lease, encoding }: KeyMetadata): Fields {
   if (r === undefined) return {};
-  const fields = version === undefined ? { r } : { r, created, version };
-  if ((expiry ?? lease ?? encoding) === undefined) return fields;
-  return {
-    ...fields,
-    ...(expiry && { ttl: expiry.ttlMs, at: expiry.renewedAt }),
-    ...(lease !== undefined && { lease }),
-    ...(encoding && { encoding }),
-  };
+  const fields: Record<string, unknown> = version === undefined ? { r } : { r, created, version };
+  if (expiry !== undefined) Object.assign(fields, { ttl: expiry.ttlMs, at: expiry.renewedAt });
+  if (lease !== undefined) fields['lease'] = lease;
+  if (encoding !== undefined) fields['encoding'] = encoding;
+  return fields;
 }
 
 /** Generates the records lazily, because a list may have millions of items. */

@@ -256,7 +256,8 @@ class RecordReader {
   private number(): number {
     const value = this.bytes.readDoubleLE(this.at);
     this.at += 8;
-    return value;
+    // V8 would keep a double. As a revision, that double would change the layout of every record that is in memory.
+    return (value | 0) === value ? value | 0 : value;
   }
 
   private text(isWanted = true): string {

@@ -70,16 +70,26 @@ export async function readLog(
   acknowledged: number,
   options: ReadOptions = {},
 ): Promise<RecoveredLog> {
-  const { until } = options;
+  const { until, heldBytesMax = 0 } = options;
   const numbers = (await segmentsOf(directory)).filter((number) => number <= (until?.segment ?? number));
   if (numbers[0] === undefined) throw new Corruption('the log is missing');
   const replay = new Replay(numbers[0], new LogIndex(directory, logId), options);
   const buffers = new SegmentBuffers();
+  let ahead: Promise<Buffer> | undefined;
   for (const number of numbers) {
     if (number !== replay.end.segment && number !== replay.end.segment + 1)
       throw new Corruption(`the file ${segmentNameOf(number - 1)} is missing`);
-    const bytes = await buffers.read(segmentPathOf(directory, number), replay.lastGroups);
+    const bytes = await (ahead ?? buffers.read(segmentPathOf(directory, number), replay.lastGroups));
+    // If the log continues in this segment, the other buffer is free for the next one.
+    const isContinued = !replay.isTorn && groupAt(bytes, 0, seedOf(logId, number)) !== null;
+    const hasNext = isContinued && numbers.includes(number + 1);
+    ahead = hasNext ? buffers.read(segmentPathOf(directory, number + 1), bytes) : undefined;
+    // The failure is reported when that segment has its turn.
+    ahead?.catch(() => undefined);
     const isLast = number === until?.segment;
+    // Later segments would displace these entries, but only after the garbage collector has copied them.
+    const isEarly = number < (numbers.at(-2) ?? 0) && bytes.length > heldBytesMax;
+    replay.heldBytesMax = isEarly ? 0 : heldBytesMax;
     await readSegment(isLast ? bytes.subarray(0, until.position) : bytes, number, logId, replay);
   }
   if (replay.groups === 0 && (acknowledged > 0 || numbers[0] > 1))
@@ -160,6 +170,7 @@ class Replay implements RecoveredLog {
   end: LogPosition;
   lastGroups: Buffer = Buffer.alloc(0);
   isTorn = false;
+  heldBytesMax = 0;
   readonly segments: { number: number; highestIndex: number }[] = [];
   /** The log's entries up to this one were in segments that were deleted, because a snapshot covers them. */
   private deletedUpTo = 0;
@@ -268,7 +279,7 @@ class Replay implements RecoveredLog {
     if (entry.index !== last.index + 1 || entry.term < last.term)
       throw new Corruption(`entry ${entry.index} of term ${entry.term} does not follow entry ${last.index}`);
     if (this.options.isKnown?.(entry) === false) this.unknown.push(entry.index);
-    if (this.heldBytes > (this.options.heldBytesMax ?? 0) + SLACK_BYTES) this.release();
+    if (this.heldBytes > this.heldBytesMax + SLACK_BYTES) this.release();
     this.entries.push(entry);
     this.heldBytes += entryBytes(entry);
     this.setLast(entry);
@@ -311,7 +322,7 @@ class Replay implements RecoveredLog {
   private release(): void {
     let count = 0;
     for (const entry of this.entries) {
-      if (this.heldBytes <= (this.options.heldBytesMax ?? 0)) break;
+      if (this.heldBytes <= this.heldBytesMax) break;
       this.heldBytes -= entryBytes(entry);
       this.releasedBytes += entryBytes(entry);
       if (isMembershipEntry(entry)) this.membershipEntries.push(entry);

@@ -51,7 +51,7 @@ export function detach(body: ByteString): Detached {
     position,
     bytes: body.slice(at, (at += length)),
   }));
-  const checksum = sumAttachments(attachments);
+  const checksum = computeChecksum(body.slice(bytesAt, at));
   const lines = body.slice(opening.length, bytesAt);
   if (body.slice(at) !== '"' || computeChecksum(type + lines, checksum) !== Number.parseInt(digits, 16))
     throw new SyntaxError('the attachments are cut or corrupt');
