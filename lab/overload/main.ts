@@ -9,6 +9,7 @@ import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { Prng } from '../kit/prng.js';
 import type { Operation } from './operations.js';
 import { Overload, type Round } from './overload.js';
+import type { Manner } from './requests.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -74,8 +75,9 @@ function drawRound(operation: Operation, prng: Prng): Round {
   const bytes = prng.pick(THRESHOLDS) + prng.pick([-MARGIN_BYTES, MARGIN_BYTES]);
   // A read costs its client nothing, so many clients may wait for a large answer.
   const count = operation.kind === 'read' ? CALLS_MAX : countWrites(bytes);
-  const stall = operation.kind === 'read' ? 'stalled readers' : 'stalled senders';
-  const manner = prng.chance(operation.kind === 'read' ? 0.5 : 0.2) ? stall : 'burst';
+  const stalls: readonly Manner[] =
+    operation.kind === 'read' ? ['stalled readers'] : ['stalled senders', 'stalled readers'];
+  const manner = prng.chance(operation.kind === 'read' ? 0.5 : 0.3) ? prng.pick(stalls) : 'burst';
   return { operation, bytes, count, manner, at: prng.pick(['leader', 'follower', 'all'] as const) };
 }
 

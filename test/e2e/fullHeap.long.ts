@@ -9,7 +9,7 @@ import { until } from '../../lab/cluster/waiting.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { health } from '../support/health.js';
 import { callXml } from '../support/http.js';
-import { RawGrpc } from '../../lab/cluster/rawGrpc.js';
+import { frameOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
 
 const MIB = 1024 * 1024;
 const NO_LIMIT = ['--state-bytes-max', String(1024 * MIB)];
@@ -183,6 +183,25 @@ describe('a server with a small heap', function () {
     const steps = [{ key: 'objects', value: Array(1_500_000).fill({}) }];
     expect(await post('/transactions', { steps })).to.include('no room for a request of this size');
     await untilAccepted(0, 'k', value.repeat(7));
+  });
+
+  it('frees the request of an etcd call whose client does not read the response', async () => {
+    ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags: ['--etcd'], env: heapOf(128) }));
+    await keep('--keys', '4MiB');
+    await untilAccepted(0, 'read', 'x'.repeat(200_000));
+    const grpc = new RawGrpc(cluster.port(0));
+    const request = frameOf('KV/Txn', {
+      success: [
+        { request_put: { key: Buffer.from('written'), value: Buffer.alloc(MIB, 0xff) } },
+        { request_range: { key: Buffer.from('read') } },
+      ],
+    });
+    // The values add up to the whole heap. Only the headers of each response are read.
+    for (let count = 0; count < 128; count += 1) {
+      const stream = grpc.open('KV/Txn').end(request);
+      const [headers] = (await Promise.race([once(stream, 'response'), once(stream, 'close')])) as unknown[];
+      expect(headers, cluster.stderr).to.be.an('object').that.does.not.have.property('grpc-status');
+    }
   });
 
   it('has the leader refuse new data while it answers', async () => {

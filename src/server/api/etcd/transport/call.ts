@@ -174,6 +174,11 @@ export abstract class EtcdCall implements ExchangeListener, Caller, Client, Etcd
     return status ?? new GrpcError(GRPC.internal, 'internal error');
   }
 
+  /** The listeners refer to the request, which no budget counts while the client has yet to read the response. */
+  protected dropListeners(): void {
+    if (this.listeners !== 'hung up') this.listeners = [];
+  }
+
   protected hangUp(): void {
     const { listeners } = this;
     if (listeners === 'hung up') return;

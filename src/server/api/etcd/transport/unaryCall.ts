@@ -39,7 +39,7 @@ export class UnaryCall extends EtcdCall {
 
   cancel(status: GrpcError): void {
     if (this.isSettled) return;
-    this.fail(status);
+    this.sendError(status);
     this.hangUp();
   }
 
@@ -77,6 +77,7 @@ export class UnaryCall extends EtcdCall {
   private send(pieces: Buffer[]): void {
     if (this.isSettled) return;
     this.settle();
+    this.dropListeners();
     this.unsent = pieces;
     if (this.writePiece()) sliceQueue.begin(() => this.writePiece());
   }
@@ -92,6 +93,11 @@ export class UnaryCall extends EtcdCall {
 
   private fail(error: unknown): void {
     if (this.isSettled) return;
+    this.sendError(error);
+    this.dropListeners();
+  }
+
+  private sendError(error: unknown): void {
     const status = this.statusOf(error);
     this.ticket.release();
     this.settle(status);
