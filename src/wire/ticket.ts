@@ -231,6 +231,17 @@ export class Ticket {
     if (this.jobs > 0) return;
     this.bodyShare?.release();
     this.workShare?.release();
+    // The holder of that share refers to the request, and an idle connection keeps the ticket of its last call.
+    this.workShare = undefined;
+  }
+
+  /** Keeps the memory of the request exactly until this work has ended, even if the client hangs up earlier. */
+  endWorkAfter<Result>(work: Promise<Result>): Promise<Result> {
+    this.jobs += 1;
+    return work.finally(() => {
+      this.jobs -= 1;
+      this.endWork();
+    });
   }
 
   /** The call has its result, so only its reply needs memory from now on. */

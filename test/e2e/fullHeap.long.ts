@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
+import { constants } from 'node:http2';
 import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { expect } from 'chai';
@@ -202,6 +203,44 @@ describe('a server with a small heap', function () {
       const [headers] = (await Promise.race([once(stream, 'response'), once(stream, 'close')])) as unknown[];
       expect(headers, cluster.stderr).to.be.an('object').that.does.not.have.property('grpc-status');
     }
+  });
+
+  it('refuses the watchers that do not fit, and takes new ones when others have ended', async () => {
+    ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags: ['--etcd'], env: heapOf(128) }));
+    const grpc = new RawGrpc(cluster.port(0));
+    /** Returns the stream, and whether it has got all of its watchers. Each takes more than 16 KB. */
+    const watchMany = async (name: string, count: number) => {
+      const stream = grpc.open('Watch/Watch');
+      let responses = '';
+      stream.on('data', (chunk: Buffer) => (responses += chunk.toString('latin1')));
+      for (let at = 0; at < count; at += 1) {
+        const key = `€${name}${at}`.padEnd(3_990, 'k');
+        const range = { key: Buffer.from(`${key}/`), range_end: Buffer.from(`${key}0`) };
+        stream.write(frameOf('Watch/Watch', { create_request: range }));
+      }
+      stream.write(
+        frameOf('Watch/Watch', { create_request: { key: Buffer.of(2), range_end: Buffer.of(1) } }),
+      );
+      const hasEnded = () => responses.includes('range is empty') || stream.closed;
+      await until('the last request is answered', hasEnded, LONG_TIMEOUT_MS);
+      expect(stream.closed, cluster.stderr).to.equal(false);
+      return { stream, hasAll: !responses.includes('no room for more than') };
+    };
+    const watches = [];
+    while (watches.at(-1)?.hasAll !== false) watches.push(await watchMany(`${watches.length}/`, 200));
+    expect(watches.length).to.be.above(10);
+    expect(await send(0, 'PUT', 'k', 'x'.repeat(MIB))).to.equal(undefined);
+    for (const { stream } of watches) stream.close(constants.NGHTTP2_CANCEL);
+    expect((await watchMany('later', 200)).hasAll).to.equal(true);
+  });
+
+  it('lets large writes pass the campaigns that wait with large values', async () => {
+    ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags: ['--etcd'], env: heapOf(128) }));
+    const grpc = new RawGrpc(cluster.port(0));
+    const campaign = { name: Buffer.from('election'), value: Buffer.alloc(MIB, 'v') };
+    for (let count = 0; count < 12; count += 1) void grpc.call('Election/Campaign', campaign);
+    await until('all have a key', async () => (await metric(0, 'server_keys')) >= 12, LONG_TIMEOUT_MS);
+    expect(await send(0, 'PUT', 'k', 'x'.repeat(MIB))).to.equal(undefined);
   });
 
   it('has the leader refuse new data while it answers', async () => {

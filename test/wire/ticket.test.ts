@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect } from 'chai';
+import { processHeap } from '../../src/process/heap.js';
 import { createBudgets } from '../../src/server/admission/budgets.js';
 import { Budget } from '../../src/util/budget.js';
 import type { Sliced } from '../../src/util/slices/sliced.js';
@@ -27,6 +28,27 @@ describe('the ticket of a call', () => {
     expect([budgets.work.used, budgets.queued.used]).to.deep.equal([60_000, 0]);
     second.release();
     expect(budgets.work.used).to.equal(0);
+  });
+
+  it('keeps the memory of work that outlives its client, and frees it for a call that goes on', async () => {
+    const budgets = createBudgets();
+    const [abandoned, waiting] = [ticketOf(budgets), ticketOf(budgets)];
+    for (const ticket of [abandoned, waiting]) void ticket.admit(REQUEST, 'value');
+    const ends = [abandoned, waiting].map((ticket) => ticket.endWorkAfter(nextTurn()));
+    abandoned.release();
+    expect(budgets.work.used).to.equal(120_000);
+    await Promise.all(ends);
+    expect([budgets.work.used, waiting.isOpen]).to.deep.equal([0, true]);
+  });
+
+  it('does not refer to a request that has been answered', async () => {
+    const ticket = ticketOf(createBudgets());
+    const request = new WeakRef(Buffer.from(REQUEST));
+    await ticket.admit(request.deref() ?? REQUEST, 'value');
+    ticket.answered();
+    await nextTurn();
+    processHeap.collect();
+    expect([request.deref(), ticket.isOpen]).to.deep.equal([undefined, false]);
   });
 
   it('admits small requests, peers and renewals while the clients have no room', () => {

@@ -28,9 +28,11 @@ export class Admission {
       (bytes) => Math.min(this.plan.work + bytes, memory.computeRoom(work.used)),
       false,
     );
+    const watchers: Budget = new Budget(() => memory.computeWatcherRoom(watchers.used), false);
     const budgets = createBudgets(
       {
         work,
+        watchers,
         // Without a majority no renewal can succeed, and the log takes entries up to its own limit.
         entries: createEntriesBudget(() => (node.hasQuorum ? node.uncommittedBytes : 0)),
         heapBytesMax: () => memory.requestBytesMax,
@@ -43,6 +45,7 @@ export class Admission {
     memory.node = node;
     memory.isVoter = (server) => votersOf(members.configuration).includes(server);
     memory.account.logBytes = () => node.heldLogBytes;
+    memory.account.watcherBytes = () => watchers.used;
     // The pieces of replies are buffers, which are not on the heap.
     memory.account.transientBytes = () => work.used + budgets.renewals.used + budgets.replies.plainUsed;
     memory.account.isReplying = () => budgets.replies.used >= MANY_REPLIES_BYTES;

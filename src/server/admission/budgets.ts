@@ -24,6 +24,8 @@ const LARGEST_PLAN = planBudgets(2 ** 40);
 export interface ServerBudgets extends Budgets, BlockBudgets {
   /** What the streams of the etcd API have sent, and their clients have not read yet. */
   readonly streams: Budget;
+  /** The heap that the watchers of the etcd API take. It lasts, so a watcher that does not fit is refused at once. */
+  readonly watchers: Budget;
   /** The encodings of recent events, which watchers share. */
   readonly eventBatches: Budget;
   /** The long commands that this server has proposed for its clients or followers, and that have no result yet. */
@@ -58,6 +60,7 @@ export function createBudgets(
     inflations: new Budget(1),
     replies: planned('replies'),
     streams: planned('streams'),
+    watchers: new Budget(Infinity),
     eventBatches: planned('eventBatches'),
     caches: planned('caches'),
     blockReads: new Budget(() =>

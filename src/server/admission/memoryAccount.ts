@@ -39,6 +39,8 @@ interface AccountParts {
 export class MemoryAccount {
   /** The log entries on the heap. Set once the node exists. */
   logBytes: () => number = () => 0;
+  /** What the watchers of the etcd API take. */
+  watcherBytes: () => number = () => 0;
   /** What the calls in progress have reserved of the heap. Most of them take less. */
   transientBytes: () => number = () => 0;
   /** Whether many replies are in progress. Their encoders hold text on the heap that no budget counts. */
@@ -51,7 +53,7 @@ export class MemoryAccount {
     this.layout = parts.isDurable ? DURABLE : IN_MEMORY;
   }
 
-  /** The sum of the program, the state, the histories, the log, the calls in progress and the pinned values. */
+  /** The sum of the program, the state, the histories, the log, the watchers, the calls in progress and the pinned values. */
   get bytes(): number {
     return PROGRAM_BYTES + this.stateBytes + this.historyBytes + this.bufferBytes + this.pinnedBytes;
   }
@@ -139,7 +141,7 @@ export class MemoryAccount {
   }
 
   private get bufferBytes(): number {
-    return this.logBytes() + this.transientBytes();
+    return this.logBytes() + this.watcherBytes() + this.transientBytes();
   }
 
   private get capacityBytes(): number {

@@ -26,6 +26,9 @@ const DECODED_SHARE_MIN = 0.02;
 /** The same for the requests that are being served. */
 const REQUESTS_UP_TO_SHARE = 0.9;
 const REQUESTS_SHARE_MIN = 0.04;
+/** The same for watchers. */
+const WATCHERS_UP_TO_SHARE = 0.8;
+const WATCHERS_SHARE_MIN = 0.04;
 /** The text and the decoded value, with two bytes per character and with padding. */
 const DECODED_BYTES_PER_CHAR = 6;
 
@@ -193,6 +196,15 @@ export class MemoryLimit {
     const answerBytes = this.account.transientBytes() - requestBytes;
     const freeBytes = this.freeBytesBelow(REQUESTS_UP_TO_SHARE) - answerBytes - uncommittedBytes;
     return Math.max(2 * uncommittedBytes > leastBytes ? 0 : leastBytes, freeBytes);
+  }
+
+  /**
+   * The heap that all watchers together may take now.
+   * @param watcherBytes what they take so far
+   */
+  computeWatcherRoom(watcherBytes: number): number {
+    const roomBytes = watcherBytes + this.freeBytesBelow(WATCHERS_UP_TO_SHARE, this.account.pinnedBytes);
+    return Math.max(WATCHERS_SHARE_MIN * this.heapBytesMax, roomBytes);
   }
 
   /** The heap that a request can get once the other calls have ended. */

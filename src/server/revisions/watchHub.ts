@@ -1,6 +1,7 @@
 import type { Clock, Defer } from '../../node/clock.js';
 import { bytesOfName } from '../../protocol/binaryNames.js';
 import { ServiceError } from '../../protocol/errors.js';
+import type { Share } from '../../util/budget.js';
 import { type KeyRange, boundsOf, isWithin } from '../stateMachine/keyRange.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { NameRange } from '../stateMachine/sortedKeys.js';
@@ -41,6 +42,9 @@ export interface RangeWatcher {
 }
 
 const WATCHERS_MAX = 50_000;
+/** The heap that a watcher with a range of its own takes, and how often it holds the bounds of that range. */
+const WATCHER_BYTES = 1_700;
+const BOUNDS_COPIES = 3;
 /** A page ends after the revision that reaches this size. No revision in a page is larger. */
 const PAGE_BYTES = BATCH_BYTES;
 const CHANGES_PER_PAGE = 1_000;
@@ -65,12 +69,16 @@ export class WatchHub {
   /** By the first change of each, so that they are released together. */
   private readonly large = new WeakMap<object, LargeRevision>();
 
-  /** @param onLargeRead called with the size of a large revision whenever its events are needed */
+  /**
+   * @param onLargeRead called with the size of a large revision whenever its events are needed
+   * @param memory counts the heap of all watchers
+   */
   constructor(
     private readonly state: ServiceState,
     private readonly clock: Pick<Clock, 'now'>,
     private readonly defer: Defer,
     private readonly onLargeRead: (bytes: number) => void = () => undefined,
+    private readonly memory?: Share,
   ) {}
 
   /** Never calls the sink before it has returned. @throws ServiceError if there are too many watchers */
@@ -80,9 +88,15 @@ export class WatchHub {
         'overloaded',
         `this server has ${WATCHERS_MAX} watchers already; use another server`,
       );
+    const bounds = boundsOf(range);
+    if (this.memory?.tryAdd(estimateWatcher(bounds)) === false)
+      throw new ServiceError(
+        'overloaded',
+        `the heap of this server has no room for more than its ${this.all.size} watchers; use another server, or give this one a larger heap`,
+      );
     const { history } = this.state.keys;
     this.seen = history.lastRevision;
-    const watcher = { group: this.index.join(boundsOf(range)), sink, next: from };
+    const watcher = { group: this.index.join(bounds), sink, next: from };
     this.all.add(watcher);
     // Without a history no change would wake the watcher, so it is served at once, which cancels it.
     if (from > this.seen && history.isKept) watcher.group.idle.add(watcher);
@@ -95,6 +109,7 @@ export class WatchHub {
     this.due.delete(watcher);
     watcher.group.idle.delete(watcher);
     this.index.leave(watcher.group);
+    this.memory?.force(-estimateWatcher(watcher.group.bounds));
   }
 
   /** The last revision, if the watcher has every event up to it and has not asked to begin further ahead. */
@@ -222,4 +237,8 @@ export class WatchHub {
     if (!isCut) return { events, until: cutAt === undefined ? history.lastRevision : current };
     return whole.until === 0 ? undefined : { events: events.slice(0, whole.count), until: whole.until };
   }
+}
+
+function estimateWatcher({ from, end }: NameRange): number {
+  return WATCHER_BYTES + BOUNDS_COPIES * (from.length + end.length);
 }

@@ -52,7 +52,7 @@ export interface Services {
 interface ServiceParts extends MemberParts, Pick<ReplicaBlocks, 'blocks' | 'own' | 'backfill' | 'contact'> {
   readonly pingPeer: (server: NodeId) => Promise<boolean>;
   readonly onCollected: (blocks: number, bytes: number) => void;
-  readonly budgets: Pick<ServerBudgets, 'entries' | 'touchedKeys' | 'scans' | 'caches'>;
+  readonly budgets: Pick<ServerBudgets, 'entries' | 'touchedKeys' | 'scans' | 'caches' | 'watchers'>;
 }
 
 export function buildServices(replica: Replica, parts: ServiceParts, options: ServerOptions): Services {
@@ -85,7 +85,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
   const { records, waiters, expiry } = buildRecordService(replica, log, keys);
   const leaseTimer = new LeaseTimer(state, node, log.proposeOwn, systemClock);
   replica.onChange(() => leaseTimer.reconsider());
-  const watches = new WatchService(replica, log);
+  const watches = new WatchService(replica, log, budgets.watchers);
   const collecting = {
     node,
     state,

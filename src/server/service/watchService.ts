@@ -2,6 +2,7 @@ import { systemClock, systemDefer } from '../../node/clock.js';
 import { Deadline } from '../../node/deadline.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
+import type { Budget } from '../../util/budget.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import type { Replica } from '../replica/replica.js';
 import { errorOf } from '../../util/errors.js';
@@ -28,6 +29,7 @@ export class WatchService {
   constructor(
     private readonly replica: Pick<Replica, 'state' | 'node' | 'onChange' | 'status'>,
     private readonly log: Pick<ReplicatedLog, 'linearizableRead'>,
+    budget: Budget,
   ) {
     const { state, status } = replica;
     this.retained = new RetainedChanges(
@@ -36,7 +38,8 @@ export class WatchService {
       () => status.counts().stateBytesMax,
       () => status.memory?.historyBytesMax ?? Infinity,
     );
-    this.watchers = new WatchHub(state, systemClock, systemDefer, (bytes) => this.retained.noteRead(bytes));
+    const onLargeRead = (bytes: number): void => this.retained.noteRead(bytes);
+    this.watchers = new WatchHub(state, systemClock, systemDefer, onLargeRead, budget.open());
   }
 
   /** Must precede all other calls. A server that offers no watches does not pay for their memory and timer. */

@@ -24,11 +24,16 @@ import {
 } from './method.js';
 import { etcdError } from './errors.js';
 import { leaseIn } from './kvRequests.js';
+import type { WrittenKey } from './waitingContenders.js';
 
 interface Contender {
   readonly name: BytesField;
   readonly lease: Int64;
   readonly value?: BytesField;
+}
+
+interface ContenderKey extends WrittenKey {
+  readonly contenders: RangeQuery;
 }
 
 interface LeaderRequest {
@@ -83,12 +88,13 @@ export function electionMethods(parts: EtcdParts): EtcdMethod[] {
       name: 'Election/Campaign',
       paths: ['election/campaign'],
       needs: 'prefix write',
-      run: async (request: Contender, context) => {
-        const { name, created, stored } = await acquire(parts, request, context);
-        return {
+      run: (request: Contender, context) => {
+        // The field itself would keep the whole request in memory during the wait.
+        const name = Buffer.from(bufferOf(request.name));
+        return acquire(parts, request, context).then(({ name: key, created, stored }) => ({
           header: header(),
-          leader: { name: bufferOf(request.name), key: keyField(name), rev: created, lease: stored.lease },
-        };
+          leader: { name, key: keyField(key), rev: created, lease: stored.lease },
+        }));
       },
     },
     {
@@ -162,14 +168,22 @@ function ifCreated(
   return { compare: [{ key, target: 'created', is: '=', operand: revision.toString() }], success, failure };
 }
 
-/** Resolves to the contender's key once that key is the oldest. A call adopts the key if it exists already. */
-async function acquire(
-  parts: EtcdParts,
+/** Resolves to the contender's key once that key is the oldest. The request takes no memory during the wait. */
+function acquire(parts: EtcdParts, request: Contender, call: EtcdContext): Promise<KeyVersion> {
+  const writing = writeKey(parts, request, detached(call));
+  return (call.caller.ticket?.endWorkAfter(writing) ?? writing).then((written) => {
+    const endWait = parts.waiting.add(written, detached(call));
+    call.caller.onHangUp(() => endWait('canceled'));
+    return waitForTurn(parts, written, call).finally(() => endWait('answered'));
+  });
+}
+
+/** A call adopts the key if it exists already. */
+async function writeKey(
+  { ranges, leases }: EtcdParts,
   { name, lease: given, value }: Contender,
-  call: EtcdContext,
-): Promise<KeyVersion> {
-  const { ranges, leases } = parts;
-  const context = detached(call);
+  context: RequestContext,
+): Promise<ContenderKey> {
   const contenders = oldestOf(name);
   // Nothing is written for a token that could not wait for its turn.
   await ranges.read({ ...contenders, wants: 'count' }, context, { serializable: true });
@@ -181,16 +195,12 @@ async function acquire(
     .transact(ifCreated(key, 0, [put], [{ read: { key, revision: 0 } }, adopt]), context)
     .catch(rethrow);
   const created = (answers[0] as ActionAnswer).keys[0]?.created ?? revision;
-  const endWait = parts.waiting.add({ key, created, revision, contenders }, context);
-  call.caller.onHangUp(() => endWait('canceled'));
-  return waitForTurn(parts, contenders, key, created, call).finally(() => endWait('answered'));
+  return { key, created, revision, contenders };
 }
 
 async function waitForTurn(
   parts: EtcdParts,
-  contenders: RangeQuery,
-  key: string,
-  created: number,
+  { contenders, key, created }: ContenderKey,
   call: EtcdContext,
 ): Promise<KeyVersion> {
   const nextChange = changeWaiter(parts, call);

@@ -5,7 +5,7 @@ import type { Txn } from '../../stateMachine/etcdTxn.js';
 import type { KeyRange } from '../../stateMachine/keyRange.js';
 
 /** The key of a contender, as one call has written it. */
-interface WrittenKey {
+export interface WrittenKey {
   readonly key: string;
   readonly created: number;
   readonly revision: number;

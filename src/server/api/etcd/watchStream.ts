@@ -70,6 +70,7 @@ export class WatchStream implements Inlet<WatchRequest> {
       this.isClosed = true;
       clearInterval(this.timer);
       for (const { watcher } of this.watchers.values()) parts.watches.hub.remove(watcher);
+      this.watchers.clear();
     });
   }
 
