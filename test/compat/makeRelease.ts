@@ -2,7 +2,8 @@
 // client read before they stopped, and its client library and command line. A release with feature levels also leaves
 // directories at its highest level, with a synced folder and a backup of them. From level 3 on, these hold leases,
 // binary keys and a history; from level 4 on also a retention time of keys, held fair locks, and zero bytes. From
-// level 5 on, the zero bytes are packed, changes have authors, and `backup follow` records them.
+// level 5 on, the zero bytes are packed, changes have authors, and `backup follow` records them. From level 6 on,
+// long values are attachments.
 //
 //   npm run keep-release -- COMMIT          writes test/compat/COMMIT/
 //   npm run keep-release -- COMMIT FOLDER   the same with a tree of that commit which is built already
@@ -215,6 +216,21 @@ class Story {
     this.present.push({ path: '/records', members: { keys: steps.map(({ key }) => key) } });
   }
 
+  /** Writes a long text with a request id, and long bytes. */
+  async writeLongValues(prefix: string): Promise<void> {
+    await this.write(
+      'put',
+      `${prefix}/long text`,
+      'é😀\0"'.repeat(300),
+      await this.client(`${prefix}, long`),
+    );
+    const key = `${prefix}/long bytes`;
+    const bytes = Buffer.from(Array.from({ length: 2_000 }, (_, at) => at % 256));
+    await this.commit({ key, value: bytes.toString('base64'), encoding: 'base64' });
+    this.binaryKeys += 1;
+    this.present.push({ path: '/records', members: { keys: [key] } });
+  }
+
   /** Acquires a fair lock, and never releases it. */
   async holdLock(client: Library.Client, name: string): Promise<void> {
     const { fence } = await client.lock(name, { ttlMs: DAY_MS, value: 'the holder' });
@@ -403,6 +419,7 @@ async function keepRaisedLevel(
     await story.makeHistory(`${prefix}, deleted`);
     if (holder === undefined) return;
     await story.writeZeros(prefix);
+    if (level >= LEVEL_OF.attachments) await story.writeLongValues(prefix);
     await story.holdLock(holder, `${prefix}, locked`);
   };
   if (level >= LEVEL_OF.history) await story.keepHistory(level);
