@@ -47,18 +47,23 @@ describe('a server with a small heap', function () {
   }
 
   /** The earlier refusals end by themselves, when a snapshot has freed memory. */
-  function fillUntilDataIsRefused(id: number, reader: number, value: string): Promise<string> {
+  function fillUntilDataIsRefused(
+    id: number,
+    reader: number,
+    value: string,
+    timeoutMs: number,
+  ): Promise<string> {
     const findLastingRefusal = async () => {
       const refusal = await fill(id, reader, value);
       return refusal.includes('delete keys') && refusal;
     };
-    return until('the heap stays full', findLastingRefusal, 4 * LONG_TIMEOUT_MS);
+    return until('the heap stays full', findLastingRefusal, timeoutMs);
   }
 
   /** Fills the heap of a single server with its state alone. */
   async function fillHeap(value: string): Promise<void> {
     await keep('--keys', '0');
-    await fillUntilDataIsRefused(0, 0, value);
+    await fillUntilDataIsRefused(0, 0, value, LONG_TIMEOUT_MS);
   }
 
   async function metric(id: number, name: string): Promise<number> {
@@ -249,7 +254,7 @@ describe('a server with a small heap', function () {
     await cluster.restart(0, 1);
     const leader = await cluster.leader(LONG_TIMEOUT_MS);
     await cluster.launch(2, flags, heapOf(128)).firstLine(LONG_TIMEOUT_MS);
-    const refusal = await fillUntilDataIsRefused(leader, 2, 'x'.repeat(100_000));
+    const refusal = await fillUntilDataIsRefused(leader, 2, 'x'.repeat(100_000), 4 * LONG_TIMEOUT_MS);
     expect(refusal).to.include('overloaded').and.include('the heap of server 2 is nearly full');
     const put = await fetch(url(1 - leader, '/v3/kv/put'), {
       method: 'POST',
