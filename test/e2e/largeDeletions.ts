@@ -15,7 +15,8 @@ import { frameOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
 const MIB = 1024 * 1024;
 const DELIVERY_MS = 10 * 60_000;
 const { heapMib: HEAP_MIB, memoryMib: MEMORY_MIB } = readPod();
-const LARGE_WINDOW = { settings: { initialWindowSize: 4 * MIB } };
+/** This process reads 55 connections in turn. With large windows, a round takes so long that its streams count as stalled. */
+const WINDOW_BYTES = MIB / 2;
 
 /** The keys `k/000000` and so on, each followed by `suffix`. */
 interface Keys {
@@ -44,8 +45,8 @@ describe('three durable servers with the heap of the Kubernetes manifests', func
   let terms: unknown[];
 
   function connect(id = leader): RawGrpc {
-    const connection = new RawGrpc(cluster.port(id), LARGE_WINDOW);
-    connection.session.once('connect', () => connection.session.setLocalWindowSize(4 * MIB));
+    const connection = new RawGrpc(cluster.port(id), { settings: { initialWindowSize: WINDOW_BYTES } });
+    connection.session.once('connect', () => connection.session.setLocalWindowSize(WINDOW_BYTES));
     return connection;
   }
 

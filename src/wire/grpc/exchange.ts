@@ -15,6 +15,8 @@ export interface Exchange {
   readonly progress?: number;
   /** Changes by the bytes that the client reads, unless the client leaves just this call unread. */
   readonly ownProgress?: number;
+  /** The written bytes of all calls that wait only for this connection, and not for a window of their own. */
+  readonly connectionBacklogBytes?: number;
   /** Present if the transport admits the requests itself. */
   readonly ticket?: Ticket;
   /** The next message, if it has arrived. @throws GrpcError */

@@ -175,6 +175,10 @@ class GrpcExchange implements Exchange, StreamListener {
     return this.stream.ownProgress;
   }
 
+  get connectionBacklogBytes(): number {
+    return this.stream.connectionBacklogBytes;
+  }
+
   get isComplete(): boolean {
     return this.stream.isComplete;
   }

@@ -24,8 +24,10 @@ export class Sender {
   frames = 0;
   /** The number of DATA frames that had to wait for the client, and have been sent. */
   delayedFrames = 0;
-  /** The streams that wait only for the connection, in the order of their turns. */
-  readonly waiting = new Set<Http2Stream>();
+  /** The streams that wait only for the connection, in the order of their turns, with the size of their next piece. */
+  readonly waiting = new Map<Http2Stream, number>();
+  /** The sum of those sizes. */
+  waitingBytes = 0;
 
   constructor(
     readonly writer: FrameWriter,
@@ -36,11 +38,22 @@ export class Sender {
     return this.window > 0 && this.writer.unsent < UNSENT_BYTES_MAX;
   }
 
+  /** A stream that is waiting already keeps its place. */
+  enqueue(stream: Http2Stream, bytes: number): void {
+    this.waitingBytes += bytes - (this.waiting.get(stream) ?? 0);
+    this.waiting.set(stream, bytes);
+  }
+
+  dequeue(stream: Http2Stream): void {
+    this.waitingBytes -= this.waiting.get(stream) ?? 0;
+    this.waiting.delete(stream);
+  }
+
   /** Gives each waiting stream one frame in turn, so that a long response delays no other. */
   resume(): void {
-    for (const stream of this.waiting) {
+    for (const stream of this.waiting.keys()) {
       if (!this.hasRoom) return;
-      this.waiting.delete(stream);
+      this.dequeue(stream);
       stream.takeTurn();
     }
   }
@@ -81,6 +94,10 @@ export class Http2Stream {
     return this.window > 0 ? this.progress * PAYLOAD_BYTES_MAX : this.sentBytes;
   }
 
+  get connectionBacklogBytes(): number {
+    return this.sender.waitingBytes;
+  }
+
   /** @param head a block of `encodeFields` */
   respond(head: Buffer): void {
     if (!this.isClosed) this.sender.writer.fields(this.id, head, false);
@@ -112,7 +129,7 @@ export class Http2Stream {
   close(code?: ErrorCode): void {
     if (this.isClosed) return;
     if (code !== undefined) this.sender.writer.number(FRAME.reset, this.id, code);
-    if (this.unsent !== undefined) this.sender.waiting.delete(this);
+    if (this.unsent !== undefined) this.sender.dequeue(this);
     this.isClosed = true;
     this.unsent = undefined;
     this.sender.onClosed(this);
@@ -120,7 +137,8 @@ export class Http2Stream {
 
   widen(increment: number): void {
     this.credit += increment;
-    if (this.unsent !== undefined && this.window > 0) this.sender.waiting.add(this);
+    const piece = this.unsent?.[0];
+    if (piece !== undefined && this.window > 0) this.sender.enqueue(this, piece.length);
   }
 
   takeTurn(): void {

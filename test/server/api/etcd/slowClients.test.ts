@@ -1,13 +1,17 @@
 import type { Socket } from 'node:net';
+import { mock } from 'node:test';
 import { expect } from 'chai';
 import { until, within } from '../../../../lab/cluster/waiting.js';
 import { frame, OPENING, RawPeer, setting, word } from '../../../../lab/http2/rawPeer.js';
 import { UNRESTRICTED } from '../../../../src/config/tokensFile.js';
 import { etcdError } from '../../../../src/server/api/etcd/errors.js';
+import { LongList, type Outlet } from '../../../../src/server/api/etcd/method.js';
 import { encodeFrame } from '../../../../src/server/api/etcd/transport/binaryMessages.js';
 import type { Endpoint, EtcdCall } from '../../../../src/server/api/etcd/transport/call.js';
 import { signatureOf } from '../../../../src/server/api/etcd/transport/schema.js';
+import { StreamCall } from '../../../../src/server/api/etcd/transport/streamCall.js';
 import { UnaryCall } from '../../../../src/server/api/etcd/transport/unaryCall.js';
+import { Budget } from '../../../../src/util/budget.js';
 import { SlotMap } from '../../../../src/util/slotMap.js';
 import { GrpcServer } from '../../../../src/wire/grpc/server.js';
 import { noCallEvents } from '../../../../src/wire/http/clientCall.js';
@@ -19,7 +23,21 @@ import { closeListeners, closeOf, listen, listenerOf, socketTo } from '../../lis
 import { createBudgets } from '../../../../src/server/admission/budgets.js';
 import { SlowStreams } from '../../../../src/server/api/etcd/transport/slowStreams.js';
 
+const MIB = 1024 * 1024;
 const VALUE = Buffer.alloc(1_500_000);
+const FIELDS = { ':method': 'POST', ':scheme': 'http', ':path': '/', 'content-type': 'application/grpc' };
+
+/** Opens a connection with this many calls, which only the window of the connection limits. */
+async function connect(grpc: GrpcServer, peer: RawPeer, count: number): Promise<void> {
+  // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- a socket in memory
+  grpc.accept(peer.socket as Socket, OPENING, 60_000);
+  await peer.send(setting(SETTING.initialWindow, INT31_MAX));
+  for (let id = 1; id < 2 * count; id += 2)
+    await peer.send(
+      frame(FRAME.headers, FLAG.endHeaders, id, encodeFields(FIELDS)),
+      frame(FRAME.data, FLAG.endStream, id, frameOf('KV/Range', {})),
+    );
+}
 
 describe('a slow client of gRPC', () => {
   const endpoint: Endpoint = {
@@ -51,15 +69,7 @@ describe('a slow client of gRPC', () => {
   });
 
   async function get(count: number): Promise<void> {
-    const fields = { ':method': 'POST', ':scheme': 'http', ':path': '/', 'content-type': 'application/grpc' };
-    // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- a socket in memory
-    grpc.accept(peer.socket as Socket, OPENING, 60_000);
-    await peer.send(setting(SETTING.initialWindow, INT31_MAX));
-    for (let id = 1; id < 2 * count; id += 2)
-      await peer.send(
-        frame(FRAME.headers, FLAG.endHeaders, id, encodeFields(fields)),
-        frame(FRAME.data, FLAG.endStream, id, frameOf('KV/Range', {})),
-      );
+    await connect(grpc, peer, count);
     await until('the responses begin', () => peer.of(FRAME.headers).length === count);
   }
 
@@ -91,14 +101,99 @@ describe('a slow client of gRPC', () => {
   it('is disconnected if it does not complete its preface, and only then', async () => {
     const etcd = { grpc, answers: () => false, drain: () => Promise.resolve() };
     const port = await listen(listenerOf({ etcd }, { firstByteMs: 300 }));
-    const connect = (bytes: Buffer): Socket => {
+    const open = (bytes: Buffer): Socket => {
       const socket = socketTo(port).resume();
       socket.write(bytes);
       return socket;
     };
-    const complete = connect(OPENING);
+    const complete = open(OPENING);
     for (const bytes of [PREFACE.subarray(0, 14), PREFACE, OPENING.subarray(0, -1)])
-      await within(closeOf(connect(bytes)), 10_000, `the end after ${bytes.length} bytes`);
+      await within(closeOf(open(bytes)), 10_000, `the end after ${bytes.length} bytes`);
     expect(complete.destroyed).to.equal(false);
+  });
+});
+
+describe('a connection with many watch streams of large values', () => {
+  const STREAMS = 12;
+  let endpoint: Endpoint;
+  let grpc: GrpcServer;
+  let peer: RawPeer;
+  let nowMs: number;
+
+  beforeEach(async () => {
+    nowMs = performance.now();
+    mock.method(performance, 'now', () => nowMs);
+    const watch = {
+      open: (outlet: Outlet) => {
+        const events = new LongList([() => [{ kv: { value: Buffer.alloc(MIB) } }]]);
+        outlet.send({ events });
+        outlet.end();
+        return { receive: ignore };
+      },
+    };
+    endpoint = {
+      ...signatureOf('Watch/Watch'),
+      method: { name: 'Watch/Watch', paths: [], needs: 'read', ...watch },
+      surface: 'etcd',
+      encode: encodeFrame,
+      messageBytesMax: 1024,
+      events: noCallEvents,
+      budgets: createBudgets(),
+      streams: new SlowStreams(new Budget(14 * MIB)),
+      calls: new SlotMap<EtcdCall>(),
+    };
+    grpc = new GrpcServer(
+      (_path, exchange) => {
+        const call = new StreamCall(endpoint, exchange, UNRESTRICTED, false);
+        call.open(watch);
+        return call;
+      },
+      ignore,
+      endpoint.budgets.arriving,
+      () => etcdError('tooManyRequests'),
+    );
+    peer = new RawPeer();
+    await connect(grpc, peer, STREAMS);
+    await until('a backlog', async () => {
+      await peer.send(frame(FRAME.windowUpdate, 0, 0, word(20_000)));
+      return endpoint.streams.unread.used > 3.5 * MIB;
+    });
+  });
+  afterEach(() => {
+    mock.restoreAll();
+    grpc.cut();
+  });
+
+  /** Simulates these seconds, and stops early when no call is left. */
+  async function read(bytesPerSecond: number, seconds: number): Promise<void> {
+    for (let second = 0; second < seconds && endpoint.calls.size > 0; second += 1) {
+      await peer.send(frame(FRAME.windowUpdate, 0, 0, word(bytesPerSecond)));
+      for (const [, call] of endpoint.calls.all()) call.checkTime(nowMs);
+      nowMs += 1_000;
+    }
+  }
+
+  it('leaves room for the events of other connections', async () => {
+    await read(1_000, 10);
+    expect(peer.of(FRAME.reset)).to.have.length(0);
+    expect(endpoint.streams.isCrowded).to.equal(false);
+  });
+
+  describe('while other streams take the rest of the budget', () => {
+    beforeEach(() => {
+      endpoint.streams.unread.open().force(8 * MIB);
+      expect(endpoint.streams.isCrowded).to.equal(true);
+    });
+
+    it('gets all events if it reads 1 MiB in two seconds', async () => {
+      await read(600_000, 100);
+      expect(peer.of(FRAME.reset)).to.have.length(0);
+      expect(peer.bodyOf().length).to.be.above(STREAMS * MIB);
+    });
+
+    it('loses streams if it reads more slowly', async () => {
+      await read(100_000, 10);
+      expect(peer.of(FRAME.reset)).not.to.have.length(0);
+    });
   });
 });

@@ -5,6 +5,9 @@ const CROWDED_SHARE = 0.75;
 /** The same for the batches that unfinished long responses list, each of which takes some bytes of memory. */
 const CROWDED_BATCHES = 1_000_000;
 
+/** The backlog of one connection may take this share of the budget, so that a slow connection does not delay the others. */
+const CONNECTION_SHARE = 0.25;
+
 /** The streams whose clients are behind. They have a budget of their own, so that they cannot take the memory of reads. */
 export class SlowStreams {
   /** The streams that count towards the limit, beginning with the stream that has read nothing for the longest time. */
@@ -17,6 +20,10 @@ export class SlowStreams {
 
   get hasRoomForBytes(): boolean {
     return this.unread.used < CROWDED_SHARE * this.unread.capacity;
+  }
+
+  hasRoomBehind(connectionBacklogBytes = 0): boolean {
+    return this.hasRoomForBytes && connectionBacklogBytes < CONNECTION_SHARE * this.unread.capacity;
   }
 
   get isCrowded(): boolean {

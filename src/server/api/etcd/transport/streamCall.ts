@@ -10,8 +10,10 @@ import { longEventsOf, type PieceStream } from './pieces.js';
 /** After this many requests of one stream, other work gets a turn. */
 const REQUESTS_PER_SLICE = 32;
 
-/** While the streams are crowded, a stream that has read nothing for this long is aborted. */
+/** While the streams are crowded, a stream is aborted unless its client reads the last write within this time. */
 const STALLED_MS = 2_000;
+/** The streams of a connection take turns, so it is also enough that the client reads this much of them together. */
+const READING_BYTES = 1024 * 1024;
 
 /** A response that is encoded only as fast as the client reads it. */
 interface LongResponse {
@@ -27,12 +29,13 @@ export class StreamCall extends EtcdCall implements Outlet {
   private requests = 0;
   private readonly unsent: (Buffer | LongResponse)[] = [];
   private isEncoding = false;
-  /** Something was held back because the streams were crowded. */
+  /** Something was held back because the streams were crowded, or the connection had a backlog. */
   private needsRoom = false;
   /** For the responses that wait to be written, and for the piece of a long response that was written last. */
   private queuedShare: Share | undefined;
   private pieceShare: Share | undefined;
   private isBlocked = false;
+  private notedProgress = 0;
   private isFinished = false;
   private status: GrpcError | undefined;
 
@@ -84,8 +87,7 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   drained(): void {
     this.unreadSince = undefined;
-    const { behind } = this.budget;
-    if (behind.delete(this)) behind.set(this, { sinceMs: performance.now() });
+    this.noteReading(performance.now());
     sliceQueue.add(() => {
       this.isBlocked = false;
       this.pieceShare?.release();
@@ -96,11 +98,13 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   override checkTime(now: number): void {
     super.checkTime(now);
+    if (this.isBlocked && Math.abs((this.exchange.ownProgress ?? 0) - this.notedProgress) >= READING_BYTES)
+      this.noteReading(now);
     if (this.budget.isCrowded) this.budget.crowdedAtMs = now;
     const { crowdedAtMs, behind } = this.budget;
     if (crowdedAtMs === now && this.isBlocked && now - (behind.get(this)?.sinceMs ?? now) > STALLED_MS)
       this.abort();
-    else if (this.needsRoom && this.budget.hasRoomForBytes) {
+    else if (this.needsRoom && this.hasRoom) {
       this.needsRoom = false;
       this.resume();
     }
@@ -113,6 +117,16 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   private get isBusy(): boolean {
     return this.isBlocked || this.unsent.length > 0 || this.isFinished;
+  }
+
+  private get hasRoom(): boolean {
+    return this.budget.hasRoomBehind(this.exchange.connectionBacklogBytes);
+  }
+
+  private noteReading(now: number): void {
+    const { behind } = this.budget;
+    this.notedProgress = this.exchange.ownProgress ?? 0;
+    if (behind.delete(this)) behind.set(this, { sinceMs: now });
   }
 
   private receive(request: object): void {
@@ -179,7 +193,7 @@ export class StreamCall extends EtcdCall implements Outlet {
   /** Sends the next piece of a long response. Returns whether another piece can follow now. */
   private encodeSome({ pieces, batches }: LongResponse): boolean {
     if (this.isFinished) return false;
-    if (!this.budget.hasRoomForBytes) {
+    if (!this.hasRoom) {
       this.needsRoom = true;
       return false;
     }
