@@ -311,6 +311,19 @@ describe('the client for records, feeds and transactions', () => {
       expect(sent('timeout_ms').slice(2)).to.deep.equal([2_700, 5_400, 8_100]);
     });
 
+    it('gives the first attempt of a renewal a third of a long time to live', async () => {
+      await start([[applied(4), noContenders, conflict]]);
+      await once((await client.lock('k', { ttlMs: 12_000 })).signal, 'abort');
+      expect(sent('timeout_ms').slice(2)).to.deep.equal([3_600]);
+    });
+
+    it('is kept by a second renewal while the first has no answer', async () => {
+      await start([[applied(4), noContenders, 'silence', applied(5), conflict]]);
+      const { signal } = await client.lock('k', { ttlMs: 3_000 });
+      await once(signal, 'abort');
+      expect(signal.reason).to.have.property('message').that.includes('its key has expired');
+    });
+
     it('is lost when no renewal is answered in time', async () => {
       await start([[applied(4), 'silence']]);
       const { signal } = await client.lock('k', { ttlMs: 1_000 });

@@ -5,6 +5,11 @@ import { forRenewal, type OperationOptions } from '../cluster/operation.js';
 export const USABLE_SHARE = 4 / 5;
 /** A holder renews after this share of the time to live. */
 export const RENEWAL_SHARE = 1 / 6;
+/**
+ * A renewal that has no answer after this share is joined by another. The first counts only from the time at which it was
+ * sent, which leaves little after an election, but it continues, because a slow cluster will answer it sooner.
+ */
+const OVERLAP_SHARE = 1 / 3;
 
 /** The locks and leases that a client ends when it is closed. */
 export type Held = Set<Pick<KeepAlive, 'end'>>;
@@ -72,16 +77,21 @@ export class KeepAlive {
   }
 
   private renewAfter(delayMs: number): void {
+    clearTimeout(this.renewal);
     this.renewal = setTimeout(() => void this.renew(), Math.max(0, delayMs));
   }
 
   private async renew(): Promise<void> {
     const { target, signal } = this;
     const sentAt = performance.now();
+    const overlapMs = target.ttlMs * OVERLAP_SHARE;
+    this.renewAfter(overlapMs);
     try {
-      const loss = await target.renew(forRenewal({ deadlineMs: Number.POSITIVE_INFINITY, signal }));
+      const loss = await target.renew(
+        forRenewal({ deadlineMs: Number.POSITIVE_INFINITY, signal }, overlapMs),
+      );
       if (loss !== undefined) this.end(`is lost: ${loss}`);
-      else if (!signal.aborted) this.countFrom(sentAt);
+      else if (!signal.aborted && sentAt + target.ttlMs > this.expiresAt) this.countFrom(sentAt);
     } catch (error) {
       // The time to live has not ended yet, and a refusal may be temporary, as while tokens are rotated.
       this.failure = error;

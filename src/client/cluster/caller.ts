@@ -343,7 +343,7 @@ export class Caller<Call, Answer> {
     server: ServerInfo,
     call: Call,
     operation: ClientOperation,
-    attemptMs = this.parts.attemptMs * operation.attemptFactor,
+    attemptMs = operation.attemptMs(this.parts.attemptMs),
   ): Promise<Attempt<Answer>> {
     const timeoutMs = operation.remainingMs();
     const headMs = Math.min(attemptMs, timeoutMs);

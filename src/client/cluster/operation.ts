@@ -24,9 +24,13 @@ export interface OperationOptions {
   readonly signal?: AbortSignal;
 }
 
-export function forRenewal({ deadlineMs, signal }: OperationOptions): OperationOptions {
+/** A renewal does not wait longer than this for a connection that may have been dropped without notice. */
+const RENEWAL_ATTEMPT_MS_MAX = 10_000;
+
+/** @param attemptMs the time for the first attempt, if that is more than the client's own limit */
+export function forRenewal({ deadlineMs, signal }: OperationOptions, attemptMs = 0): OperationOptions {
   const limits = { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
-  return Object.assign(limits, { [FOR_RENEWAL]: true });
+  return Object.assign(limits, { [FOR_RENEWAL]: Math.min(Math.floor(attemptMs), RENEWAL_ATTEMPT_MS_MAX) });
 }
 
 /** Whether an operation may change the state. */
@@ -42,6 +46,7 @@ export interface OperationDefaults {
 /** One operation across all its attempts: its deadline, its backoff, and the error that summarizes its failures. */
 export class ClientOperation {
   readonly isRenewal: boolean;
+  private readonly attemptMsMin: number;
   private readonly controller = new AbortController();
   private readonly endsAt: number;
   private readonly backoff: Backoff;
@@ -62,6 +67,7 @@ export class ClientOperation {
   ) {
     const { deadlineMs, signal } = options;
     this.isRenewal = FOR_RENEWAL in Object(options);
+    this.attemptMsMin = (options as { readonly [FOR_RENEWAL]?: number })[FOR_RENEWAL] ?? 0;
     this.failsWhenFull = FAILS_WHEN_FULL in Object(options);
     const limitMs: unknown = deadlineMs ?? defaults.deadlineMs;
     if (typeof limitMs !== 'number' || Number.isNaN(limitMs))
@@ -86,8 +92,8 @@ export class ClientOperation {
    * A renewal gives each attempt more time than the last one that timed out. Every attempt joins the end of the log, so
    * on a slow cluster equal attempts would all take effect, and none would be answered.
    */
-  get attemptFactor(): number {
-    return this.isRenewal ? 1 + this.timeouts : 1;
+  attemptMs(usualMs: number): number {
+    return this.isRenewal ? Math.max(usualMs, this.attemptMsMin) * (1 + this.timeouts) : usualMs;
   }
 
   /** Aborts the operation, and everything that it waits for. */
