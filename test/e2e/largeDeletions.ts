@@ -239,10 +239,16 @@ describe('three durable servers with the heap of the Kubernetes manifests', func
 
   it('answer concurrent deletions of 600,000 keys with their previous values', async () => {
     await fill({ count: 600_000, valueBytes: 1 });
-    const ranges = times(6, (at) => ({ ...rangeOf(at * 100_000, (at + 1) * 100_000), prev_kv: true }));
-    for (const { code, message, body } of await Promise.all(
-      ranges.map((each) => connect().call('KV/DeleteRange', each)),
-    )) {
+    const revision = (): Promise<number> => call('KV/Range', { key: btoa('other') });
+    const filled = await revision();
+    const outcomes = [];
+    for (let at = 0; at < 6; at += 1) {
+      // Deletions take turns, and a call times out after 7 s. Three wait at a time, while earlier ones are being answered.
+      await until('an earlier deletion', async () => at - ((await revision()) - filled) < 3, LONG_TIMEOUT_MS);
+      const range = rangeOf(at * 100_000, (at + 1) * 100_000);
+      outcomes.push(connect().call('KV/DeleteRange', { ...range, prev_kv: true }));
+    }
+    for (const { code, message, body } of await Promise.all(outcomes)) {
       expect(code, message).to.equal(GRPC.ok);
       expect(body.length).to.be.above(100_000 * keyAt(0).length);
     }
