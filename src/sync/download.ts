@@ -88,8 +88,10 @@ export class Downloads {
 
   async delete({ name, version, replaces }: DeleteLocal): Promise<OperationEnd> {
     const { state, trash, blockSize } = this.round;
+    const deleted = { version, content: null, blockSize, stamp: undefined };
+    await state.beginPlacing(name, deleted);
     if (!(await trash.take(name, () => this.isUntouched(name, replaces)))) return { reason: BUSY };
-    await state.record(name, { version, content: null, blockSize, stamp: undefined });
+    await state.record(name, deleted);
     return 'done';
   }
 

@@ -62,4 +62,24 @@ describe('a client that is killed', () => {
     }
     expect(step, 'steps').to.be.within(50, STEPS_MAX - 1);
   }).timeout(120_000);
+
+  it('while it deletes a file does not delete it in the store, if it was restored elsewhere meanwhile', async () => {
+    const files = { restored: 'the only version', other: 'stays' };
+    let step = 1;
+    for (; step < STEPS_MAX; step += 1) {
+      const world = new CrashWorld();
+      for (const [name, text] of Object.entries(files)) world.a.write(name, text);
+      await world.sync('a');
+      await world.sync('b');
+      world.a.delete('restored');
+      await world.sync('a');
+      const last = await world.syncUntil('b', step);
+      world.a.write('restored', files.restored);
+      for (const which of ['a', 'b', 'a'] as const) await world.sync(which);
+      const where = `killed at step ${step}, ${last ?? 'never'}`;
+      expect([world.a.visible(), world.b.visible()], where).to.deep.equal([files, files]);
+      if (last === undefined) break;
+    }
+    expect(step, 'steps').to.be.within(20, STEPS_MAX - 1);
+  }).timeout(120_000);
 });

@@ -72,7 +72,7 @@ export interface Line {
   readonly entry?: BaseEntry;
   /** A pending update. Null means that it was abandoned, and `told` that an update of attributes was applied. */
   readonly intent?: Intent | null | 'told';
-  /** The file's next entry, valid once the download is in place; null for a folder. */
+  /** The file's next entry, valid once the download is in place or the deleted file is gone; null for a folder. */
   readonly placing?: BaseEntry | null;
   /** Accompanies `entry` or `placing` for a file, and stands alone for a folder. */
   readonly attributes?: KnownAttributes;

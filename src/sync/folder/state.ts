@@ -62,7 +62,7 @@ export class SyncState {
   /** The paths of the store that an ignore rule covered at the last sync. */
   readonly ignored = new Set<string>();
   readonly uncovered: UncoveredPaths;
-  /** Downloads that are about to be moved into place, or were when the last client ended. */
+  /** The downloads and deletions that are about to change the folder, or were when the last client ended. */
   private readonly placings = new Map<string, PendingChange>();
   private journal: Promise<Journal> | undefined;
   private usual: Promise<number> | undefined;
@@ -179,10 +179,11 @@ export class SyncState {
   }
 
   /**
-   * Must be called before a downloaded file is moved into place. Otherwise a client that is killed between the move and
-   * the record would later mistake the file for the user's, and upload it again if the store has deleted it since.
+   * Must be called before a downloaded file is moved into place, or a deleted file into the trash. Otherwise a client that
+   * is killed between the move and the record would later mistake the change for the user's, and repeat it in the store if
+   * the store has undone it since.
    *
-   * @param entry its stamp identifies the file; null for a folder
+   * @param entry its stamp identifies a downloaded file; null for a folder
    */
   async beginPlacing(name: string, entry: BaseEntry | null, attributes?: KnownAttributes): Promise<void> {
     this.placings.set(name, { entry, attributes });
@@ -414,11 +415,14 @@ export class SyncState {
     return lines.length === 0 ? `${BASE_FILE} is empty` : undefined;
   }
 
-  /** Downloads that were moved into place join the base; the others change nothing. */
+  /** The downloads and deletions that were carried out join the base; the others change nothing. */
   private async settlePlacings(): Promise<void> {
     for (const [name, { entry, attributes }] of this.placings) {
-      const stat = await unlessRefused(this.files.stat(name.replace(/\/$/, '')));
+      const found = await unlessRefused(this.files.stat(name.replace(/\/$/, '')).then((stat) => ({ stat })));
       this.isChanged = true;
+      if (found === undefined) continue;
+      const { stat } = found;
+      if (stat === undefined && entry?.content === null) this.base.set(name, entry);
       if (stat === undefined) continue;
       if (entry !== null) {
         if (entry.stamp === undefined) continue;
