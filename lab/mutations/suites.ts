@@ -44,10 +44,12 @@ const parts = mochaSuite('parts', 'src/', [
   'test/server/listener/connectionLimit.test.ts',
   'test/server/listener/unreadableRequests.test.ts',
   'test/wire/differential/httpPaths.test.ts',
-  'test/server/storage',
   'test/lab/sim/reference.test.ts',
   'test/lab/sim/settings.test.ts',
 ]);
+
+/** The log and the snapshots on disk. Together with the other parts, they would come close to the time limit of a suite. */
+const storage = mochaSuite('storage', 'src/server/storage/', ['test/server/storage']);
 
 /** The stores of blocks, and their collection. */
 const blocks = mochaSuite(
@@ -180,7 +182,7 @@ export function revisionSimulator(seeds: number): Suite {
 /** The suites in the order of their cost. @param seeds how many the simulator may spend */
 export function allSuites(seeds: number): Suite[] {
   return [
-    ...[core, parts, access, tls, blocks, backups, health, levels, revisions, migration, sync],
+    ...[core, parts, storage, access, tls, blocks, backups, health, levels, revisions, migration, sync],
     simulator('simulator', ['lab/sim/main.ts', '--no-shrink', '--seeds', String(seeds)]),
     simulator('sync simulator', ['lab/sim/sync/main.ts', '--seed', '1', '--seeds', String(seeds)]),
     prefixes,
