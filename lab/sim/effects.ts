@@ -1,7 +1,9 @@
 import type { Entry, NodeId } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
+import { recordsOf } from '../../src/server/stateMachine/chunks.js';
 import { decodeCommand } from '../../src/server/stateMachine/commandForms.js';
 import { ServiceState, type StateLimits } from '../../src/server/stateMachine/serviceState.js';
+import { completed } from '../../src/util/slices/sliced.js';
 import { isAsReference, Reference, sorted } from './reference.js';
 import { isSuccess, isWrite, markOf, type RequestOutcome, type Request } from './requests.js';
 import { plainTextOf } from '../../src/protocol/records.js';
@@ -9,8 +11,9 @@ import { SafetyViolation } from './safety.js';
 
 /** Everything in a state machine as one text. Its records come in no particular order, so they are sorted. */
 export function contentsOf(state: ServiceState): string {
-  const text = state.snapshot(Number.POSITIVE_INFINITY).next().value ?? '[]';
-  return sorted(JSON.parse(text) as unknown[]);
+  // The first long value begins a second chunk, whatever the size of a chunk is.
+  const reader = state.snapshot(Number.POSITIVE_INFINITY);
+  return sorted([...{ [Symbol.iterator]: () => reader }].flatMap((chunk) => completed(recordsOf(chunk))));
 }
 
 /**

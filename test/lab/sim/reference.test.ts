@@ -7,6 +7,7 @@ import { Prng } from '../../../lab/kit/prng.js';
 import { sessionIn, SINGLE, type CommandResult, type RequestId } from '../../../src/protocol/command.js';
 import {
   encodeAppend,
+  encodeCommand,
   encodeOpenSession,
   encodePut,
   encodeRaiseEpoch,
@@ -128,6 +129,23 @@ describe('the reference state machine of the simulator', () => {
     });
     expect(reference.apply(entry(2))).to.deep.equal({ result: 'applied', isEffective: true });
     expect(reference.apply(entry(3))).to.deep.equal({ result: 'applied', isEffective: false });
+  });
+});
+
+describe('the contents that the simulator compares', () => {
+  it('include a long value, and the records after it', () => {
+    const contents = (long: string, short: string): string => {
+      const state = new ServiceState();
+      const raise = encodeCommand({ type: 'raiseLevel', level: 6 });
+      for (const [at, command] of [
+        raise,
+        encodePut('a', long.repeat(100_000)),
+        encodePut('b', short),
+      ].entries())
+        state.apply({ index: at + 1, term: 1, kind: 'command', command });
+      return contentsOf(state);
+    };
+    expect(new Set([contents('x', 'x'), contents('y', 'x'), contents('x', 'y')]).size).to.equal(3);
   });
 });
 
