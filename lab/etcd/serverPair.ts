@@ -7,6 +7,7 @@ import type { Call, RawClient } from './rawClient.js';
 export type Both<T> = readonly [etcd: T, ours: T];
 
 const REVISION = /(?:revision|\.rev)$/;
+const UPPER_BOUND = /\.max_\w+_revision$/;
 
 /** Sends the same requests to etcd and to SurfStore, and compares the answers. Callers use the revisions of etcd. */
 export class ServerPair {
@@ -60,6 +61,8 @@ export class ServerPair {
     return mapScalars(request, (value, path) => {
       const revision = Number(value);
       if (!REVISION.test(path) || revision <= 0) return value;
+      // A future bound includes the writes of the Txn itself, and a gap may precede our revision of that Txn.
+      if (UPPER_BOUND.test(path) && revision > this.last) return Number.MAX_SAFE_INTEGER;
       return this.revisions[revision - this.first] ?? (this.revisions.at(-1) ?? 0) + revision - this.last;
     });
   }
