@@ -80,8 +80,8 @@ interface Waiter {
 export class Budget {
   /** Oldest first. */
   private readonly holdings = new Set<Holding>();
-  /** How often each piece is held. */
-  private readonly pieces = new Map<Piece, number>();
+  /** How often each piece is held. A `Map` would keep released pieces until a full collection; see `SlotMap`. */
+  private readonly pieces = new WeakMap<Piece, number>();
   private waiters: Waiter[] = [];
   private total = 0;
   private piecesTotal = 0;

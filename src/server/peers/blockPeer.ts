@@ -109,7 +109,10 @@ export class HttpBlockPeer implements BlockPeer {
   private request(method: 'GET' | 'POST' | 'PUT', path: string, body?: Buffer): Promise<HttpResponse> {
     const { id, host, port } = this.peer.address;
     const request: HttpRequest = {
-      ...{ method, host, port, path: this.localPath(path) },
+      method,
+      host,
+      port,
+      path: this.localPath(path),
       headers: method === 'POST' ? { 'Content-Type': 'application/json' } : {},
       body: body === undefined ? [] : [body],
       bodyBytesMax: (status) => (status === 200 && method === 'GET' ? BLOCK_BYTES_MAX : TEXT_BYTES_MAX),

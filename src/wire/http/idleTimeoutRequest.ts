@@ -26,7 +26,8 @@ export function requestWithIdleTimeout(
       resolve(new HttpError('ETIMEDOUT', `${addressOf(request)}: ${reason}`, true));
       abort();
     });
-    const exchange = client.request({ ...request, onBytes: watch.heard }, (outcome) => {
+    // With a spread, Node.js 20 would leave a new hidden class in the old generation for each request.
+    const exchange = client.request(Object.assign({}, request, { onBytes: watch.heard }), (outcome) => {
       watch.end();
       signal?.removeEventListener('abort', abort);
       resolve(outcome);
