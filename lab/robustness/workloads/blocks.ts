@@ -4,6 +4,7 @@ import { ClientError, SurfStoreClient } from '../../../src/client/index.js';
 import { keyOf } from '../../../src/protocol/blocks.js';
 import { forEachOf } from '../../../src/util/concurrency.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
+import { until } from '../../cluster/waiting.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from './libraryClients.js';
@@ -12,6 +13,7 @@ import type { Counts, Load, Workload } from './workload.js';
 /** Enough that some clients keep uploading while others wait for a server that is cut off. */
 const CLIENTS = 8;
 const LARGE_BLOCK_BYTES = 4 * 1024 * 1024;
+const ABSENT_HASH = '0'.repeat(64);
 
 /**
  * Uploads files by the steps of docs/reference/blocks.md, and downloads them. Each request goes to a random server, as through a
@@ -48,12 +50,18 @@ class Uploads implements Load {
   async verify(): Promise<Counts> {
     const { bed, prng } = this;
     await this.runner.end();
+    // A server skips the store of a silent peer for some seconds after the link is back. Only 404 shows that all answer.
+    const reachesAll = async (id: number): Promise<boolean> =>
+      (await bed.access.request(id, `/blocks/${ABSENT_HASH}`)).status === 404;
+    for (const id of bed.members)
+      await until(`server ${id} reaches the block stores of its peers`, () => reachesAll(id));
     const map = await clientOf(bed, SurfStoreClient)().getFileInfoMap();
     await forEachOf(this.files, 4, async ({ name, hashes }) => {
       assert.deepEqual(map.get(name)?.hashList, hashes, `${name} is not in the map`);
       for (const hash of hashes) {
         const { status, body } = await bed.access.request(prng.pick(bed.members), `/blocks/${hash}`);
-        assert.ok(keyOf(body) === hash, `${name}: block ${hash} gives status ${status}`);
+        const reason = status === 200 ? 'other content' : body.toString();
+        assert.ok(keyOf(body) === hash, `${name}: block ${hash} gives status ${status}: ${reason}`);
       }
     });
     return this.counts;
