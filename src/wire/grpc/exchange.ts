@@ -3,6 +3,11 @@ import type { Socket } from 'node:net';
 import type { Ticket } from '../ticket.js';
 import type { GrpcError } from './status.js';
 
+export interface Backlog {
+  /** The written bytes of all calls that wait only for their connection, and not for a window of their own. */
+  readonly waitingBytes: number;
+}
+
 /** The transport of one call: gRPC, or a gateway that stands in for it. */
 export interface Exchange {
   readonly metadata: IncomingHttpHeaders;
@@ -15,8 +20,8 @@ export interface Exchange {
   readonly progress?: number;
   /** Changes by the bytes that the client reads, unless the client leaves just this call unread. */
   readonly ownProgress?: number;
-  /** The written bytes of all calls that wait only for this connection, and not for a window of their own. */
-  readonly connectionBacklogBytes?: number;
+  /** The same object for all calls of a connection. */
+  readonly backlog?: Backlog;
   /** Present if the transport admits the requests itself. */
   readonly ticket?: Ticket;
   /** The next message, if it has arrived. @throws GrpcError */

@@ -6,7 +6,7 @@ import type { Headers } from '../http2/fields.js';
 import { ConnectionError, ERROR } from '../http2/frames.js';
 import { encodeFields } from '../http2/hpack.js';
 import type { Http2Stream, StreamListener } from '../http2/stream.js';
-import type { Exchange, ExchangeListener } from './exchange.js';
+import type { Backlog, Exchange, ExchangeListener } from './exchange.js';
 import { FrameReader } from './frames.js';
 import { GRPC, GrpcError } from './status.js';
 
@@ -175,8 +175,8 @@ class GrpcExchange implements Exchange, StreamListener {
     return this.stream.ownProgress;
   }
 
-  get connectionBacklogBytes(): number {
-    return this.stream.connectionBacklogBytes;
+  get backlog(): Backlog {
+    return this.stream.backlog;
   }
 
   get isComplete(): boolean {

@@ -94,8 +94,8 @@ export class Http2Stream {
     return this.window > 0 ? this.progress * PAYLOAD_BYTES_MAX : this.sentBytes;
   }
 
-  get connectionBacklogBytes(): number {
-    return this.sender.waitingBytes;
+  get backlog(): Pick<Sender, 'waitingBytes'> {
+    return this.sender;
   }
 
   /** @param head a block of `encodeFields` */

@@ -115,6 +115,7 @@ describe('a slow client of gRPC', () => {
 
 describe('a connection with many watch streams of large values', () => {
   const STREAMS = 12;
+  const RESPONSES = 3;
   let endpoint: Endpoint;
   let grpc: GrpcServer;
   let peer: RawPeer;
@@ -125,8 +126,8 @@ describe('a connection with many watch streams of large values', () => {
     mock.method(performance, 'now', () => nowMs);
     const watch = {
       open: (outlet: Outlet) => {
-        const events = new LongList([() => [{ kv: { value: Buffer.alloc(MIB) } }]]);
-        outlet.send({ events });
+        for (let sent = 0; sent < RESPONSES; sent += 1)
+          outlet.send({ events: new LongList([() => [{ kv: { value: Buffer.alloc(MIB) } }]]) });
         outlet.end();
         return { receive: ignore };
       },
@@ -179,6 +180,20 @@ describe('a connection with many watch streams of large values', () => {
     expect(endpoint.streams.isCrowded).to.equal(false);
   });
 
+  it('gets the events of its streams in turn, as fast as it reads', async () => {
+    await until('all events, without a periodic check', async () => {
+      await peer.send(frame(FRAME.windowUpdate, 0, 0, word(MIB)));
+      return endpoint.calls.size === 0;
+    });
+    const received = new Map<number, number>();
+    for (const { id, payload } of peer.of(FRAME.data)) {
+      const bytes = (received.get(id) ?? 0) + payload.length;
+      received.set(id, bytes);
+      if (bytes > RESPONSES * MIB) break;
+    }
+    expect([...received.values()].filter((bytes) => bytes > MIB)).to.have.length(STREAMS);
+  });
+
   describe('while other streams take the rest of the budget', () => {
     beforeEach(() => {
       endpoint.streams.unread.open().force(8 * MIB);
@@ -188,7 +203,7 @@ describe('a connection with many watch streams of large values', () => {
     it('gets all events if it reads 1 MiB in two seconds', async () => {
       await read(600_000, 100);
       expect(peer.of(FRAME.reset)).to.have.length(0);
-      expect(peer.bodyOf().length).to.be.above(STREAMS * MIB);
+      expect(peer.bodyOf().length).to.be.above(STREAMS * RESPONSES * MIB);
     });
 
     it('loses streams if it reads more slowly', async () => {

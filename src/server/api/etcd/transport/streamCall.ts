@@ -24,6 +24,7 @@ interface LongResponse {
 /** A call with any number of responses. Its caller hangs up however it ends. */
 export class StreamCall extends EtcdCall implements Outlet {
   private readonly budget = this.endpoint.streams;
+  private readonly queue = this.exchange.backlog && this.budget.queueBehind(this.exchange.backlog);
   private inlet: Inlet | undefined;
   private input: 'ready' | 'busy' | 'ended' = 'ready';
   private requests = 0;
@@ -91,6 +92,8 @@ export class StreamCall extends EtcdCall implements Outlet {
     sliceQueue.add(() => {
       this.isBlocked = false;
       this.pieceShare?.release();
+      // The stream that has waited longest gets the room before this one can take it again.
+      if (this.hasRoom) for (const next of this.queue ?? []) if (next.wake()) break;
       this.resume();
       return false;
     });
@@ -104,10 +107,14 @@ export class StreamCall extends EtcdCall implements Outlet {
     const { crowdedAtMs, behind } = this.budget;
     if (crowdedAtMs === now && this.isBlocked && now - (behind.get(this)?.sinceMs ?? now) > STALLED_MS)
       this.abort();
-    else if (this.needsRoom && this.hasRoom) {
-      this.needsRoom = false;
-      this.resume();
-    }
+    else this.wake();
+  }
+
+  wake(): boolean {
+    if (!this.needsRoom || !this.hasRoom) return false;
+    this.needsRoom = false;
+    this.resume();
+    return true;
   }
 
   override closed(): void {
@@ -120,7 +127,7 @@ export class StreamCall extends EtcdCall implements Outlet {
   }
 
   private get hasRoom(): boolean {
-    return this.budget.hasRoomBehind(this.exchange.connectionBacklogBytes);
+    return this.budget.hasRoomBehind(this.exchange.backlog);
   }
 
   private noteReading(now: number): void {
@@ -195,8 +202,10 @@ export class StreamCall extends EtcdCall implements Outlet {
     if (this.isFinished) return false;
     if (!this.hasRoom) {
       this.needsRoom = true;
+      this.queue?.add(this);
       return false;
     }
+    this.queue?.delete(this);
     try {
       const { done, value: piece } = pieces.next();
       if (done === true) {
@@ -239,6 +248,7 @@ export class StreamCall extends EtcdCall implements Outlet {
 
   private discard(): void {
     this.isFinished = true;
+    this.queue?.delete(this);
     for (const each of this.unsent.splice(0))
       if (!Buffer.isBuffer(each)) this.budget.listedBatches -= each.batches;
     this.release();
