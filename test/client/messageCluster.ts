@@ -1,4 +1,5 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { KeyValueClient, type KeyValueClientOptions, type ServerInfo } from '../../src/client/index.js';
 import { closeServers, listen } from '../support/xmlrpcServer.js';
 import { absentPort } from './cluster.js';
@@ -54,6 +55,8 @@ export class MessageCluster {
   /** The messages that asked for a session. */
   readonly opened: unknown[] = [];
   private readonly clients: KeyValueClient[] = [];
+  private readonly used = new Set<Socket>();
+  private readonly dropped = new Set<Socket>();
 
   static async of(...scripts: MessageScript[]): Promise<MessageCluster> {
     const cluster = new MessageCluster();
@@ -75,6 +78,12 @@ export class MessageCluster {
     return client;
   }
 
+  /** Ignores all further bytes on the connections so far, like a firewall. Returns their number. */
+  dropConnections(): number {
+    for (const socket of this.used) this.dropped.add(socket);
+    return this.used.size;
+  }
+
   async close(): Promise<void> {
     for (const client of this.clients) client.close();
     await closeServers();
@@ -85,6 +94,8 @@ export class MessageCluster {
     const next = (): MessageReply => (replies.length > 1 ? replies.shift() : replies[0]) ?? 'silence';
     return listen(
       createServer((request, response) => {
+        if (this.dropped.has(request.socket)) return;
+        this.used.add(request.socket);
         void textOf(request).then((text) => {
           const message = JSON.parse(text) as ReceivedMessage;
           const isOverHttp = request.url?.startsWith('/sessions?') === true;

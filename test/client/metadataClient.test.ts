@@ -317,6 +317,22 @@ describe('the client for records, feeds and transactions', () => {
       expect(sent('timeout_ms').slice(2)).to.deep.equal([3_600]);
     });
 
+    it('gives that attempt the time that the user has set', async () => {
+      await start([[applied(4), noContenders, conflict]], { attemptMs: 3_000 });
+      await once((await client.lock('k', { ttlMs: 12_000 })).signal, 'abort');
+      expect(sent('timeout_ms').slice(2)).to.deep.equal([2_700]);
+    });
+
+    it('is renewed over a new connection after the idle ones were dropped without notice', async () => {
+      const writes = Array<MessageReply>(16).fill(applied(1));
+      await start([[...writes, applied(4), noContenders, conflict]], { attemptMs: 1_000 });
+      await Promise.all(writes.map(() => client.transact([{ key: 'a', value: 1 }])));
+      const { signal } = await client.lock('k', { ttlMs: 6_000 });
+      expect(cluster.dropConnections()).to.be.above(6);
+      await once(signal, 'abort');
+      expect(signal.reason).to.have.property('message').that.includes('its key has expired');
+    });
+
     it('is kept by a second renewal while the first has no answer', async () => {
       await start([[applied(4), noContenders, 'silence', applied(5), conflict]]);
       const { signal } = await client.lock('k', { ttlMs: 3_000 });

@@ -40,6 +40,8 @@ interface CallerParts {
   readonly operations: Operations;
   /** How long a server may take to begin its answer. */
   readonly attemptMs: number;
+  /** Whether the user has chosen that time. */
+  readonly isAttemptMsGiven: boolean;
 }
 
 /**
@@ -256,6 +258,8 @@ export class Caller<Call, Answer> {
         if (failure.leader !== undefined) finder.prefer(failure.leader);
         operation.noteFailure(failure, server.id);
         failures.set(server.id, failure);
+        // A firewall that has dropped this connection has dropped the idle ones too, and a renewal has no time to try each.
+        if (failure.timedOut && operation.isRenewal) this.parts.pool.closeIdle(server);
         if (list.isLastResort(server, failures)) this.parts.pool.closeLastUsed(server);
         if (failure.isDenial === true) denials.add(failure.error);
         return undefined;
@@ -343,7 +347,7 @@ export class Caller<Call, Answer> {
     server: ServerInfo,
     call: Call,
     operation: ClientOperation,
-    attemptMs = operation.attemptMs(this.parts.attemptMs),
+    attemptMs = operation.attemptMs(this.parts.attemptMs, this.parts.isAttemptMsGiven),
   ): Promise<Attempt<Answer>> {
     const timeoutMs = operation.remainingMs();
     const headMs = Math.min(attemptMs, timeoutMs);

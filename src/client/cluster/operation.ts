@@ -27,7 +27,7 @@ export interface OperationOptions {
 /** A renewal does not wait longer than this for a connection that may have been dropped without notice. */
 const RENEWAL_ATTEMPT_MS_MAX = 10_000;
 
-/** @param attemptMs the time for the first attempt, if that is more than the client's own limit */
+/** @param attemptMs the time for the first attempt, if that is more than the default and the user has set no limit */
 export function forRenewal({ deadlineMs, signal }: OperationOptions, attemptMs = 0): OperationOptions {
   const limits = { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
   return Object.assign(limits, { [FOR_RENEWAL]: Math.min(Math.floor(attemptMs), RENEWAL_ATTEMPT_MS_MAX) });
@@ -92,8 +92,9 @@ export class ClientOperation {
    * A renewal gives each attempt more time than the last one that timed out. Every attempt joins the end of the log, so
    * on a slow cluster equal attempts would all take effect, and none would be answered.
    */
-  attemptMs(usualMs: number): number {
-    return this.isRenewal ? Math.max(usualMs, this.attemptMsMin) * (1 + this.timeouts) : usualMs;
+  attemptMs(usualMs: number, isGiven: boolean): number {
+    const firstMs = isGiven ? usualMs : Math.max(usualMs, this.attemptMsMin);
+    return this.isRenewal ? firstMs * (1 + this.timeouts) : usualMs;
   }
 
   /** Aborts the operation, and everything that it waits for. */

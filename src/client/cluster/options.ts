@@ -18,7 +18,8 @@ export interface ClientSettings extends CredentialOptions {
   readonly deadlineMs?: number;
   /**
    * How long to wait for a server to begin its answer before trying the next server. A request of more than 64 KiB gets
-   * four more seconds per MiB.
+   * four more seconds per MiB. A renewal gets more time after each timeout; by default, that of a lock begins with up to a
+   * third of the time to live.
    *
    * @default 3000
    */

@@ -125,6 +125,11 @@ export class ConnectionPool {
     this.http.closeLastUsed(server);
   }
 
+  /** Makes the next request to this server use a new connection, unless a busy one is freed first. */
+  closeIdle(server: Endpoint): void {
+    this.http.closeIdle(server);
+  }
+
   close(): void {
     this.http.close();
   }

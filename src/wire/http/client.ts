@@ -152,9 +152,10 @@ export class HttpClient {
     return this.pools.get(poolKeyOf(server))?.isExhausted === true;
   }
 
-  /** Closes the connections that have no request in flight. */
-  closeIdle(): void {
-    for (const pool of this.pools.values()) pool.close();
+  /** Closes the connections that have no request in flight, to this server or to all. */
+  closeIdle(server?: Endpoint): void {
+    if (server !== undefined) this.pools.get(poolKeyOf(server))?.close();
+    else for (const pool of this.pools.values()) pool.close();
   }
 
   /** Closes the most recently used idle connection to this server, so that the next request uses another one. */
