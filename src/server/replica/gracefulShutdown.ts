@@ -61,7 +61,10 @@ export async function awaitTimestamps(
 ): Promise<void> {
   if (disk === undefined) return;
   runLastTasks();
-  const isUndated = (): boolean => [state.files, state.keys].some(({ history }) => history.needsDate(0));
+  // A follower may not know yet that the last write in its log is committed, and the leader needs it for the timestamp.
+  const isBehind = (): boolean => node.status.core.lastIndex > state.lastApplied;
+  const isUndated = (): boolean =>
+    [state.files, state.keys].some(({ history }) => history.needsDate(0) || (history.isKept && isBehind()));
   const endsAt = clock.now() + TIMESTAMP_MS;
   while (isUndated() && node.knownLeader !== null && clock.now() < endsAt)
     await new Promise<void>((resolve) => clock.schedule(FINISH_STEP_MS, resolve));
