@@ -18,8 +18,8 @@ export interface ClientSettings extends CredentialOptions {
   readonly deadlineMs?: number;
   /**
    * How long to wait for a server to begin its answer before trying the next server. A request of more than 64 KiB gets
-   * four more seconds per MiB. A renewal gets more time after each timeout; by default, that of a lock begins with up to a
-   * third of the time to live.
+   * four more seconds per MiB. A renewal gets more time after each timeout. Without this option, the renewal of a plain
+   * lock first waits for a third of the time to live, but for at least 3 and at most 10 seconds.
    *
    * @default 3000
    */
