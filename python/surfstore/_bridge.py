@@ -17,6 +17,7 @@ from ._cancel import Event, on_cancel, run_until
 from ._errors import ClosedError
 from ._runtime import log, warn
 from ._source import claim
+from ._transport import call_later
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -41,6 +42,7 @@ async def in_thread(work: Callable[[], T], discard: Callable[[T], object] = lamb
     outcome: Future[T] = Future()
 
     def run() -> None:
+        call_later.set(functools.partial(_call_later, loop))
         try:
             outcome.set_result(run_until(canceled, work))
         except BaseException as error:
@@ -60,6 +62,14 @@ async def in_thread(work: Callable[[], T], discard: Callable[[T], object] = lamb
         await ended.wait()
         raise
     return outcome.result()
+
+
+def _call_later(loop: asyncio.AbstractEventLoop, seconds: float, callback: Callable[[], object]) -> None:
+    """Works from any thread. The timer does not keep the context variables of the task alive."""
+    with contextlib.suppress(RuntimeError):
+        # A stopped loop would only collect the callbacks.
+        if loop.is_running():
+            loop.call_soon_threadsafe(loop.call_later, seconds, callback, context=contextvars.Context())
 
 
 async def shielded(work: Callable[[], T]) -> T:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import math
 import os
 import re
 import socket
 import ssl
 import threading
 import time
+import weakref
 from collections.abc import Callable, Mapping
+from contextvars import ContextVar
 from typing import Any, Union
 
 from ._addresses import Address, read_text
@@ -18,9 +21,13 @@ from ._exchange import Answer, Exchange, Limits
 from ._runtime import ignoring, raise_if_from_signal
 
 Token = Union[str, Callable[[], str]]
+Timer = Callable[[float, Callable[[], object]], None]
 
 #: An older connection may have been closed by the server, which would leave the outcome of a write in doubt.
 _IDLE_SECONDS = 4
+_SWEEP_SECONDS = 1
+#: The timer of the event loop that awaits the call. Without a timer, the next call closes old connections.
+call_later: ContextVar[Timer] = ContextVar("call_later")
 
 
 class NotSentError(OSError):
@@ -50,6 +57,9 @@ class Transport:
         self._context_class = ssl.SSLContext
         self._idle: list[tuple[Address, float, socket.socket]] = []
         self._busy: set[Exchange] = set()
+        #: The timer of the latest awaited call, which also serves the threads that renew and revoke leases.
+        self._call_later: Timer | None = None
+        self._scheduled_at = -math.inf
 
     def __getstate__(self) -> dict[str, Any]:
         """A copy has only the credentials, and is open even if this transport is closed."""
@@ -102,6 +112,7 @@ class Transport:
                 self._busy.discard(exchange)
                 if exchange.is_reusable and not self.closed.is_set() and not canceled.is_set():
                     self._idle.append((server, time.monotonic(), exchange.sock))
+                    self._schedule_sweep()
                 elif exchange.sock is not None:
                     exchange.sock.close()
 
@@ -121,9 +132,26 @@ class Transport:
                 # The method of an SSLSocket would discard state that the other thread is using.
                 socket.socket.shutdown(exchange.sock, socket.SHUT_RDWR)
 
-    def _take_idle(self, server: Address) -> socket.socket | None:
+    def _schedule_sweep(self) -> None:
+        """A timer for each request would fill the pipe through which a blocked loop also receives signals."""
+        self._call_later = call_later.get(self._call_later)
+        if self._call_later and self._idle and time.monotonic() - self._scheduled_at > _SWEEP_SECONDS / 2:
+            self._scheduled_at = time.monotonic()
+            # A client that the program has dropped must free its sockets at once.
+            sweep = weakref.WeakMethod(self._sweep)
+            self._call_later(_SWEEP_SECONDS, lambda: (method := sweep()) and method())
+
+    def _sweep(self) -> None:
+        with self._guard:
+            self._close_expired()
+            self._schedule_sweep()
+
+    def _close_expired(self) -> None:
         while self._idle and time.monotonic() - self._idle[0][1] > _IDLE_SECONDS:
             self._idle.pop(0)[2].close()
+
+    def _take_idle(self, server: Address) -> socket.socket | None:
+        self._close_expired()
         while places := [place for place, (each, _, _) in enumerate(self._idle) if each == server]:
             sock = self._idle.pop(places[-1])[2]
             if _is_open(sock):

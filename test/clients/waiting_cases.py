@@ -1,6 +1,7 @@
 """Waits that another thread, a timeout or a canceled task ends, and clients in other processes."""
 
 import asyncio
+import gc
 import inspect
 import math
 import multiprocessing
@@ -153,6 +154,38 @@ async def test_answers_many_calls_beside_many_waiting_watches():
     await asyncio.to_thread(surfstore.connect().keys.set, "many/end", "v")
     assert {change.name for change in await waits} == {"many/end"}
     assert len([entry async for entry in client.keys.list("many/")]) == 201
+
+
+def answering_server():
+    """Also returns the server's sockets."""
+    sockets, result = set(), b'{"keys": [{"name": "k", "revision": 1, "value": "v"}]}'
+    return serve(lambda each: sockets.add(each.connection) or each.reply(result)), sockets
+
+
+async def test_closes_an_idle_connection_without_a_further_call():
+    address, sockets = answering_server()
+    plain = surfstore.connect(address)
+    await aio.Client(plain).keys.entry("k")
+    # Like the renewal of a lease, this request is awaited by no task.
+    plain.keys.entry("k")
+    await until(lambda: all(each.fileno() < 0 for each in sockets))
+
+
+async def test_frees_the_connection_of_a_dropped_client_without_the_loop():
+    address, sockets = answering_server()
+    await aio.connect(address).keys.entry("k")
+    while any(each.fileno() >= 0 for each in sockets):
+        gc.collect()
+
+
+async def test_receives_a_signal_after_many_requests_beside_a_blocked_loop():
+    plain, received = surfstore.connect(answering_server()[0]), asyncio.Event()
+    await aio.Client(plain).keys.entry("k")
+    asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, received.set)
+    for _ in range(1000):
+        plain.keys.entry("k")
+    signal.raise_signal(signal.SIGUSR1)
+    await received.wait()
 
 
 async def test_reports_a_loss_on_the_event_loop():
