@@ -169,7 +169,7 @@ export class Ledger {
   }
 
   textOf(content: Content): string | undefined {
-    return this.textOfList.get(content.join());
+    return this.textOfList.get(hashListOf(content).join());
   }
 
   /** A client makes a conflict copy because the store has this. */
@@ -262,5 +262,5 @@ function listOf(text: string, blockSize: number): string {
   const hashes: string[] = [];
   for (let at = 0; at < bytes.length; at += blockSize)
     hashes.push(hashOf(bytes.subarray(at, at + blockSize)));
-  return hashes.join();
+  return hashListOf(hashes).join();
 }

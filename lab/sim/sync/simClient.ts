@@ -247,7 +247,10 @@ export class SimClient {
     for (const name of folder.userNames) {
       const text = folder.textOf(name);
       if (name === KEPT_FILE || !world.ledger.wasCommitted(name, text) || random.chance(0.5)) continue;
-      folder.loseInCopy(name, random.chance(0.3) ? random.between(0, text.length - 1) : undefined);
+      folder.loseInCopy(
+        name,
+        text !== '' && random.chance(0.3) ? random.between(0, text.length - 1) : undefined,
+      );
       if (!folder.has(name)) this.lost.add(name);
     }
     world.counts.brokenCopies += 1;
