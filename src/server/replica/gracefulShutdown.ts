@@ -4,6 +4,7 @@ import { systemClock, type Clock } from '../../node/clock.js';
 import type { LeaderRouter } from '../../node/leaderRouter.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { LeadershipTransferResult } from '../../raft/output.js';
+import { hasUnappliedEntries } from './historyDater.js';
 import type { Replica } from './replica.js';
 import { transferFailureText } from './transfer.js';
 
@@ -62,9 +63,10 @@ export async function awaitTimestamps(
   if (disk === undefined) return;
   runLastTasks();
   // A follower may not know yet that the last write in its log is committed, and the leader needs it for the timestamp.
-  const isBehind = (): boolean => node.status.core.lastIndex > state.lastApplied;
   const isUndated = (): boolean =>
-    [state.files, state.keys].some(({ history }) => history.needsDate(0) || (history.isKept && isBehind()));
+    [state.files, state.keys].some(
+      ({ history }) => history.needsDate(0) || (history.isKept && hasUnappliedEntries({ node, state })),
+    );
   const endsAt = clock.now() + TIMESTAMP_MS;
   while (isUndated() && node.knownLeader !== null && clock.now() < endsAt)
     await new Promise<void>((resolve) => clock.schedule(FINISH_STEP_MS, resolve));

@@ -2,6 +2,11 @@ import { LEVEL_OF } from '../../protocol/levels.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import type { Replica } from './replica.js';
 
+/** Such entries may be writes that will need a timestamp. */
+export function hasUnappliedEntries({ node, state }: Pick<Replica, 'node' | 'state'>): boolean {
+  return node.status.core.lastIndex > state.lastApplied;
+}
+
 /**
  * Returns the function with which a leader timestamps the new changes of the history. Each entry also says when the
  * leader last saw none of those changes. An election, a restart or a stall between a write and its timestamp so shows
@@ -29,7 +34,7 @@ export function historyDater(
     const { earliestMs, latestMs: atMs } = wallClock.now();
     if (!node.isLeader || (isPending && !isStopping)) return;
     const next = { ...seen, revision: Math.max(seen.revision, state.revisions.current), atMs: earliestMs };
-    const coversWrites = isStopping && node.status.core.lastIndex > state.lastApplied;
+    const coversWrites = isStopping && hasUnappliedEntries(replica);
     const histories = [state.files.history, state.keys.history];
     if (!histories.some((history) => history.needsDate(atMs) || (coversWrites && history.isKept))) {
       seen = next;
