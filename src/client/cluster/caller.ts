@@ -7,7 +7,7 @@ import { ClientError } from './errors.js';
 import { type Attempt, type AttemptLimits, type Failure, serviceFailure } from './failures.js';
 import { LeaderFinder, type ServerInfo } from './leaderFinder.js';
 import { LeaderWatch } from './leaderWatch.js';
-import { type ClientOperation, type OperationOptions, Semaphore } from './operation.js';
+import { type ClientOperation, DEFAULT_ATTEMPT_MS, type OperationOptions, Semaphore } from './operation.js';
 import type { Operations } from './operations.js';
 import type { ConnectionPool } from './pool.js';
 import { tryInRounds } from './rounds.js';
@@ -38,10 +38,8 @@ interface CallerParts {
   readonly list: ServerList;
   readonly sessions: ClientSessions;
   readonly operations: Operations;
-  /** How long a server may take to begin its answer. */
-  readonly attemptMs: number;
-  /** Whether the user has chosen that time. */
-  readonly isAttemptMsGiven: boolean;
+  /** How long a server may take to begin its answer, if the user has set that time. */
+  readonly attemptMs: number | undefined;
 }
 
 /**
@@ -93,7 +91,10 @@ export class Caller<Call, Answer> {
     return this.operations.run('read', { ...options, deadlineMs }, (operation) =>
       this.tryServers(operation, (server) => {
         const call = callFor(Math.max(0, Math.round(endsAt - performance.now())));
-        const limits = { timeoutMs: operation.remainingMs(), headMs: this.parts.attemptMs };
+        const limits = {
+          timeoutMs: operation.remainingMs(),
+          headMs: this.parts.attemptMs ?? DEFAULT_ATTEMPT_MS,
+        };
         return this.protocol.attempt(this.parts.pool, server, call, { ...limits, signal: operation.signal });
       }),
     );
@@ -347,7 +348,7 @@ export class Caller<Call, Answer> {
     server: ServerInfo,
     call: Call,
     operation: ClientOperation,
-    attemptMs = operation.attemptMs(this.parts.attemptMs, this.parts.isAttemptMsGiven),
+    attemptMs = operation.attemptMs(this.parts.attemptMs),
   ): Promise<Attempt<Answer>> {
     const timeoutMs = operation.remainingMs();
     const headMs = Math.min(attemptMs, timeoutMs);

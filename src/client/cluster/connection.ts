@@ -73,9 +73,7 @@ export class Connection {
     };
     this.operations = new Operations(defaults, list);
     const { pool, operations } = this;
-    const attemptMs = options.attemptMs ?? 3_000;
-    const isAttemptMsGiven = attemptMs === options.attemptMs;
-    const parts = { pool, list, operations, attemptMs, isAttemptMsGiven, sessions: new ClientSessions() };
+    const parts = { pool, list, operations, attemptMs: options.attemptMs, sessions: new ClientSessions() };
     this.rpc = new Caller(parts, rpcProtocol);
     this.keys = new Caller(parts, keyProtocol);
     this.records = new Caller(parts, recordProtocol);

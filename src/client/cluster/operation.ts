@@ -24,6 +24,7 @@ export interface OperationOptions {
   readonly signal?: AbortSignal;
 }
 
+export const DEFAULT_ATTEMPT_MS = 3_000;
 /** A renewal does not wait longer than this for a connection that may have been dropped without notice. */
 const RENEWAL_ATTEMPT_MS_MAX = 10_000;
 
@@ -92,9 +93,9 @@ export class ClientOperation {
    * A renewal gives each attempt more time than the last one that timed out. Every attempt joins the end of the log, so
    * on a slow cluster equal attempts would all take effect, and none would be answered.
    */
-  attemptMs(usualMs: number, isGiven: boolean): number {
-    const firstMs = isGiven ? usualMs : Math.max(usualMs, this.attemptMsMin);
-    return this.isRenewal ? firstMs * (1 + this.timeouts) : usualMs;
+  attemptMs(givenMs: number | undefined): number {
+    if (!this.isRenewal) return givenMs ?? DEFAULT_ATTEMPT_MS;
+    return (givenMs ?? Math.max(DEFAULT_ATTEMPT_MS, this.attemptMsMin)) * (1 + this.timeouts);
   }
 
   /** Aborts the operation, and everything that it waits for. */
