@@ -135,6 +135,7 @@ class Transport:
     def _schedule_sweep(self) -> None:
         """A timer for each request would fill the pipe through which a blocked loop also receives signals."""
         self._call_later = call_later.get(self._call_later)
+        # The limit is half a period, so that a timer that fires slightly early still schedules the next.
         if self._call_later and self._idle and time.monotonic() - self._scheduled_at > _SWEEP_SECONDS / 2:
             self._scheduled_at = time.monotonic()
             # A client that the program has dropped must free its sockets at once.
