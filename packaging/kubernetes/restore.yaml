@@ -28,7 +28,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: restore
-          image: surfstore:0.8.0
+          image: surfstore:0.9.0
           command: [sh, -ec]
           args:
             - |

@@ -24,7 +24,7 @@ from ._lease import Lease
 from ._lock import Lock
 from ._watch import Watch
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 
 __all__ = [
     "Author",

@@ -90,3 +90,22 @@ for (const release of releasesWithData('followed.tar.gz'))
         expect(log).to.include(text);
     });
   });
+
+for (const release of releasesWithData('export.tar.gz'))
+  describe(`the export of ${release}`, function () {
+    this.timeout(120_000);
+    after(stopEverything);
+
+    it('is imported, and is written again byte for byte, from a cluster and from the backup', async () => {
+      const [folder, saved] = [temporaryFolder(), temporaryFolder()];
+      unpackData(release, folder, 'export.tar.gz');
+      unpackData(release, saved, 'backup.tar.gz');
+      const file = join(folder, 'keys.jsonl');
+      const { cluster } = await Cluster.startWithLeader(1, { durable: true, inProcess: true });
+      await succeeds('kv', 'import', cluster.configFile, file, '--delete-missing', '', '--all');
+      const text = readFileSync(file, 'utf8');
+      expect(text).to.include('long bytes');
+      expect(await succeeds('kv', 'export', cluster.configFile)).to.equal(text);
+      expect(await succeeds('kv', 'export', '--from-backup', saved)).to.equal(text);
+    });
+  });

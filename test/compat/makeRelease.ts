@@ -3,7 +3,7 @@
 // directories at its highest level, with a synced folder and a backup of them. From level 3 on, these hold leases,
 // binary keys and a history; from level 4 on also a retention time of keys, held fair locks, and zero bytes. From
 // level 5 on, the zero bytes are packed, changes have authors, and `backup follow` records them. From level 6 on,
-// long values are attachments.
+// long values are attachments, and the keys are also exported.
 //
 //   npm run keep-release -- COMMIT          writes test/compat/COMMIT/
 //   npm run keep-release -- COMMIT FOLDER   the same with a tree of that commit which is built already
@@ -396,9 +396,10 @@ async function keepRaisedLevel(
   story: Story,
   flags: readonly string[],
 ): Promise<void> {
-  const run = async (...args: readonly string[]): Promise<void> => {
+  const run = async (...args: readonly string[]): Promise<string> => {
     const program = surfstore(args, { main: cluster.main });
     if ((await program.closed) !== 0) throw new Error(`${args.join(' ')}: ${program.stderr}`);
+    return program.stdout;
   };
   await Promise.all(cluster.ids.map((id) => cluster.startServer(id, flags)));
   const leader = await story.follow();
@@ -446,6 +447,7 @@ async function keepRaisedLevel(
   await story.write('append', 'late', 'fifth', await story.client('after the upgrade'));
   await useLevel('in the log');
   await run('backup', 'save', cluster.configFile, saved);
+  const exported = level >= LEVEL_OF.attachments ? await run('kv', 'export', cluster.configFile) : undefined;
   const followed = await stopFollower?.();
   const reading = await story.read(behind);
   await cluster.stop(replaced);
@@ -456,6 +458,7 @@ async function keepRaisedLevel(
   pack(name, 'folder.tar.gz', synced);
   pack(name, 'backup.tar.gz', saved);
   if (followed !== undefined) pack(name, 'followed.tar.gz', followed);
+  if (exported !== undefined) pack(name, 'export.tar.gz', dirname(temporaryFile('keys.jsonl', exported)));
 }
 
 /** Starts `backup follow`. Returns a function that stops it once it has recorded the present, and returns its directory. */

@@ -42,6 +42,7 @@ describe('programs of earlier releases with servers of this one', function () {
       '28ad4da',
       '7bee055',
       '310bcdb',
+      'ab915b8',
     ]));
 
   for (const release of releases) {

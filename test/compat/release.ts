@@ -51,8 +51,9 @@ const folder = import.meta.dirname;
 const DATA = 'data.tar.gz';
 const READING = 'read.json';
 
-/** The archives of a release: data directories, a synced folder, backups, a continuous backup, and the Python package. */
-type Archive = typeof DATA | 'folder.tar.gz' | 'backup.tar.gz' | 'followed.tar.gz' | 'python.tar.gz';
+/** The archives of a release: data directories, a synced folder, backups, a continuous backup, an export, and the Python package. */
+type Archive =
+  typeof DATA | 'folder.tar.gz' | 'backup.tar.gz' | 'followed.tar.gz' | 'export.tar.gz' | 'python.tar.gz';
 
 /** The folders that hold this archive: the commit of a release, or `COMMIT/levelN` for a raised feature level. */
 export function releasesWithData(archive: Archive = DATA): string[] {

@@ -34,7 +34,7 @@ describe('programs that were written for a release', () => {
       skipDefaultLibCheck: true,
     };
     const program = compile(files, settings, folder);
-    expect(files).to.have.length.of.at.least(7);
+    expect(files).to.have.length.of.at.least(8);
     expect(ts.formatDiagnostics(ts.getPreEmitDiagnostics(program), ts.createCompilerHost({}))).to.equal('');
   });
 

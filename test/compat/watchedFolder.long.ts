@@ -11,7 +11,7 @@ describe('a watched folder', function () {
   this.timeout(180_000);
   afterEach(stopEverything);
 
-  for (const release of new Set(['ff9663b', '617f28c', '28ad4da', '7bee055', LAST_RELEASE]))
+  for (const release of new Set(['ff9663b', '617f28c', '28ad4da', '7bee055', '310bcdb', LAST_RELEASE]))
     it(`passes between this client and that of ${release}, also after kill -9`, async () => {
       const old = [process.execPath, join(import.meta.dirname, release, 'surfstore.mjs')];
       const { a, b, write, equal, sync } = await twoFolders();

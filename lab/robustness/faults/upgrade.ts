@@ -7,7 +7,7 @@ import { needsDisks, type Fault } from './fault.js';
 
 const RELEASES = join(root, 'test', 'compat');
 const FIRST_RELEASE = '26f7e91';
-export const LAST_RELEASE = '310bcdb';
+export const LAST_RELEASE = 'ab915b8';
 
 /** The cluster begins on an older release. Rolling upgrades and downgrades then alternate. */
 export const upgrade: Fault = {
