@@ -1,6 +1,6 @@
 import type { NamedChange, NamedRecord } from '../../src/protocol/records.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import { bytesOfRecord, bytesOfValue } from '../../src/server/stateMachine/sizes.js';
+import { bytesOfRecord, bytesOfValue } from '../../src/protocol/sizes.js';
 
 const CHANGE_BYTES = 96;
 

@@ -1,6 +1,6 @@
 // The limits of the state machine under the condition `revisions`. They are tiny, so that cursors often outlive them.
 import type { StateLimits } from '../../../src/server/stateMachine/serviceState.js';
-import { bytesOfRecord } from '../../../src/server/stateMachine/sizes.js';
+import { bytesOfRecord } from '../../../src/protocol/sizes.js';
 
 export const REMOVED_NAMES_MAX = 2;
 export const TIMELINES_MAX = 4;

@@ -16,7 +16,7 @@ import { historyCommands } from './historyCommands.js';
 import type { KeyValue } from './keyValue.js';
 import { leaseCommands } from './leaseCommands.js';
 import { isWholeNumber } from './revisions.js';
-import { bytesOfItems, bytesOfRecord, bytesOfValue } from './sizes.js';
+import { bytesOfItems, bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 import {
   applySteps,
   areSteps,

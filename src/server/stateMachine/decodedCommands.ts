@@ -12,7 +12,7 @@ import {
 import { definitionOf, type Command } from './commandTable.js';
 import { isChecksumPrint } from './fingerprint.js';
 import type { Sessions } from './sessions.js';
-import { measure } from './sizes.js';
+import { measure } from '../../protocol/sizes.js';
 
 /** Capacity of the cache in UTF-16 code units: as much as may be uncommitted by default. */
 const KEPT_CHARS_MAX = 64 * 1024 * 1024;

@@ -6,7 +6,7 @@ import { type Definition, type Deduplicated, type CommandTarget, nothingToValida
 import { boundsOf, type KeyRange } from './keyRange.js';
 import type { KeyValue } from './keyValue.js';
 import { spellBytes } from './longValues.js';
-import { bytesOfRecord, bytesOfValue } from './sizes.js';
+import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 import { valueOf, type StoredValue } from './storedValue.js';
 import {
   type TxnAction,

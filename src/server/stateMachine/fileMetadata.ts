@@ -5,7 +5,8 @@ import type { Footprint } from './footprint.js';
 import { History, type Versioned } from './history.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
 import { isWholeNumber } from './revisions.js';
-import { bytesOfRecord, bytesOfValue, SizedMap } from './sizes.js';
+import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
+import { SizedMap } from './sizedMap.js';
 import { type PartLoader, SnapshotError, type StatePart, chained, recordsFrom } from './stateMachine.js';
 
 /** The record of a file. Never changed in place: an update makes a new record. */

@@ -3,7 +3,7 @@ const PAGE_BYTES = 255 * 1024;
 /** Records below this size leave less than a thirtieth of a page unused. */
 const SMALL_BYTES = 8 * 1024;
 
-/** The memory of a part of the state on this server. Unlike the sizes of `sizes.ts`, no command may depend on it. */
+/** The memory of a part of the state on this server. Unlike the sizes of `protocol/sizes.ts`, no command may depend on it. */
 export interface Footprint {
   readonly bytes: number;
   /** Replaced values that only a frozen view still needs. An upper bound: a history may hold them too. */

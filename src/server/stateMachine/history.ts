@@ -6,12 +6,10 @@ import { estimatePadding, type Footprint } from './footprint.js';
 import { HistoryAuthors, type SharedAuthor } from './historyAuthors.js';
 import { type DateMark, revisionSurelyBefore } from './historyDates.js';
 import type { Revisions } from './revisions.js';
-import { bytesOfRecord } from './sizes.js';
+import { bytesOfRecord, CHANGE_BYTES } from '../../protocol/sizes.js';
 import { SortedKeys, workOf } from './sortedKeys.js';
 import { firstOf } from './sortedSet.js';
 
-/** The memory of a change and of its date, besides the record that the change has replaced. */
-const CHANGE_BYTES = 96;
 /** A few milliseconds of work. Each entry frees a slice, which is more names than an entry can create. */
 const CHANGES_PER_SLICE = 4_000;
 const LINKS_PER_SLICE = 500;

@@ -1,7 +1,7 @@
 import type { Attribution } from '../../protocol/authors.js';
 import { ANONYMOUS_AUTHOR, type AuthorText, decodeAuthor, EXPIRY_AUTHOR } from './authorText.js';
 
-/** The memory of an entry of the table, besides its texts. Replicated, like the sizes of `sizes.ts`. */
+/** The memory of an entry of the table, besides its texts. Replicated, like the sizes of `protocol/sizes.ts`. */
 const ENTRY_BYTES = 256;
 /** Each character is held twice, in up to two bytes. */
 const BYTES_PER_CHAR = 4;

@@ -4,7 +4,8 @@ import { isLeaseId } from '../../protocol/history.js';
 import { isShort } from '../../util/slices/values.js';
 import type { VersionCodec } from './historyRecords.js';
 import { isWholeNumber } from './revisions.js';
-import { charsOfItem, type SizedMap } from './sizes.js';
+import { charsOfItem } from '../../protocol/sizes.js';
+import type { SizedMap } from './sizedMap.js';
 import { SnapshotError } from './stateMachine.js';
 import {
   type StoredValue,

@@ -4,7 +4,8 @@ import { type Versioned, History } from './history.js';
 import type { Footprint } from './footprint.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
 import type { Revisions } from './revisions.js';
-import { charsOf, SizedMap } from './sizes.js';
+import { charsOf } from '../../protocol/sizes.js';
+import { SizedMap } from './sizedMap.js';
 import type { KeyRecord } from '../../protocol/records.js';
 import {
   type KeySnapshotRecord,

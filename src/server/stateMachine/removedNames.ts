@@ -1,6 +1,6 @@
 import type { NamedChange, RemovedRecord } from '../../protocol/records.js';
 import { CopyOnWriteMap } from './copyOnWriteMap.js';
-import { bytesOfRecord } from './sizes.js';
+import { bytesOfRecord } from '../../protocol/sizes.js';
 import { SortedSet } from './sortedSet.js';
 
 /** An empty set of changes, ordered by revision and then by name. */

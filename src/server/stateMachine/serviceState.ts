@@ -25,7 +25,7 @@ import { ClusterLevel, type LevelRecord } from './level.js';
 import { Revisions, type RevisionsRecord } from './revisions.js';
 import { StateChecksums, type ResultsRecord } from './stateChecksums.js';
 import { Sessions, type SessionRecord } from './sessions.js';
-import { measure } from './sizes.js';
+import { measure } from '../../protocol/sizes.js';
 import { needsHistoryLevel } from './transactionSteps.js';
 
 /** Overrides constants of the state machine, for tests. All servers of a cluster must have the same limits. */

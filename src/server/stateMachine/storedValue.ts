@@ -2,7 +2,7 @@
 import type { JsonValue } from '../../protocol/command.js';
 import type { Revised } from './changeIndex.js';
 import { holdValue } from './longValues.js';
-import { bytesOfValue, charsOf, bytesOfRecord, bytesOfItems } from './sizes.js';
+import { bytesOfValue, charsOf, bytesOfRecord, bytesOfItems } from '../../protocol/sizes.js';
 
 /**
  * The first `length` items of an append-only array that all versions of the list share. An append copies nothing, and

@@ -6,7 +6,7 @@ import { type FileMetadata, isTombstone } from './fileMetadata.js';
 import type { KeyValue } from './keyValue.js';
 import type { Leases } from './leases.js';
 import { isWholeNumber, type Revisions } from './revisions.js';
-import { bytesOfRecord, bytesOfValue } from './sizes.js';
+import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 
 interface Store {
   readonly files: FileMetadata;

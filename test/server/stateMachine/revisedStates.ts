@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { SINGLE, type HashList } from '../../../src/protocol/command.js';
 import type { Command, KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
 import { ServiceState, type StateLimits } from '../../../src/server/stateMachine/serviceState.js';
-import { bytesOfRecord } from '../../../src/server/stateMachine/sizes.js';
+import { bytesOfRecord } from '../../../src/protocol/sizes.js';
 import { changePage, type ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';
 import type { NamedRecord, Step } from '../../../src/protocol/records.js';
 import { allOf, append, apply, install, put, remove } from './serviceStates.js';

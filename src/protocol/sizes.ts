@@ -1,11 +1,12 @@
-import { BinaryValue } from '../../util/bytes/binaryValue.js';
-import type { Sliced } from '../../util/slices/sliced.js';
-import { isShort, membersOf, runsOf } from '../../util/slices/values.js';
-import { jsonPieces } from '../../util/slices/writeJson.js';
-import type { JsonValue } from '../../protocol/command.js';
-import { CopyOnWriteMap } from './copyOnWriteMap.js';
-import { estimatePadding, type Footprint } from './footprint.js';
+// The sizes that count towards the limit of the state and the budget of a history. They are replicated, and never change.
+import { BinaryValue } from '../util/bytes/binaryValue.js';
+import type { Sliced } from '../util/slices/sliced.js';
+import { isShort, membersOf, runsOf } from '../util/slices/values.js';
+import { jsonPieces } from '../util/slices/writeJson.js';
+import type { JsonValue } from './command.js';
 
+/** The memory of a change in a history and of its date, besides the record that the change has replaced. */
+export const CHANGE_BYTES = 96;
 /** The overhead of a record: its map slot and the objects that hold its value. */
 const RECORD_BYTES = 128;
 const TEXT_BYTES = 16;
@@ -106,40 +107,4 @@ function bytesOfText(text: string): number {
 
 function isList(value: object): value is readonly JsonValue[] {
   return Array.isArray(value);
-}
-
-/** A map that incrementally maintains the total size of its records. */
-export class SizedMap<Value> extends CopyOnWriteMap<Value> implements Footprint {
-  paddingBytes = 0;
-  private total = 0;
-
-  /** @param bytesOf the size of a record; must always return the same size for the same record */
-  constructor(private readonly bytesOf: (key: string, value: Value) => number) {
-    super(bytesOf);
-  }
-
-  get bytes(): number {
-    return this.total;
-  }
-
-  /** Size of the record under a key, 0 when there is none. */
-  bytesAt(key: string): number {
-    const value = this.get(key);
-    return value === undefined ? 0 : this.bytesOf(key, value);
-  }
-
-  override set(key: string, value: Value): void {
-    const bytes = this.bytesOf(key, value);
-    const bytesBefore = this.bytesAt(key);
-    this.total += bytes - bytesBefore;
-    this.paddingBytes += estimatePadding(bytes) - estimatePadding(bytesBefore);
-    super.set(key, value);
-  }
-
-  override delete(key: string): boolean {
-    const bytes = this.bytesAt(key);
-    this.total -= bytes;
-    this.paddingBytes -= estimatePadding(bytes);
-    return super.delete(key);
-  }
 }
