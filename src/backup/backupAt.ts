@@ -77,7 +77,7 @@ export async function readBackupAt(
   return { ...recorded, isFollowed: period !== catalog.periods.at(-1) };
 }
 
-function isDirectory(path: string): boolean {
+export function isDirectory(path: string): boolean {
   try {
     return statSync(path).isDirectory();
   } catch {

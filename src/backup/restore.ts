@@ -1,3 +1,4 @@
+import { dirname } from 'node:path';
 import type { ClusterConfig, ServerAddress } from '../config/clusterFile.js';
 import { withoutPlaceholders } from '../config/placeholder.js';
 import { boundIdentity } from '../raft/membership/bootstrap.js';
@@ -10,8 +11,10 @@ import type { Identity, NodeId } from '../raft/types.js';
 import type { BlockStore } from '../server/blocks/blockStore.js';
 import { homesOf } from '../protocol/placement.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
+import { storeBackupRecord } from '../server/replica/backupRecord.js';
 import { generateId, openDirectory } from '../server/storage/dataDirectory.js';
 import { close } from '../server/storage/promised.js';
+import { hasRecordedChanges } from './backupAt.js';
 import type { Backup } from './backupFile.js';
 import { BackupError } from '../protocol/backupFormat.js';
 import { NewDirectory } from './newDirectory.js';
@@ -72,6 +75,9 @@ export async function restoreBackup(
     const snapshot = firstSnapshot(state, header.term, configurationOf(id, cluster, ids));
     for (const [server, { work }] of directories)
       await writeLog({ cluster, server, path: work }, snapshot, boundIdentity(ids.get(server.id) ?? '', id));
+    // The operator has to start the follower again, and would otherwise never be reminded.
+    if (hasRecordedChanges(dirname(saved.folder)))
+      for (const { work } of directories.values()) await storeBackupRecord(work, header.time, false);
     for (const directory of directories.values()) await directory.finish();
     return { ...count, cluster: id, firstRevision: state.revisions.current, level: state.level.current };
   } finally {

@@ -1,10 +1,10 @@
-import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { hasRecordedChanges } from '../../backup/backupAt.js';
+import { hasRecordedChanges, isDirectory } from '../../backup/backupAt.js';
 import { BackupSource } from '../../backup/backupSource.js';
 import { type BackupSummary, readFiles, summarizeBackup } from '../../backup/backupSummary.js';
 import { type ClusterId, otherClusterWarnings, readCatalog } from '../../backup/catalog.js';
+import { latestEntry } from '../../backup/changes/moments.js';
 import { BackupError } from '../../protocol/backupFormat.js';
 import { extractBackup } from '../../backup/extract.js';
 import { FIRST_REVISION_MAX, describeTimeline } from '../../backup/newTimeline.js';
@@ -27,7 +27,7 @@ import { counted } from '../../util/format.js';
 import { parseAge } from '../shared/age.js';
 import { CLUSTER_HELP, findMembers, readCluster } from '../shared/clusterArgument.js';
 import { CommandError, EXIT, parseDuration, print, warn } from '../shared/command.js';
-import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
+import { MOMENT_HELP, parseMoment, timeText } from '../shared/moment.js';
 import { withProgress } from '../shared/progress.js';
 import { checkDirectory, followCluster, foundText, readMoment, retireFollower } from './followCommand.js';
 
@@ -106,7 +106,11 @@ export function backupCommand(program: Command): void {
     .command('check')
     .description('read a backup and all its blocks; exit code 1 when anything is missing or corrupt')
     .argument('<backup>', 'its .jsonl file, or the directory of backup follow')
-    .option('--max-age <duration>', 'also fail if the last moment is older, such as 5m', parseDuration)
+    .option(
+      '--max-age <duration>',
+      'also fail if the last moment, or the newest backup in a directory, is older, such as 5m',
+      parseDuration,
+    )
     .option('--quick', 'only list the periods of backup follow, without reading bases and blocks')
     .action((path: string, flags: CheckFlags) => explained(`cannot check ${path}`, () => check(path, flags)));
   backup
@@ -201,10 +205,13 @@ function withBlocks<Result>(
   return withProgress(label, unit, async (progress) => action(await SavedBlocks.beside(file, progress)));
 }
 
-async function check(file: string, flags: CheckFlags): Promise<void> {
-  if (hasRecordedChanges(file)) return checkDirectory(file, flags.maxAge, flags.quick);
-  if (flags.maxAge !== undefined || flags.quick === true)
-    throw new CommandError(`${file} has no recorded changes; start backup follow, and name its directory`);
+async function check(path: string, { maxAge: maxAgeMs, quick }: CheckFlags): Promise<void> {
+  if (hasRecordedChanges(path)) return checkDirectory(path, maxAgeMs, quick);
+  const file = maxAgeMs !== undefined && isDirectory(path) ? newestIn(path) : path;
+  if (file === undefined || quick === true)
+    throw new CommandError(
+      `${path} has no recorded changes; start backup follow, and name its directory${file === undefined ? '' : ', or omit --quick'}`,
+    );
   const backup = await withProgress('reading the backup', '', () => summarizeBackup(file));
   const { folder } = await SavedBlocks.beside(file);
   const { blocks, bytes, lost } = await withBlocks(file, 'checking', 'blocks', (saved) =>
@@ -216,7 +223,17 @@ async function check(file: string, flags: CheckFlags): Promise<void> {
       `${file} lacks ${await blocksText(readFiles(file), lost)}: missing or damaged in ${folder}; use another backup`,
     );
   await warnOfAbsent(readFiles(file), backup.absent);
+  const { time } = backup.header;
+  if (Math.abs(Date.now() - Date.parse(time)) > (maxAgeMs ?? Infinity))
+    throw new CommandError(
+      `${file} was saved at ${timeText(time)}; check that backup save runs, and the clock`,
+    );
   print(`${file} is whole: ${contentText(backup, blocks)} (${counted(bytes, 'byte')})`);
+}
+
+function newestIn(directory: string): string | undefined {
+  const name = latestEntry(readCatalog(directory))?.backup?.name;
+  return name === undefined ? undefined : join(directory, name);
 }
 
 async function extract(path: string, prefix: string, to: string, at: Moment | undefined): Promise<void> {
@@ -283,7 +300,7 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
   const bucket = blocks === undefined ? undefined : new S3BlockStore(blockLocationOf(blocks, process.env));
   try {
     const isChosen = flags.at !== undefined || hasRecordedChanges(file);
-    if (!isChosen && statSync(file, { throwIfNoEntry: false })?.isDirectory() === true)
+    if (!isChosen && isDirectory(file))
       throw new CommandError(`${file} is a directory; name one of the .jsonl files in it`, EXIT.usage);
     const backup = await readMoment(file, flags.at, '--at', allowMissingBlocks !== true);
     if (isChosen) warn(foundText(backup));
@@ -337,7 +354,7 @@ function contentText(
   return `entry ${header.index}, ${parts.join(', ')}`;
 }
 
-async function warnOfAbsent(files: BackupFiles, absent: ReadonlySet<string>): Promise<void> {
+export async function warnOfAbsent(files: BackupFiles, absent: ReadonlySet<string>): Promise<void> {
   if (absent.size > 0)
     warn(`the cluster could not provide ${await blocksText(files, absent)} when this backup was saved`);
 }

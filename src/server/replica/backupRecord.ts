@@ -21,7 +21,7 @@ export class BackupRecord {
   private readonly path: string | undefined;
 
   /** @param directory the data directory, if the server has one */
-  constructor(directory: string | undefined) {
+  constructor(private readonly directory: string | undefined) {
     this.path = directory === undefined ? undefined : join(directory, LAST_BACKUP);
     try {
       const { time, isReplacement } = JSON.parse(readFileSync(this.path ?? '', 'utf8')) as Record<
@@ -43,23 +43,17 @@ export class BackupRecord {
 
   /** Of several followers, the one with the latest moment counts, and any may report a replacement. */
   heard(report: BackupReport): void {
-    const [nowMs, { last, path }, { ageMs }] = [performance.now(), this, report];
+    const [nowMs, { last, directory }, { ageMs }] = [performance.now(), this, report];
     if (report.isReplacement) this.replacementHeardAtMs = nowMs;
     const isReplacement = nowMs - this.replacementHeardAtMs < STORE_EVERY_MS;
     const atMs = Math.max(nowMs - ageMs, last?.atMs ?? -Infinity);
     const isNews = isReplacement !== last?.isReplacement || atMs - last.atMs >= STORE_EVERY_MS;
     this.last = { atMs, isReplacement };
-    if (path === undefined || (!isNews && nowMs - this.storedAtMs < STORE_EVERY_MS)) return;
+    if (directory === undefined || (!isNews && nowMs - this.storedAtMs < STORE_EVERY_MS)) return;
     this.storedAtMs = nowMs;
     const time = new Date(Date.now() - (nowMs - atMs)).toISOString();
     this.storing = this.storing
-      .then(() =>
-        writeFile(`${path}.new`, `${JSON.stringify({ time, isReplacement })}\n`, {
-          mode: PRIVATE_FILE,
-          flush: true,
-        }),
-      )
-      .then(() => rename(`${path}.new`, path))
+      .then(() => storeBackupRecord(directory, time, isReplacement))
       // The health check reports a full disk itself, and the next report tries again.
       .catch(() => undefined);
   }
@@ -70,4 +64,18 @@ export class BackupRecord {
     this.last = undefined;
     if (this.path !== undefined) await rm(this.path, { force: true });
   }
+}
+
+/** @param time of the last complete moment, in ISO 8601 @throws an error of the file system */
+export async function storeBackupRecord(
+  directory: string,
+  time: string,
+  isReplacement: boolean,
+): Promise<void> {
+  const path = join(directory, LAST_BACKUP);
+  await writeFile(`${path}.new`, `${JSON.stringify({ time, isReplacement })}\n`, {
+    mode: PRIVATE_FILE,
+    flush: true,
+  });
+  await rename(`${path}.new`, path);
 }
