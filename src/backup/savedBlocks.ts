@@ -90,7 +90,7 @@ export class SavedBlocks {
 
   /** Reads every block that the files of a backup need. */
   async readAll(
-    backup: Backup | BackupSummary,
+    backup: Backup | Pick<BackupSummary, 'absent' | 'referenced'>,
     use: (block: Buffer, hash: string) => Promise<unknown> = () => Promise.resolve(),
   ): Promise<BlockCount> {
     const count = { blocks: 0, bytes: 0, lost: new Set<string>() };
@@ -108,6 +108,11 @@ export class SavedBlocks {
       await use(block, hash);
     });
     return count;
+  }
+
+  /** Like {@link readAll}, for some files of a backup. */
+  async readFiles(files: FileView, absent: ReadonlySet<string>): Promise<BlockCount> {
+    return this.readAll({ absent, referenced: await referencedBlocks(files) });
   }
 }
 

@@ -94,7 +94,7 @@ const EXAMPLES: readonly string[] = [
   'kv import app.jsonl --delete-missing app/ --dry-run',
   'diff photos/ --at 2h',
   'diff --keys --from-backup backups',
-  'diff app/ --file app.jsonl --patch',
+  'diff app/ --file app.jsonl --patch --fail-on-empty',
   'watch services/ --keys',
   'transact --file steps.json',
   `transact --file - <<< '{"key": "db/port", "ifRevision": 0, "value": "5432"}'`,

@@ -21,6 +21,7 @@ import { CommandError, EXIT, warn } from './shared/command.js';
 import { contentCommands } from './data/contentCommands.js';
 import { demoCommand } from './run/demoCommand.js';
 import { diffCommand } from './exchange/diffCommand.js';
+import { endExport } from './exchange/exportOutput.js';
 import { forgetCommand } from './undo/forgetCommand.js';
 import { healthCommand } from './operate/healthCommand.js';
 import { arrangeHelp } from './help.js';
@@ -132,6 +133,7 @@ export async function runCommand(): Promise<void> {
   try {
     await createProgram().parseAsync();
   } catch (error) {
+    endExport(!(error instanceof CommanderError) || error.exitCode !== 0);
     process.exitCode = report(error);
   }
 }

@@ -123,6 +123,12 @@ export function contentOf(record: FileRecord | KeyRecord | undefined): string | 
   return record && JSON.stringify('hashlist' in record ? record.hashlist : [record.value, record.encoding]);
 }
 
+/** By about how many characters the content of a name grows if it gets its past content. */
+export function growthOf({ past, present }: Comparison, name: string): number {
+  const lengthIn = ({ records }: Listing): number => contentOf(liveRecord(records.get(name)))?.length ?? 0;
+  return lengthIn(past) - lengthIn(present);
+}
+
 /** The version's own revision can be restored for as long as the version is kept, even below the compaction revision. */
 function stepToRestore(record: FileRecord | KeyRecord, { backup }: Past): Step {
   if ('hashlist' in record)

@@ -221,7 +221,7 @@ export class Reverter {
         report.fail(name, 'it is private, and its permissions could not be stored');
         safe.delete(step);
       }
-      await new StepWriter(store, comparison, report).write([...safe], plan.texts);
+      await new StepWriter(store, comparison, report).writeMakingRoom([...safe], plan.texts);
       await attributes.write('after');
     }
     for (const [name, other] of obstacles)

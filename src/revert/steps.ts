@@ -3,7 +3,7 @@ import { blocksOfEntry } from '../protocol/attributeLines.js';
 import { type Step, STEPS_MAX, type TransactionOutcome, versionOf } from '../protocol/records.js';
 import { byteLength } from '../protocol/treeNames.js';
 import { messageOf } from '../util/errors.js';
-import type { Comparison } from './plan.js';
+import { type Comparison, growthOf } from './plan.js';
 import { CONCURRENT_WRITE, type Report } from './report.js';
 import type { RevertStore } from './store.js';
 
@@ -23,11 +23,34 @@ export function reportSteps(
 }
 
 export class StepWriter {
+  private readonly written = new Set<string>();
+
   constructor(
     private readonly store: RevertStore,
     private readonly comparison: Comparison,
     private readonly report: Report,
+    private readonly stepsMax = STEPS_MAX,
   ) {}
+
+  /**
+   * Like {@link write}. If the store is full, the remaining steps are tried again, beginning with those that make room:
+   * an import or a client that has filled the store may also have shortened values, which then have to grow again.
+   */
+  async writeMakingRoom(steps: readonly Step[], texts: ReadonlyMap<string, string>): Promise<void> {
+    try {
+      await this.write(steps, texts);
+    } catch (error) {
+      if (this.store.kindOf(error) !== 'full' || this.comparison.of !== 'keys') throw error;
+      const remaining = steps
+        .filter((step) => !this.written.has(nameOf(step)) && !this.report.hasFailed(nameOf(step)))
+        .map((step) => ({ step, growth: growthOf(this.comparison, nameOf(step)) }));
+      for (const makesRoom of [true, false])
+        await this.write(
+          remaining.filter(({ growth }) => growth <= 0 === makesRoom).map(({ step }) => step),
+          texts,
+        );
+    }
+  }
 
   async write(steps: Iterable<Step>, texts: ReadonlyMap<string, string>): Promise<void> {
     let batch: Step[] = [];
@@ -39,7 +62,7 @@ export class StepWriter {
         continue;
       }
       const [sent, size] = shorten(step);
-      if (batch.length === STEPS_MAX || bytes + size > BATCH_BYTES) {
+      if (batch.length === this.stepsMax || bytes + size > BATCH_BYTES) {
         await this.writeBatch(batch);
         [batch, bytes] = [[], 0];
       }
@@ -61,6 +84,7 @@ export class StepWriter {
     const outcome = steps.length === 0 ? undefined : await this.transact(steps);
     if (outcome === undefined) return;
     if (outcome.applied) {
+      for (const step of steps) this.written.add(nameOf(step));
       reportSteps(steps, report);
       return;
     }
@@ -101,6 +125,6 @@ export function shorten(step: Step): [step: Step, bytes: number] {
   return [{ ...step, value: btoa(latin1), encoding: 'base64' }, size];
 }
 
-function nameOf(step: Step): string {
+export function nameOf(step: Step): string {
   return 'file' in step ? step.file : step.key;
 }

@@ -42,7 +42,7 @@ export interface RevertStore {
   /** Writes exactly this version, which is a deletion if there are no blocks. False if another client was faster. */
   writeVersion(name: string, version: number, blocks: readonly Uint8Array[]): Promise<boolean>;
   /** Names the errors that a revert handles. `ofFile` concerns only one file, as a missing block does. */
-  kindOf(error: unknown): 'compacted' | 'denied' | 'tooLarge' | 'epochMoved' | 'ofFile' | undefined;
+  kindOf(error: unknown): 'compacted' | 'denied' | 'tooLarge' | 'full' | 'epochMoved' | 'ofFile' | undefined;
 }
 
 /** The state to which a revert returns: a revision of the history, or a backup. The listing is that of the scope. */

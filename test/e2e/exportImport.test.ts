@@ -8,9 +8,12 @@ import {
   stopEverything,
   temporaryFile,
   temporaryFolder,
+  writeClusterFile,
 } from '../../lab/cluster/cluster.js';
 import { callSurfstore } from '../../lab/cluster/inProcess.js';
 import { Program, surfstore, surfstoreCommand } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { nameOfBytes, stepOnKey } from '../../src/protocol/binaryNames.js';
 import { valueOfBytes } from '../../src/protocol/valueInput.js';
@@ -18,6 +21,7 @@ import { anyBytes, anyText } from '../support/anyValue.js';
 import { SEED } from '../support/seed.js';
 
 const END = '{"end":"surfstore kv export"}\n';
+const FAILED = '{"error":"surfstore kv export has failed"}\n';
 const lines = (...items) => items.map((item) => `${JSON.stringify(item)}\n`).join('');
 const saved = (text: string | Buffer) => temporaryFile('keys.jsonl', text);
 const A = lines({ key: 'a', value: '1' });
@@ -114,6 +118,19 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     ['etcdctl and jq', JSON.stringify(etcd, null, 2), /left out 1 key/],
     ['Consul', JSON.stringify(consul, null, '\t'), /Consul's flags of 1 key, such as "a"/],
     [
+      "Consul's HTTP API",
+      JSON.stringify(
+        consul.map(({ key, flags, value }) => ({
+          LockIndex: 0,
+          Key: key,
+          Flags: flags,
+          Value: value || null,
+          ModifyIndex: 7,
+        })),
+      ),
+      /Consul's flags of 1 key, such as "a"/,
+    ],
+    [
       'kv get --prefix',
       own.replaceAll('"key"', '"revision":5,"name"') + lines({ name: 't', value: 1, ttl_ms: 5_000 }),
       /left out 1 key/,
@@ -139,6 +156,22 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
       /line 18: a list must come from consul/,
     ],
     [JSON.stringify(consul, null, 1).replace('"/w=="', 'oops'), [], /line 10: the text is not JSON/],
+    [
+      '[{"key":"a","value":"Q29y"}]',
+      [],
+      /are Base64, add "flags":0 .* are text, write one object on each line/,
+    ],
+    ['[{"Key":"a","Value":"text"}]', [], /have a number as flags/],
+    [lines(...consul), [], /line 1: this key is from Consul, in Base64/],
+    [
+      JSON.stringify([{ key: 'YQ==', mod_revision: 2, value: 'YQ==' }]),
+      [],
+      /this key is from etcd, in Base64/,
+    ],
+    [lines({ header: 'Welcome' }), [], /line 1: the member "header"/],
+    [lines({ header: { title: 'Welcome' } }), [], /"header" is unknown; a line is like/],
+    [END + A, ['--delete-missing', 'a'], /keys follow the last line of kv export, which is line 1/],
+    [A + END, ['--transaction-keys', '1001'], /from 1 to 1000/],
     ['\n', [], /is empty/],
     [lines({ key: 'a', value: '1', header: {} }), [], /the member "header" is unknown/],
     [A, ['--delete-missing', 'a'], /lacks the last line/],
@@ -156,6 +189,24 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     const file = saved(A);
     truncateSync(file, 2 ** 28 + 1);
     expect((await run('kv', 'import', file)).stderr).to.include('is larger than 256 MiB');
+  });
+
+  it('read an answer of etcd without keys', async () => {
+    const { status, stdout } = await imported(
+      lines({ header: { cluster_id: 1, member_id: 2, revision: 3, raft_term: 4 } }),
+    );
+    expect([status, stdout]).to.deep.equal([0, '0 added, 0 changed, 0 deleted, 0 unchanged\n']);
+  });
+
+  it('refuse a file that does not fit into the heap', async () => {
+    const value = 'x'.repeat(100_000);
+    const file = saved(lines(...Array.from({ length: 500 }, (_, at) => ({ key: `k${at}`, value }))) + END);
+    const env = { NODE_OPTIONS: '--max-old-space-size=96' };
+    const program = surfstore(['kv', 'import', cluster.configFile, file], { env });
+    expect([await program.closed, program.stderr.includes('does not fit into the heap')]).to.deep.equal([
+      2,
+      true,
+    ]);
   });
 
   it('show a plan, delete only permanent keys under the prefix, and print an undo that works', async () => {
@@ -193,14 +244,6 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     return { text, program };
   }
 
-  it('print an undo of all their writes after Ctrl-C', async () => {
-    const { program } = await beginLongImport();
-    program.signal('SIGINT');
-    expect(await program.closed).to.equal(130);
-    await run(...program.stdout.trim().split('run: surfstore ')[1].split(' '));
-    expect(await exported()).to.equal(END);
-  });
-
   it('write a value that shrinks before one that needs room', async () => {
     const long = 'x'.repeat(70_000);
     await client.transact([{ key: 'z', value: long }]);
@@ -233,7 +276,11 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
       { key: 'text', value: 'b\n' },
     ]);
     expect(await callSurfstore(['kv', 'export', '--from-backup', backups]).output()).to.equal(before.trim());
-    expect(await exported('--from-backup', backups, 'db:5432')).to.equal(END);
+    expect(await exported('--from-backup', backups, '--', 'db:5432')).to.equal(END);
+    expect(await run('kv', 'export', 'localhost:9001', '--from-backup', backups)).to.include({
+      status: 2,
+      stdout: FAILED,
+    });
     for (const past of [
       ['--at', String(revision)],
       ['--from-backup', backups],
@@ -252,9 +299,116 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
   it('call a key changed if it expires on one side, and warn of a prefix that matches nothing', async () => {
     await client.transact([{ key: 'a', value: '1', ttl_ms: 600_000 }]);
     expect(await run('diff', '--file', saved(A + END))).to.include({ status: 1, stdout: 'changed a\n' });
-    expect((await run('diff', 'absent.txt', '--file', saved(END))).stderr).to.include(
-      'neither a cluster file',
-    );
+    const { status, stderr } = await run('diff', '/a', '--file', saved(A + END));
+    expect([status, stderr.includes('neither a cluster file')]).to.deep.equal([0, true]);
+  });
+
+  it('exit with 2 from diff --fail-on-empty only if nothing was compared', async () => {
+    await imported(A + END);
+    const statusOf = async (...args: string[]) => (await run('diff', '--fail-on-empty', ...args)).status;
+    expect(await statusOf('/a', '--file', saved(A + END))).to.equal(2);
+    expect(await statusOf('a', '--file', saved(A + END))).to.equal(0);
+    expect(await statusOf('a', '--file', saved(END))).to.equal(1);
+  });
+
+  it('refuse a missing cluster file as a prefix that matches nothing, unless it is certainly the prefix', async () => {
+    for (const command of [
+      ['kv', 'export'],
+      ['diff', '--file', saved(END)],
+    ]) {
+      const statusOf = async (...args: string[]) => (await run(...command, ...args)).status;
+      for (const name of ['production.txt', './production', '/etc/surfstore/cluster']) {
+        expect(await statusOf(name), name).to.equal(2);
+        expect([await statusOf('--', name), await statusOf(cluster.configFile, name)]).to.deep.equal([0, 0]);
+      }
+      expect([await statusOf('production'), await statusOf('/etc/app/')]).to.deep.equal([0, 0]);
+    }
+    const text = lines({ key: 'motd.txt', value: 'hello' }) + END;
+    expect(await run('diff', 'motd.txt', '--file', saved(text))).to.include({ status: 1 });
+    await imported(text);
+    expect(await run('kv', 'export', 'motd.txt')).to.include({ status: 0, stdout: text });
+  });
+
+  it('mark the output of a failed export, so that no import takes the rest for all keys', async () => {
+    await imported(lines({ key: 'app/a', value: '1' }, { key: 'app/b', value: '2' }) + END);
+    const [before, good] = [await exported(), await exported('app/a')];
+    const { configFile } = await Cluster.prepare(1);
+    for (const args of [
+      [configFile, 'app/b', '--timeout', '100ms'],
+      ['absent.txt', 'app/b'],
+      ['app/b', '--at', 'nonsense'],
+      ['app/b', '--unknown-flag'],
+      ['app/b', '--from-backup', saved('x')],
+    ]) {
+      const failed = await exported(...args);
+      expect(failed, args.join(' ')).to.equal(FAILED);
+      for (const text of [good + failed, failed + good]) {
+        const { status, stderr } = await imported(text, '--delete-missing', 'app/');
+        expect([status, stderr.includes('a kv export has failed')]).to.deep.equal([2, true]);
+      }
+    }
+    expect(await exported('--help')).not.to.include('has failed');
+    expect(await exported()).to.equal(before);
+  });
+
+  it('refuse the output of an export that was killed before it had any key', async () => {
+    const proxy = await TcpProxy.start(cluster.port(0));
+    proxy.hold();
+    const program = surfstore(['kv', 'export', writeClusterFile([proxy.port]), '--timeout', '1m']);
+    await until('the export has begun', () => proxy.connections.size > 0, LONG_TIMEOUT_MS);
+    await program.kill().finally(() => proxy.close());
+    await program.closed;
+    for (const text of [A + END + program.stdout, program.stdout + A + END])
+      expect(await imported(text, '--delete-missing', 'a')).to.include({ status: 2 });
+  });
+
+  it('write no warning into a line of an export', async () => {
+    await client.transact([
+      { key: 'a', value: '1' },
+      { key: 'lock', value: 1, ttl_ms: 600_000 },
+    ]);
+    const merged = ['sh', '-c', '"$@" 2>&1', 'sh', ...surfstoreCommand, 'kv', 'export', cluster.configFile];
+    expect(await new Program(merged).output()).to.match(/^surfstore: left out .*\n\{"key":"a".*\n\{"end"/);
+  });
+
+  it('leave the neighbors of an exported folder alone, and name what they delete', async () => {
+    const keysOf = (...keys: string[]) => lines(...keys.map((key) => ({ key, value: '1' }))) + END;
+    await imported(keysOf('app', 'app-admin/password', 'app/a', 'app/gone', 'db/a'));
+    for (const flags of [['--dry-run'], []]) {
+      const { status, stdout, stderr } = await imported(keysOf('app/a'), '--delete-missing', 'app', ...flags);
+      expect([status, stderr.match(/(?<=left )\S+/g)]).to.deep.equal([1, ['"app"', '"app-admin/password"']]);
+      expect(stdout + stderr).to.match(/^delete app\/gone$|^surfstore: deleted "app\/gone"$/m);
+    }
+    expect(await exported()).to.equal(keysOf('app', 'app-admin/password', 'app/a', 'db/a'));
+    // This file may be an export of all keys.
+    const { status, stderr } = await imported(keysOf('app/a', 'db/a'), '--delete-missing', 'app');
+    expect([status, stderr.includes('also covers "app-admin/password"')]).to.deep.equal([0, true]);
+    expect(await imported(keysOf('app/a'), '--delete-missing', 'app')).to.include({ status: 0, stderr: '' });
+    expect(await exported()).to.equal(keysOf('app/a', 'db/a'));
+  });
+
+  it('warn before the first write if the history cannot hold the undo', async () => {
+    const { keys, files } = await client.getHistory();
+    const values = ['x'.repeat(5_000), '€'.repeat(5_000), ['a', { b: null }]];
+    await client.transact(values.map((value, at) => ({ key: `a${at}`, value })));
+    await client.transact([{ key: 'a3', ...valueOfBytes(Buffer.alloc(60_000, 0xff)) }]);
+    const run = (...flags: string[]) => imported(A + END, '--delete-missing', 'a', '--note', '', ...flags);
+    try {
+      expect((await run('--dry-run')).stderr).not.to.include('warning');
+      await client.keepHistory({ keys_bytes: 0, files_bytes: files.bytes_max });
+      expect((await run('--dry-run')).stderr).to.include('no undo can bring back the 4 values');
+      await client.keepHistory({ keys_bytes: 2 ** 16 });
+      const needed = Number(/needs (\d+) bytes of history/.exec((await run('--dry-run')).stderr)?.[1]);
+      await client.keepHistory({ keys_bytes: needed });
+      expect((await run('--dry-run')).stderr).not.to.include('warning');
+      await client.keepHistory({ keys_bytes: needed - 1 });
+      const { stderr } = await run();
+      expect(stderr).to.match(/^surfstore: warning: the undo of this import needs \d+ bytes/);
+      expect(stderr).to.include('the undo works only until the next write');
+      expect((await client.getHistory()).keys.bytes).to.equal(needed);
+    } finally {
+      await client.keepHistory({ keys_bytes: keys.bytes_max });
+    }
   });
 
   it('exit with 1 from diff only for a difference', async () => {

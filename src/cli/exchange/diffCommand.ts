@@ -11,11 +11,20 @@ import { contentOf, covers, type Scope } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
 import { counted } from '../../util/format.js';
 import { withContents } from '../data/contentCommands.js';
+import { refuseMistakenCluster } from '../shared/clusterArgument.js';
 import { clientCommand, type ClientFlags, CommandError, EXIT, print, warn } from '../shared/command.js';
 import type { FileContents } from '../shared/fileContents.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { KeyFile } from './keyFile.js';
-import { BACKUP_HELP, listCluster, openBackup, prefixScope, quoteName, selectPermanent } from './listings.js';
+import {
+  BACKUP_HELP,
+  listCluster,
+  openBackup,
+  prefixScope,
+  quoteName,
+  selectPermanent,
+  verifyBackup,
+} from './listings.js';
 import { createPatch, type Side } from './patches.js';
 
 interface Flags extends ClientFlags {
@@ -25,6 +34,14 @@ interface Flags extends ClientFlags {
   readonly file?: string;
   readonly patch?: boolean;
   readonly json?: boolean;
+  readonly failOnEmpty?: boolean;
+}
+
+interface Source extends Side {
+  /** Whether the scope has no name, not even an expiring key. */
+  readonly isEmpty: boolean;
+  /** @throws if names that are equal may still lack their contents */
+  readonly requireWhole?: () => Promise<void>;
 }
 
 export function diffCommand(program: Command): void {
@@ -44,7 +61,8 @@ export function diffCommand(program: Command): void {
     )
     .option('--patch', 'also show a unified diff of each text')
     .option('--json', 'print each difference as a line of JSON')
-    .action((config: string, prefix: string, flags: Flags) => diff(config, prefix, flags).catch(failAsDiff));
+    .option('--fail-on-empty', 'exit with 2 if neither side has a name to compare')
+    .action((...args: Parameters<typeof diff>) => diff(...args).catch(failAsDiff));
 }
 
 /** As with diff(1), the exit code 1 means only that there is a difference. */
@@ -56,7 +74,7 @@ function failAsDiff(error: unknown): never {
   throw hasOwnCode ? error : new CommandError(messageOf(error), EXIT.usage);
 }
 
-async function diff(config: string, prefix: string, flags: Flags): Promise<void> {
+async function diff(config: string, prefix: string, flags: Flags, command: Command): Promise<void> {
   if ((flags.at ?? flags.fromBackup ?? flags.file) === undefined)
     throw new CommandError('say what to compare with: --at, --from-backup or --file', EXIT.usage);
   treatOutputAs('comparison');
@@ -69,12 +87,17 @@ async function diff(config: string, prefix: string, flags: Flags): Promise<void>
       (name) => contentOf(before.permanent.get(name)) !== contentOf(after.permanent.get(name)),
     );
     for (const name of differing.sort()) await printDifference(name, before, after, flags);
-    if (names.length === 0 && prefix !== '')
-      warn(
-        `warning: ${JSON.stringify(prefix)} is neither a cluster file nor the prefix of any ${NOUNS[scope.of]}`,
-      );
+    await before.requireWhole?.();
+    if (before.isEmpty && after.isEmpty) refuseMistakenCluster(command, prefix);
+    const noun = NOUNS[scope.of];
     const hint = names.length === 0 && scope.of === 'files' ? '; to compare keys, add --keys' : '';
-    warn(`${counted(differing.length, 'difference')} in ${counted(names.length, NOUNS[scope.of])}${hint}`);
+    if (names.length === 0 && flags.failOnEmpty === true)
+      throw new CommandError(
+        `nothing was compared, because neither side has a ${noun}${prefix === '' ? '' : ` that begins with ${JSON.stringify(prefix)}`}${hint}`,
+      );
+    if (names.length === 0 && prefix !== '')
+      warn(`warning: ${JSON.stringify(prefix)} is neither a cluster file nor the prefix of any ${noun}`);
+    warn(`${counted(differing.length, 'difference')} in ${counted(names.length, noun)}${hint}`);
     if (differing.length > 0) process.exitCode = EXIT.failure;
   });
 }
@@ -83,11 +106,15 @@ async function readOtherSide(
   contents: FileContents,
   scope: Scope,
   { at, fromBackup, file }: Flags,
-): Promise<Side> {
+): Promise<Source> {
   if (fromBackup !== undefined) {
     const backup = await openBackup(fromBackup, scope, at);
     const past = backupPast(backup, await SavedBlocks.beside(backup.file), contents.blocks, scope);
-    return { ...toSide(contents, past.records, 'the backup'), read: (record) => past.read(record) };
+    return {
+      ...toSide(contents, past.records, 'the backup'),
+      read: (record) => past.read(record),
+      ...(scope.of === 'files' && { requireWhole: () => verifyBackup(backup, scope, at) }),
+    };
   }
   if (file === undefined) return readCluster(contents, scope, at);
   const { records, title, whyIncomplete } = await KeyFile.read(file);
@@ -96,14 +123,15 @@ async function readOtherSide(
   return toSide(contents, records, title);
 }
 
-async function readCluster(contents: FileContents, scope: Scope, at?: Moment): Promise<Side> {
+async function readCluster(contents: FileContents, scope: Scope, at?: Moment): Promise<Source> {
   const { records, revision } = await listCluster(new MetadataClient(contents.session.connection), scope, at);
   return toSide(contents, records, at === undefined ? 'the cluster' : `revision ${revision}`);
 }
 
-function toSide({ blocks }: FileContents, records: Listing['records'], source: string): Side {
+function toSide({ blocks }: FileContents, records: Listing['records'], source: string): Source {
   return {
     permanent: selectPermanent(records, source),
+    isEmpty: ![...records.values()].some(liveRecord),
     find: (name) => liveRecord(records.get(name)),
     read: ({ name, hashlist }) => readContent(blocks, name, hashlist),
   };

@@ -1,13 +1,14 @@
 import type { Command } from 'commander';
 import { listBackup } from '../../backup/backupPast.js';
 import type { Moment } from '../../client/index.js';
-import { treatOutputAs } from '../../process/stdio.js';
 import type { Listing } from '../../protocol/pagedReads.js';
 import type { KeyRecord } from '../../protocol/records.js';
 import { withMetadataClient } from '../data/revisionCommands.js';
-import { clientCommand, type ClientFlags, printJsonLines, warn } from '../shared/command.js';
+import { refuseMistakenCluster } from '../shared/clusterArgument.js';
+import { clientCommand, type ClientFlags, warn } from '../shared/command.js';
 import { atOption } from '../shared/moment.js';
-import { END_LINE, toExportLine } from './keyFormats.js';
+import { beginExport, expectExport, printExport } from './exportOutput.js';
+import { toExportLine } from './keyFormats.js';
 import { BACKUP_HELP, listCluster, openBackup, prefixScope, selectPermanent } from './listings.js';
 
 interface Flags extends ClientFlags {
@@ -16,25 +17,30 @@ interface Flags extends ClientFlags {
 }
 
 export function exportCommand(kv: Command): void {
-  clientCommand(kv, 'export', 'print the keys and their values as JSON lines, for kv import')
+  const command = clientCommand(kv, 'export', 'print the keys and their values as JSON lines, for kv import')
     .argument('[prefix]', 'only keys that begin with this', '')
     .addOption(atOption())
     .option('--from-backup <path>', `instead of a cluster, read ${BACKUP_HELP}`)
-    .action(async (config: string, prefix: string, flags: Flags) => {
-      const { at, fromBackup } = flags;
-      const scope = prefixScope('keys', prefix);
-      if (fromBackup !== undefined)
-        return printExport(listBackup(await openBackup(fromBackup, scope, at), scope), 'the backup', prefix);
-      return withMetadataClient(config, flags, async (client) =>
-        printExport((await listCluster(client, scope, at)).records, 'the cluster', prefix),
-      );
-    });
+    .action(exportKeys);
+  kv.hook('preSubcommand', (_kv, chosen) => {
+    if (chosen === command) expectExport();
+  });
 }
 
-async function printExport(records: Listing['records'], source: string, prefix: string): Promise<void> {
-  if (records.size === 0 && prefix !== '') warn(`no key begins with ${JSON.stringify(prefix)}`);
-  const keys = [...selectPermanent(records, source).values()] as KeyRecord[];
-  keys.sort((one, other) => (one.name < other.name ? -1 : 1));
-  treatOutputAs('stream');
-  await printJsonLines([...keys.map(toExportLine), END_LINE]);
+async function exportKeys(config: string, prefix: string, flags: Flags, command: Command): Promise<void> {
+  const { at, fromBackup } = flags;
+  const scope = prefixScope('keys', prefix);
+  const exportRecords = (records: Listing['records'], source: string): Promise<void> => {
+    if (records.size === 0) refuseMistakenCluster(command, prefix);
+    if (records.size === 0 && prefix !== '') warn(`no key begins with ${JSON.stringify(prefix)}`);
+    const keys = [...selectPermanent(records, source).values()] as KeyRecord[];
+    keys.sort((one, other) => (one.name < other.name ? -1 : 1));
+    return printExport(keys.map(toExportLine));
+  };
+  beginExport();
+  if (fromBackup !== undefined)
+    return exportRecords(listBackup(await openBackup(fromBackup, scope, at), scope), 'the backup');
+  return withMetadataClient(config, flags, async (client) =>
+    exportRecords((await listCluster(client, scope, at)).records, 'the cluster'),
+  );
 }

@@ -1,32 +1,24 @@
-import type { Step } from '../../protocol/records.js';
-import { exitCodeOf, onStopSignal } from '../../process/signals.js';
-import type { Command } from 'commander';
-import { withLimits } from '../../client/api/collection.js';
+import { type Command, InvalidArgumentError } from 'commander';
 import { revertStore } from '../../client/api/revertStore.js';
-import { MetadataClient } from '../../client/index.js';
+import { SiblingCheck } from '../../protocol/activity.js';
+import type { HistoryUsage } from '../../protocol/history.js';
+import { STEPS_MAX } from '../../protocol/records.js';
 import type { Comparison, Plan } from '../../revert/plan.js';
-import { CONCURRENT_WRITE, Report } from '../../revert/report.js';
-import { RevisionSet } from '../../revert/revisionSet.js';
-import { StepWriter } from '../../revert/steps.js';
-import type { RevertStore } from '../../revert/store.js';
 import { counted } from '../../util/format.js';
 import { withContents } from '../data/contentCommands.js';
-import { type ClientFlags, CommandError, EXIT, print, warn, writeCommand } from '../shared/command.js';
-import { withProgress } from '../shared/progress.js';
-import { revertLine } from '../undo/revertLine.js';
-import { orderSteps, planImport, requireSizes } from './importPlan.js';
+import { type ClientFlags, CommandError, EXIT, parseCount, warn, writeCommand } from '../shared/command.js';
+import { WriteLedger } from '../undo/writeLedger.js';
+import { historyBytesOf, planImport, requireSizes } from './importPlan.js';
+import { ImportRun, readHistory } from './importRun.js';
 import { KEY_FILE_MIB_MAX, KeyFile } from './keyFile.js';
-import { quoteName, selectPermanent } from './listings.js';
+import { selectPermanent } from './listings.js';
 
 interface Flags extends ClientFlags {
   readonly dryRun?: boolean;
   readonly deleteMissing?: string;
   readonly all?: boolean;
+  readonly transactionKeys: number;
 }
-
-type Verb = 'add' | 'change' | 'delete';
-
-const PAST_TENSE: Readonly<Record<Verb, string>> = { add: 'added', change: 'changed', delete: 'deleted' };
 
 export function importCommand(kv: Command): void {
   writeCommand(kv, 'import', 'write the keys of a file that differ from those in the cluster')
@@ -36,8 +28,19 @@ export function importCommand(kv: Command): void {
     )
     .option('--delete-missing <prefix>', 'also delete the keys with this prefix that the file lacks')
     .option('--all', "allow the empty prefix '', which covers every key")
+    .option(
+      '--transaction-keys <count>',
+      'the most keys in one revision; a mirror to etcd needs 128 or fewer',
+      parseTransactionKeys,
+      STEPS_MAX,
+    )
     .option('--dry-run', 'only show the plan')
     .action(importKeys);
+}
+
+function parseTransactionKeys(text: string): number {
+  if (parseCount(text) <= STEPS_MAX) return Number(text);
+  throw new InvalidArgumentError(`Write a whole number from 1 to ${STEPS_MAX}.`);
 }
 
 async function importKeys(config: string, path: string, flags: Flags): Promise<void> {
@@ -51,16 +54,25 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
   const names = [...selectPermanent(file.records, file.title).keys()];
   requireComplete(file, names, prefix);
   await withContents(config, { timeout, note }, async ({ session, blocks }) => {
-    const revisions = new RevisionSet();
-    const client = revisions.recordWrites(withLimits(new MetadataClient(session.connection), {}));
-    const store = revertStore(client, blocks);
+    const ledger = new WriteLedger(session.connection);
+    const store = revertStore(ledger.client, blocks);
     const { comparison, plan } = await planImport(store, file, prefix);
+    const neighbors = spareNeighbors(plan, file, prefix ?? '');
     await requireSizes(plan.steps, file, config);
+    const history = await readHistory(store);
+    if (history !== undefined) warnOfBudget(plan, comparison, history.keys);
     const unchanged = names.filter((name) => !plan.steps.has(name) && !plan.skipped.has(name)).length;
-    const run = new Import(store, plan, revisions, unchanged);
+    const run = new ImportRun(store, plan, unchanged);
     if (dryRun) run.show();
-    else await run.write(comparison);
+    else await ledger.run(() => run.write(comparison, ledger, history, flags.transactionKeys));
+    const folder = JSON.stringify(`${prefix ?? ''}/`);
+    for (const name of neighbors)
+      warn(`left ${JSON.stringify(name)} alone, because every key of ${file.title} begins with ${folder}`);
     run.requireSuccess(dryRun ? 'cannot be imported' : 'could not be imported');
+    if (neighbors.length > 0)
+      throw new CommandError(
+        `--delete-missing also covers ${counted(neighbors.length, 'key')} outside ${folder}; add the slash to its prefix, or delete them with kv delete`,
+      );
   });
 }
 
@@ -81,117 +93,37 @@ function requireComplete(
     );
 }
 
-/** Shows or writes a plan, and prints the outcome. */
-class Import {
-  private readonly written: string[] = [];
-  private readonly failures = new Map<string, string>();
-
-  /** @param revisions those of the store's writes */
-  constructor(
-    private readonly store: RevertStore,
-    private readonly plan: Plan,
-    private readonly revisions: RevisionSet,
-    private readonly unchanged: number,
-  ) {
-    for (const name of plan.nowExpiring)
-      this.failures.set(
-        name,
-        'it has a lease or a time to live in the cluster; to replace it, delete it first',
-      );
+/**
+ * An export of `app/` says nothing about `app-admin/password`, which the prefix `app` covers too. A file with keys
+ * outside `app/` may be an export of all keys, so it gets only a warning.
+ *
+ * @returns the keys whose deletion was removed from the plan
+ */
+function spareNeighbors({ steps }: Plan, { records }: KeyFile, prefix: string): string[] {
+  if (prefix === '' || prefix.endsWith('/')) return [];
+  const isInFolder = (name: string): boolean => name.startsWith(`${prefix}/`);
+  const names = [...records.keys()];
+  const neighbors = [...steps.keys()].filter((name) => !records.has(name) && !isInFolder(name));
+  if (names.every(isInFolder)) {
+    for (const name of neighbors) steps.delete(name);
+    return neighbors;
   }
+  const siblings = new SiblingCheck(prefix);
+  for (const name of [...names.filter(isInFolder), ...neighbors]) siblings.add(name);
+  if (siblings.warning !== undefined) warn(`warning: ${siblings.warning}`);
+  return [];
+}
 
-  show(): void {
-    const names = [...this.plan.steps.keys()];
-    for (const name of names) print(`${this.verbOf(name)} ${quoteName(name)}`);
-    print(`dry run: ${this.summarize(names, (verb) => `to ${verb}`)}; nothing was written`);
-  }
-
-  async write(comparison: Comparison): Promise<void> {
-    const { plan, written, failures } = this;
-    const steps = orderSteps(plan, comparison);
-    try {
-      await withProgress('importing', 'keys', (progress) => {
-        const report = new Report({
-          planned: () => undefined,
-          warning: warn,
-          action: (_action, name) => progress(written.push(name), steps.length),
-          failure: (name, reason) =>
-            failures.set(
-              name,
-              reason === CONCURRENT_WRITE ? 'another client has changed it meanwhile' : reason,
-            ),
-        });
-        return new StepWriter(this.store, comparison, report).write(untilStopped(steps), plan.texts);
-      });
-    } catch (error) {
-      this.nameFailures('could not be imported');
-      warn('the import is incomplete; once the cause is fixed, the same command continues it');
-      throw error;
-    } finally {
-      print(this.summarize(written, (verb) => PAST_TENSE[verb]) + (await this.adviseUndo()));
-    }
-  }
-
-  /** @throws CommandError */
-  requireSuccess(outcome: string): void {
-    this.nameFailures(outcome);
-    if (this.failures.size > 0) throw new CommandError(`${counted(this.failures.size, 'key')} ${outcome}`);
-  }
-
-  private nameFailures(outcome: string): void {
-    for (const [name, reason] of this.failures) warn(`${JSON.stringify(name)} ${outcome}: ${reason}`);
-  }
-
-  private verbOf(name: string): Verb {
-    const step = this.plan.steps.get(name);
-    if (step?.delete === true) return 'delete';
-    return step?.ifRevision === 0 ? 'add' : 'change';
-  }
-
-  private summarize(names: readonly string[], label: (verb: Verb) => string): string {
-    const counts = { add: 0, change: 0, delete: 0 };
-    for (const name of names) counts[this.verbOf(name)] += 1;
-    const parts = Object.entries(counts).map(([verb, count]) => `${count} ${label(verb as Verb)}`);
-    return `${parts.join(', ')}, ${this.unchanged} unchanged`;
-  }
-
-  private async adviseUndo(): Promise<string> {
-    const { revisions } = this;
-    const to = revisions.before;
-    if (to === undefined) return '';
-    // A cluster that no longer answers may still have its history.
-    const history = await this.store.client.getHistory().then(
-      ({ keys }) => keys,
-      () => undefined,
+function warnOfBudget(plan: Plan, comparison: Comparison, { bytes_max: bytesMax }: HistoryUsage): void {
+  const replaced = [...plan.steps.values()].filter(({ ifRevision }) => ifRevision !== 0).length;
+  const bytes = historyBytesOf(plan, comparison);
+  if (bytesMax === 0 && replaced > 0)
+    warn(
+      `warning: the cluster keeps no history of keys, so no undo can bring back the ${counted(replaced, 'value')} that this import changes or deletes`,
     );
-    if (history?.bytes_max === 0) return '';
-    if (history !== undefined && history.oldest > to)
-      return '; the history of keys is too small to undo this import';
-    const name = findCommonPrefix(this.written);
-    return `; to undo, run: ${revertLine({ of: 'keys', name, isPrefix: true, to, deletesNewer: true, onlyRevisions: revisions })}`;
-  }
-}
-
-/** Ctrl-C ends the import between two transactions, so that the undo covers all its writes. A second one ends it at once. */
-function* untilStopped(steps: readonly Step[]): Generator<Step, void> {
-  let stop: CommandError | undefined;
-  const removeListener = onStopSignal((signal) => {
-    if (stop !== undefined) process.exit(stop.exitCode);
-    stop = new CommandError(`stopped by ${signal}`, exitCodeOf(signal));
-  });
-  try {
-    for (const step of steps) {
-      if (stop !== undefined) throw stop;
-      yield step;
-    }
-  } finally {
-    removeListener();
-  }
-}
-
-/** Ends before any character that an argument of a command cannot hold. */
-function findCommonPrefix(names: readonly string[]): string {
-  let [prefix = ''] = names;
-  for (const name of names) while (!name.startsWith(prefix)) prefix = prefix.slice(0, -1);
-  return prefix.replace(/[\p{Cc}\p{Cs}].*/su, '');
+  else if (bytesMax > 0 && bytes > bytesMax)
+    warn(
+      `warning: the undo of this import needs ${bytes} bytes of history, and the budget for keys is ${bytesMax}; ` +
+        'to be able to undo it, raise the budget with history keep, or save the keys with kv export',
+    );
 }

@@ -1,7 +1,8 @@
 // Plans an import as a revert to the keys of a file.
-import { liveRecord, type NamedRecord, type Step, STEPS_MAX } from '../../protocol/records.js';
+import { type NamedRecord, type Step, STEPS_MAX } from '../../protocol/records.js';
+import { bytesOfRecord, bytesOfValue, CHANGE_BYTES } from '../../protocol/sizes.js';
 import { HistorySource } from '../../revert/historySource.js';
-import { type Comparison, contentOf, type Plan, planRevert } from '../../revert/plan.js';
+import { type Comparison, growthOf, type Plan, planRevert } from '../../revert/plan.js';
 import { BATCH_BYTES, shorten } from '../../revert/steps.js';
 import type { RevertStore } from '../../revert/store.js';
 import { requestLimitOf } from '../shared/inputFile.js';
@@ -41,16 +42,24 @@ export async function planImport(
  * Values that shrink come first, to make room in a full store. Deletions come last, so that an interrupted import has not
  * deleted the old name of a key before it has written the new name.
  */
-export function orderSteps({ steps }: Plan, { past, present }: Comparison): Step[] {
+export function orderSteps({ steps }: Plan, comparison: Comparison): Step[] {
   const shrinking: Step[] = [];
   const growing: Step[] = [];
   const deleting: Step[] = [];
-  const sizeOf = (record: NamedRecord | undefined): number => contentOf(liveRecord(record))?.length ?? 0;
-  for (const [name, step] of steps) {
-    const shrinks = sizeOf(past.records.get(name)) < sizeOf(present.records.get(name));
-    (step.delete === true ? deleting : shrinks ? shrinking : growing).push(step);
-  }
+  for (const [name, step] of steps)
+    (step.delete === true ? deleting : growthOf(comparison, name) < 0 ? shrinking : growing).push(step);
   return [...shrinking, ...growing, ...deleting];
+}
+
+/** How much of the history's budget the changes of a plan take, besides their one author. */
+export function historyBytesOf({ steps }: Plan, { present }: Comparison): number {
+  let bytes = 0;
+  for (const name of steps.keys()) {
+    const record = present.records.get(name);
+    const valueBytes = record !== undefined && 'value' in record ? bytesOfValue(record.value) : 0;
+    bytes += CHANGE_BYTES + bytesOfRecord(name, valueBytes);
+  }
+  return bytes;
 }
 
 /** @throws CommandError if the servers would refuse a step for its size */

@@ -1,5 +1,6 @@
 // Reads and checks a whole file of keys, in any format of `keyFormats.ts`.
 import { shown } from '../../config/savedText.js';
+import { processHeap } from '../../process/heap.js';
 import { InputError } from '../../protocol/inputError.js';
 import type { KeyRecord } from '../../protocol/records.js';
 import { findSyntaxError, notJson } from '../../protocol/valueInput.js';
@@ -9,11 +10,20 @@ import { counted } from '../../util/format.js';
 import { CommandError, EXIT, terminalText, warn } from '../shared/command.js';
 import { warnOfRounding } from '../shared/givenValues.js';
 import { nameOf, readLongInput } from '../shared/inputFile.js';
-import { END_LINE, type Members, readConsulEntry, readEtcdEntry, readOwnEntry } from './keyFormats.js';
+import {
+  END_LINE,
+  isEtcdAnswer,
+  type Members,
+  readConsulEntry,
+  readEtcdEntry,
+  readOwnEntry,
+  withConsulExportNames,
+} from './keyFormats.js';
 
 /** The file, its keys and their present values are in memory together. */
 export const KEY_FILE_MIB_MAX = 256;
 
+const MIB = 1024 * 1024;
 const LINE_END = /\r\n|\r|\n/;
 
 export class KeyFile {
@@ -21,7 +31,9 @@ export class KeyFile {
   readonly records = new Map<string, KeyRecord>();
   private readonly lines = new Map<string, number>();
   private lacksEnd = false;
+  private lastEndLine: number | undefined;
   private hasMore = false;
+  private charsSinceHeapCheck = 0;
 
   /** @param file a path, or `-` for stdin @throws CommandError, which names the line */
   static async read(file: string): Promise<KeyFile> {
@@ -41,6 +53,11 @@ export class KeyFile {
     if (this.hasMore)
       return `${this.title} is incomplete, because etcd has more keys; run etcdctl without --limit`;
     if (!this.lacksEnd) return undefined;
+    if (this.lastEndLine !== undefined)
+      return (
+        `${this.title} may be incomplete, because keys follow the last line of kv export, which is line ${this.lastEndLine}; ` +
+        'if you have added those keys, move that line to the end'
+      );
     return `${this.title} may be incomplete, because it lacks the last line of kv export, ${JSON.stringify(END_LINE)}`;
   }
 
@@ -49,20 +66,41 @@ export class KeyFile {
   }
 
   private addJson(text: string, line: number): void {
+    this.requireHeap(text.length);
     const json = this.parse(text, line);
     if (Array.isArray(json)) {
-      this.addList(json, readConsulEntry, text, line);
-      warnOfConsul(json as Members[]);
+      const items = json.map(withConsulExportNames);
+      this.addList(items, readConsulEntry, text, line);
+      warnOfConsul(items as Members[]);
       return;
     }
     const members = Object(json) as Members;
-    if ('header' in members && !('value' in members)) this.addEtcd(members, text, line);
-    else if (members['end'] === END_LINE.end && Object.keys(members).length === 1) this.lacksEnd = false;
-    else {
+    if (isEtcdAnswer(members)) this.addEtcd(members, text, line);
+    else if (members['end'] === END_LINE.end && Object.keys(members).length === 1) {
+      this.lacksEnd = false;
+      this.lastEndLine = line;
+    } else {
       this.add(json, readOwnEntry, line);
       this.lacksEnd = true;
       if (typeof members['value'] !== 'string') warnOfRounding(text);
     }
+  }
+
+  /** V8 would abort the process. @param chars the length of the text that is parsed next */
+  private requireHeap(chars: number): void {
+    if ((this.charsSinceHeapCheck += chars) < MIB) return;
+    this.charsSinceHeapCheck = 0;
+    const lacksRoom = (): boolean => {
+      const { usedBytes, slackBytes } = processHeap.read();
+      return usedBytes + slackBytes + chars > processHeap.usableBytes;
+    };
+    if (lacksRoom()) processHeap.collect();
+    if (!lacksRoom()) return;
+    const mib = Math.round(processHeap.bytesMax / MIB);
+    throw new CommandError(
+      `${this.title} does not fit into the heap of ${mib} MiB: export and import one prefix at a time, or set NODE_OPTIONS=--max-old-space-size=${4 * mib}`,
+      EXIT.usage,
+    );
   }
 
   private addEtcd({ kvs = [], more, count }: Members, text: string, line: number): void {

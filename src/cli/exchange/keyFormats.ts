@@ -9,11 +9,14 @@ import { expires } from '../../revert/plan.js';
 
 /** The last line of an export. */
 export const END_LINE = { end: 'surfstore kv export' } as const;
+/** The last line of an export that has failed. Release 0.8 refuses it for its unknown member. */
+export const FAILURE_LINE = { error: 'surfstore kv export has failed' } as const;
 
 export type Members = Readonly<Record<string, unknown>>;
 
 const EXPORT_MEMBERS = ['key', 'binary_name', 'value', 'encoding'];
 const RECORD_MEMBERS = ['name', 'value', 'encoding', 'revision', 'created', 'version', 'ttl_ms', 'lease'];
+const ETCD_HEADER_MEMBERS = ['cluster_id', 'member_id', 'revision', 'raft_term'];
 
 /** A copy of an expiring key would never expire, and a copy of the cluster's id would mislead `sync`. */
 export function isExported(record: KeyRecord): boolean {
@@ -28,6 +31,11 @@ export function toExportLine({ name, value, encoding }: KeyRecord): object {
 export function readOwnEntry(entry: Members): KeyRecord {
   if ('end' in entry)
     throw new InputError(`the last line of an export must be exactly ${JSON.stringify(END_LINE)}`);
+  if (entry['error'] === FAILURE_LINE.error)
+    throw new InputError(
+      'a kv export has failed here, so its keys are missing; see its error, and repeat it',
+    );
+  refuseLoneItem(entry);
   const isRecord = 'name' in entry;
   const known = isRecord ? RECORD_MEMBERS : EXPORT_MEMBERS;
   const unknown = Object.keys(entry).find((member) => !known.includes(member));
@@ -47,14 +55,41 @@ export function readOwnEntry(entry: Members): KeyRecord {
   return toRecord(name, stored, 'lease' in entry || 'ttl_ms' in entry);
 }
 
+/** The advice to remove the unknown members of such an item would store its Base64 as text. @throws InputError */
+function refuseLoneItem(entry: Members): void {
+  if ('mod_revision' in entry)
+    throw new InputError('this key is from etcd, in Base64; give the whole output of etcdctl get -w json');
+  if ('flags' in entry || 'Flags' in entry)
+    throw new InputError("this key is from Consul, in Base64; give Consul's whole list, in brackets");
+}
+
+/** Consul's HTTP API begins each member with a capital, unlike `consul kv export`. */
+export function withConsulExportNames(item: unknown): unknown {
+  if (typeof item !== 'object' || item === null || 'key' in item || !('Key' in item)) return item;
+  return Object.fromEntries(Object.entries(item).map(([member, value]) => [member.toLowerCase(), value]));
+}
+
 /** Reads an item of `consul kv export`. @throws InputError */
-export function readConsulEntry({ key, flags, value }: Members): KeyRecord {
+export function readConsulEntry(entry: Members): KeyRecord {
+  const { key, flags, value } = entry;
   // Without this test, the text values in a list of our own lines would be decoded as Base64.
-  if (typeof flags !== 'number')
+  if (typeof flags !== 'number') {
+    if (flags === undefined) refuseLoneItem(entry);
     throw new InputError(
-      'a list must come from consul kv export, whose items have a key, a value, and a number as flags; otherwise write one object on each line',
+      'a list must come from consul kv export or /v1/kv, whose items have a number as flags; if the values are Base64, ' +
+        'add "flags":0 to each item, and if they are text, write one object on each line, like {"key":"a","value":"text"}',
     );
+  }
   return toRecord(checkAnyKey(key), valueOfBytes(readBase64('value', value === null ? '' : value)), false);
+}
+
+/** An answer without keys has only its header, which must not be confused with a setting of that name. */
+export function isEtcdAnswer({ header, ...others }: Members): boolean {
+  if (header === undefined || 'value' in others) return false;
+  if ('kvs' in others) return true;
+  const hasOnly = (members: unknown, known: readonly string[]): boolean =>
+    members instanceof Object && Object.keys(members).every((member) => known.includes(member));
+  return hasOnly(header, ETCD_HEADER_MEMBERS) && hasOnly(others, ['count', 'more']);
 }
 
 /** Reads an item of `etcdctl get -w json`, which omits empty values. @throws InputError */

@@ -1,5 +1,7 @@
 // The listings that `kv export`, `kv import` and `diff` work on.
 import type { FoundBackup } from '../../backup/backupAt.js';
+import { lastMomentOf } from '../../backup/changes/periods.js';
+import { blocksText, SavedBlocks } from '../../backup/savedBlocks.js';
 import type { Moment } from '../../client/index.js';
 import { shown } from '../../config/savedText.js';
 import { type Listing, listRecords, type RecordReader } from '../../protocol/pagedReads.js';
@@ -10,11 +12,11 @@ import {
   liveRecord,
   type NameSpace,
 } from '../../protocol/records.js';
-import type { Scope } from '../../revert/plan.js';
+import { covers, type Scope } from '../../revert/plan.js';
 import { counted } from '../../util/format.js';
-import { explained } from '../operate/backupCommand.js';
+import { explained, warnOfAbsent } from '../operate/backupCommand.js';
 import { foundText, readMoment } from '../operate/followCommand.js';
-import { terminalText, warn } from '../shared/command.js';
+import { CommandError, terminalText, warn } from '../shared/command.js';
 import { withProgress } from '../shared/progress.js';
 import { isExported } from './keyFormats.js';
 
@@ -38,6 +40,34 @@ export async function openBackup(path: string, { of }: Scope, at: Moment | undef
   );
   warn(foundText(backup));
   return backup;
+}
+
+/**
+ * Reads the blocks of the files in the scope. Hashes that never had a block cause only a warning.
+ *
+ * @param at as for {@link openBackup}
+ * @throws CommandError if a restore would lack blocks
+ */
+export async function verifyBackup(backup: FoundBackup, scope: Scope, at: Moment | undefined): Promise<void> {
+  const files = [...backup.state.files.list()].filter(([name]) => covers(scope, name));
+  const advice = 'backup check names the backups and moments that can be restored';
+  const { lost } = await withProgress('checking', 'blocks', async (progress) =>
+    (await SavedBlocks.beside(backup.file, progress)).readFiles(files, backup.absent),
+  );
+  if (lost.size > 0)
+    throw new CommandError(
+      `the backup lacks ${await blocksText([files], lost)}, so it cannot be restored; ${advice}`,
+    );
+  // The reader has gone back to an earlier moment, although the follower had saved the blocks of a later one.
+  if (
+    'period' in backup &&
+    at === undefined &&
+    (lastMomentOf([backup.period])?.revision ?? 0) > backup.revision
+  )
+    throw new CommandError(
+      `the backup has lost blocks of the files after revision ${backup.revision}; ${advice}`,
+    );
+  await warnOfAbsent([files], backup.absent);
 }
 
 /** The files that exist, and the keys that an export has. The other keys are counted on stderr. */

@@ -25,6 +25,9 @@ const CLUSTER_FILE_NAME = /\.(?:txt|conf|config|cfg|ini|cluster)$|^(?:\.{1,2}|~|
 /** A larger file is not read to find out whether it is a cluster file. */
 const CLUSTER_FILE_BYTES_MAX = 64 * 1_024;
 
+/** The commands whose first operand was not taken as the cluster, although no `--` precedes it. */
+const clusterOmitted = new WeakSet<Command>();
+
 export const clustersRead = new Map<string, ClusterConfig>();
 
 /**
@@ -125,8 +128,12 @@ export function withDefaultCluster(command: Command, operands: string[], isEscap
   if (declared[0]?.description !== CLUSTER_HELP) return operands;
   const [first = ''] = operands;
   const needsNone = command.name() === 'export' && command.getOptionValue('fromBackup') !== undefined;
+  const withCluster = (cluster: string): string[] => {
+    if (!isEscaped) clusterOmitted.add(command);
+    return [cluster, ...operands];
+  };
   if (needsNone)
-    return operands.length > 1 || (!isEscaped && isClusterFile(first)) ? operands : ['CLUSTER', ...operands];
+    return operands.length > 1 || (!isEscaped && isClusterFile(first)) ? operands : withCluster('CLUSTER');
   const cluster = defaultCluster();
   const isShort = operands.length < declared.filter(({ required }) => required).length;
   if (cluster === '') {
@@ -146,7 +153,24 @@ export function withDefaultCluster(command: Command, operands: string[], isEscap
       `surfstore: ${shown(first)} is not a cluster file, so it is taken as the ${declared[1]?.name() ?? ''}, in the cluster ` +
         `${shown(cluster)} of ${CLUSTER_VARIABLE}; put -- before it to silence this warning\n`,
     );
-  return [cluster, ...operands];
+  return withCluster(cluster);
+}
+
+/**
+ * For a prefix that has matched nothing. If it was meant as the cluster, an export would be empty, and a comparison
+ * would succeed.
+ *
+ * @throws ConfigError
+ */
+export function refuseMistakenCluster(command: Command, prefix: string): void {
+  if (!clusterOmitted.has(command) || prefix.endsWith('/')) return;
+  const isAddress = parseServerAddresses(prefix) !== undefined;
+  if (!isAddress && !CLUSTER_FILE_NAME.test(prefix)) return;
+  const advice = isAddress ? 'omit it, because --from-backup needs no cluster' : 'correct its path';
+  throw new ConfigError(
+    `${shown(prefix)} ${isAddress ? 'looks like a server' : 'is not a cluster file'}, so it was taken as the prefix, and no name begins with it: ` +
+      `if it is the cluster, ${advice}; if it is the prefix, put -- before it`,
+  );
 }
 
 /** Whether this is a write whose operands would also be valid if the first were a cluster file. */

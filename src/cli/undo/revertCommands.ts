@@ -3,7 +3,6 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { backupPast } from '../../backup/backupPast.js';
 import { type ClusterId, clusterText } from '../../backup/catalog.js';
 import { SavedBlocks } from '../../backup/savedBlocks.js';
-import { withLimits } from '../../client/api/collection.js';
 import { MetadataClient, type Moment } from '../../client/index.js';
 import { revertStore } from '../../client/api/revertStore.js';
 import { momentText } from '../../protocol/allChanges.js';
@@ -24,6 +23,7 @@ import { otherSpaceHint } from '../shared/hints.js';
 import { MOMENT_HELP, parseMoment, timeText } from '../shared/moment.js';
 import { addAuthorFlags } from './authorFlags.js';
 import { RevertOutput } from './revertOutput.js';
+import { WriteLedger } from './writeLedger.js';
 
 interface Flags extends RevertFlags, Selection, ClientFlags {
   /** Required by `revert`, except with a backup. */
@@ -154,18 +154,15 @@ function withReverter(
   const { of } = request;
   const target = to ?? (fromBackup && basename(fromBackup));
   const note = given ?? (target === undefined ? 'undelete' : revertNote(target, request));
-  const output = new RevertOutput({ ...request, to, fromBackup, note: given });
   return withContents(config, { timeout, note }, async (contents) => {
     const client = new MetadataClient(contents.session.connection);
-    const reverter = new Reverter(
-      revertStore(output.written.recordWrites(withLimits(client, {})), contents.blocks),
-      request,
-      output,
-    );
+    const ledger = new WriteLedger(contents.session.connection);
+    const output = new RevertOutput({ ...request, to, fromBackup, note: given }, ledger);
+    const reverter = new Reverter(revertStore(ledger.client, contents.blocks), request, output);
     let canUndo = false;
     try {
       canUndo = fromBackup === undefined || (await client.getHistory())[of].bytes_max > 0;
-      await action(reverter, contents);
+      await ledger.run(() => action(reverter, contents));
     } catch (error) {
       output.interrupted(canUndo);
       if (!(error instanceof RevertError)) throw error;

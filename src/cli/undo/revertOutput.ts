@@ -1,10 +1,10 @@
 import type { Action, Report, RevertListener } from '../../revert/report.js';
 import type { RevertRequest } from '../../revert/reverter.js';
-import { RevisionSet } from '../../revert/revisionSet.js';
 import { isSelective } from '../../revert/selection.js';
 import { counted, listed } from '../../util/format.js';
 import { CommandError, print, terminalText, warn } from '../shared/command.js';
 import { type RevertArguments, revertLine } from './revertLine.js';
+import type { WriteLedger } from './writeLedger.js';
 
 const NAMES_SHOWN = 10;
 
@@ -14,10 +14,11 @@ type Planned = Parameters<RevertListener['planned']>[0];
 export class RevertOutput implements RevertListener {
   /** Undefined until the revert begins to write. */
   private plan: Planned | undefined;
-  /** The revisions of the revert's own writes. */
-  readonly written = new RevisionSet();
 
-  constructor(private readonly request: RevertRequest & RevertArguments) {}
+  constructor(
+    private readonly request: RevertRequest & RevertArguments,
+    private readonly ledger: WriteLedger,
+  ) {}
 
   planned(plan: Planned): void {
     this.plan = plan;
@@ -43,6 +44,7 @@ export class RevertOutput implements RevertListener {
     if (this.plan === undefined) return;
     warn(`the revert is incomplete; to continue, run: ${this.repeatLine({})}`);
     const undo = canUndo ? this.undoLine() : undefined;
+    this.ledger.warnOfUnknown(undo !== undefined);
     if (undo !== undefined) warn(`to undo the changes that are listed above, run: ${undo}`);
   }
 
@@ -96,9 +98,7 @@ export class RevertOutput implements RevertListener {
 
   private undoLine(): string | undefined {
     const { of, name, isPrefix } = this.request;
-    const to = this.written.before;
-    return to === undefined
-      ? undefined
-      : revertLine({ of, name, isPrefix, to, deletesNewer: true, onlyRevisions: this.written });
+    const to = this.ledger.undoTarget(this.plan?.from);
+    return to === undefined ? undefined : this.ledger.undoLine({ of, name, isPrefix }, to);
   }
 }

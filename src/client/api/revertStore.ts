@@ -20,6 +20,7 @@ export function revertStore(client: RevertStore['client'], blocks: RemoteBlocks)
       if (isCompacted(error)) return 'compacted';
       if (error.code === 'denied') return 'denied';
       if (isEpochMoved(error)) return 'epochMoved';
+      if (kindOf(error) === 'storeFull' && error.outcome === 'notDone') return 'full';
       return kindOf(error) === 'requestTooLarge' ? 'tooLarge' : undefined;
     },
   };

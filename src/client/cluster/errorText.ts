@@ -13,12 +13,14 @@ import type { ChangeRefusal } from '../../raft/output.js';
 /** The beginnings of the errors that the client itself reports. */
 export const CONFLICT = 'conflict: ';
 export const NOT_FOUND = 'notFound: ';
+export const STORE_FULL = 'the store is full: ';
 export const NOTHING_LISTENING = 'nothing is listening at ';
 
 /** The kinds of errors that have no word in the table of the service, or whose word does not come first. */
 const PATTERNS = [
   ['conflict', new RegExp(`^${CONFLICT}`)],
   ['notFound', new RegExp(`^${NOT_FOUND}`)],
+  ['storeFull', new RegExp(`^${STORE_FULL}`)],
   ['requestTooLarge', /^HTTP status 413/],
   ['nothingListening', new RegExp(`; ${NOTHING_LISTENING}`)],
   // How earlier releases refuse newer members of a query.

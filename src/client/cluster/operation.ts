@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { clearTimeout, performance, setTimeout } from '../../util/realTime.js';
 import type { FailureOutcome } from '../../protocol/errors.js';
 import { abortError, ClientError } from './errors.js';
+import { STORE_FULL } from './errorText.js';
 import type { Failure } from './failures.js';
 import { FAILS_WHEN_FULL, FOR_RENEWAL } from './internals.js';
 import type { ServerInfo } from './leaderFinder.js';
@@ -126,7 +127,7 @@ export class ClientOperation {
     if (this.effect === 'write' && failure.outcome === 'unknown') this.mayBeDone = true;
     if (failure.remedy !== 'retry') throw this.refused(failure);
     if (this.failsWhenFull && failure.detail === 'full')
-      throw this.refused({ ...failure, error: new Error(`the store is full: ${failure.error.message}`) });
+      throw this.refused({ ...failure, error: new Error(STORE_FULL + failure.error.message) });
     this.check();
   }
 

@@ -1,5 +1,6 @@
 // Connects the planner of reverts, which the command line uses too, to the HTTP API.
 import { revertNote } from '../../protocol/authors.js';
+import { classifyRefusal } from '../../protocol/errors.js';
 import { hashListOf } from '../../protocol/hashLists.js';
 import { Reverter } from '../../revert/reverter.js';
 import { RevertError, type RevertStore } from '../../revert/store.js';
@@ -40,6 +41,7 @@ export const revertStore = (note?: string, written = new RevisionSet()): RevertS
       return 'ofFile';
     if (!(error instanceof CallError)) return undefined;
     if (error.message.startsWith('compacted: ')) return 'compacted';
+    if (classifyRefusal(error.message) === 'full') return 'full';
     if (error.status === 403) return 'denied';
     return error.status === 413 ? 'tooLarge' : undefined;
   },

@@ -1,0 +1,139 @@
+// Shows or writes the plan of an import, and prints the outcome.
+import type { HistoryStatus } from '../../protocol/history.js';
+import type { Comparison, Plan } from '../../revert/plan.js';
+import { CONCURRENT_WRITE, Report } from '../../revert/report.js';
+import { StepWriter } from '../../revert/steps.js';
+import type { RevertStore } from '../../revert/store.js';
+import { counted } from '../../util/format.js';
+import { CommandError, print, warn } from '../shared/command.js';
+import { withProgress } from '../shared/progress.js';
+import type { WriteLedger } from '../undo/writeLedger.js';
+import { orderSteps } from './importPlan.js';
+import { quoteName } from './listings.js';
+
+type Verb = 'add' | 'change' | 'delete';
+
+const PAST_TENSE: Readonly<Record<Verb, string>> = { add: 'added', change: 'changed', delete: 'deleted' };
+
+export class ImportRun {
+  private readonly written: string[] = [];
+  private readonly failures = new Map<string, string>();
+
+  constructor(
+    private readonly store: RevertStore,
+    private readonly plan: Plan,
+    private readonly unchanged: number,
+  ) {
+    for (const name of plan.nowExpiring)
+      this.failures.set(
+        name,
+        'it has a lease or a time to live in the cluster; to replace it, delete it first',
+      );
+  }
+
+  show(): void {
+    const names = [...this.plan.steps.keys()];
+    for (const name of names) print(`${this.verbOf(name)} ${quoteName(name)}`);
+    print(`dry run: ${this.summarize(names, (verb) => `to ${verb}`)}; nothing was written`);
+    if (names.length > 0) warn('a dry run does not check the permission to write, or the room in the store');
+  }
+
+  /** @param ledger that of the store's client @param history as it was before the import */
+  async write(
+    comparison: Comparison,
+    ledger: WriteLedger,
+    history: HistoryStatus | undefined,
+    stepsMax: number,
+  ): Promise<void> {
+    const { plan, written, failures } = this;
+    const steps = orderSteps(plan, comparison);
+    try {
+      await withProgress('importing', 'keys', (progress) => {
+        const report = new Report({
+          planned: () => undefined,
+          warning: warn,
+          action: (_action, name) => progress(written.push(name), steps.length),
+          failure: (name, reason) =>
+            failures.set(
+              name,
+              reason === CONCURRENT_WRITE ? 'another client has changed it meanwhile' : reason,
+            ),
+        });
+        return new StepWriter(this.store, comparison, report, stepsMax).write(steps, plan.texts);
+      });
+    } catch (error) {
+      this.nameFailures('could not be imported');
+      warn('the import is incomplete; once the cause is fixed, the same command continues it');
+      throw error;
+    } finally {
+      await this.printOutcome(ledger, history);
+    }
+  }
+
+  /** @throws CommandError */
+  requireSuccess(outcome: string): void {
+    this.nameFailures(outcome);
+    if (this.failures.size > 0) throw new CommandError(`${counted(this.failures.size, 'key')} ${outcome}`);
+  }
+
+  private nameFailures(outcome: string): void {
+    for (const [name, reason] of this.failures) warn(`${JSON.stringify(name)} ${outcome}: ${reason}`);
+  }
+
+  private verbOf(name: string): Verb {
+    const step = this.plan.steps.get(name);
+    if (step?.delete === true) return 'delete';
+    return step?.ifRevision === 0 ? 'add' : 'change';
+  }
+
+  private summarize(names: readonly string[], label: (verb: Verb) => string): string {
+    const counts = { add: 0, change: 0, delete: 0 };
+    for (const name of names) counts[this.verbOf(name)] += 1;
+    const parts = Object.entries(counts).map(([verb, count]) => `${count} ${label(verb as Verb)}`);
+    return `${parts.join(', ')}, ${this.unchanged} unchanged`;
+  }
+
+  /** Scripts read the single line on stdout, so the names go to stderr. */
+  private async printOutcome(ledger: WriteLedger, before: HistoryStatus | undefined): Promise<void> {
+    const { written } = this;
+    const { unknown } = ledger;
+    for (const name of written) if (this.verbOf(name) === 'delete') warn(`deleted ${JSON.stringify(name)}`);
+    for (const name of unknown)
+      if (this.verbOf(name) === 'delete') warn(`may have deleted ${JSON.stringify(name)}`);
+    const to = ledger.undoTarget(before?.revision);
+    const undo = to === undefined ? '' : await this.adviseUndo(ledger, to, before);
+    ledger.warnOfUnknown(undo.startsWith(TO_UNDO));
+    const counts = this.summarize(written, (verb) => PAST_TENSE[verb]);
+    print(counts + (unknown.length === 0 ? '' : `, ${unknown.length} unknown`) + undo);
+  }
+
+  private async adviseUndo(
+    ledger: WriteLedger,
+    to: number,
+    before: HistoryStatus | undefined,
+  ): Promise<string> {
+    // A cluster that no longer answers may still have its history.
+    const history = ((await readHistory(this.store)) ?? before)?.keys;
+    if (history?.bytes_max === 0) return '';
+    if (history !== undefined && history.oldest > to)
+      return '; the history of keys is too small to undo this import';
+    if (history !== undefined && history.bytes > history.bytes_max)
+      warn('warning: the history of keys is over its budget, so the undo works only until the next write');
+    const name = findCommonPrefix([...this.written, ...ledger.unknown]);
+    return TO_UNDO + ledger.undoLine({ of: 'keys', name, isPrefix: true }, to);
+  }
+}
+
+const TO_UNDO = '; to undo, run: ';
+
+/** Undefined if the cluster does not answer, or if its feature level has no history. */
+export function readHistory({ client }: RevertStore): Promise<HistoryStatus | undefined> {
+  return client.getHistory().catch(() => undefined);
+}
+
+/** Ends before any character that an argument of a command cannot hold. */
+function findCommonPrefix(names: readonly string[]): string {
+  let [prefix = ''] = names;
+  for (const name of names) while (!name.startsWith(prefix)) prefix = prefix.slice(0, -1);
+  return prefix.replace(/[\p{Cc}\p{Cs}].*/su, '');
+}

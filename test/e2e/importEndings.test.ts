@@ -1,0 +1,235 @@
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, request as send } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { buffer } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import {
+  atEnd,
+  Cluster,
+  LONG_TIMEOUT_MS,
+  stopEverything,
+  temporaryFile,
+  writeClusterFile,
+} from '../../lab/cluster/cluster.js';
+import { callSurfstore } from '../../lab/cluster/inProcess.js';
+import { type Program, surfstore } from '../../lab/cluster/program.js';
+import { newToken } from '../../lab/cluster/secrets.js';
+import { until } from '../../lab/cluster/waiting.js';
+
+const token = newToken();
+const toExport = (keys: Record<string, string>, prefix: string) =>
+  [
+    ...Object.entries(keys).map(([key, value]) => ({ key: prefix + key, value })),
+    { end: 'surfstore kv export' },
+  ]
+    .map((line) => `${JSON.stringify(line)}\n`)
+    .join('');
+
+const long = 'x'.repeat(20_000);
+const OLD = { a: 'a long old value', c: 'old', gone: 'old', same: 'same' };
+const NEW = { a: 'short', b: long, c: 'new', d: long, e: long, same: 'same' };
+/** The import writes these keys in three transactions, each of which makes the state grow. */
+const TRANSACTIONS = [
+  ['a', 'b'],
+  ['c', 'd'],
+  ['e', 'gone'],
+];
+
+/** What a relay does with an attempt of the chosen transaction, or of a later one. */
+interface Attempt {
+  readonly program: Program;
+  readonly isFirst: boolean;
+  readonly forward: (token?: string) => Promise<IncomingMessage>;
+}
+
+describe('an import or a revert that ends early', function () {
+  this.timeout(2 * LONG_TIMEOUT_MS);
+  let cluster: Cluster;
+
+  async function run(...args: string[]) {
+    const program = callSurfstore(args, {
+      env: { SURFSTORE_CLUSTER: cluster.configFile, SURFSTORE_TOKEN: token },
+    });
+    return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
+  }
+  const fileOf = (keys: Record<string, string>, prefix: string) =>
+    temporaryFile('keys.jsonl', toExport(keys, prefix));
+  const exported = async (prefix: string) => (await run('kv', 'export', prefix)).stdout;
+
+  /** Runs the command after `run: `, directly against the cluster. */
+  async function undo(output: string) {
+    const line = [
+      ...output.matchAll(/to undo[^\n]*, run: surfstore revert \S+(?: --timeout \S+)? (.*)/g),
+    ][0][1];
+    const words = [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
+    const { status, stderr } = await run('revert', ...words);
+    expect(status, stderr).to.equal(0);
+  }
+
+  async function fillStore() {
+    const values = Array.from({ length: 100 }, (_, at) => [at, 'x'.repeat(15_000)] as const);
+    const file = fileOf(Object.fromEntries(values), 'ballast/');
+    expect((await run('kv', 'import', file, '--transaction-keys', '1')).stderr).to.include(
+      'the store is full',
+    );
+  }
+
+  /** Starts a command behind a relay, which hands the transactions from the chosen one on to `disturb`. */
+  async function runDisturbed(
+    args: (config: string) => string[],
+    chosen: number,
+    disturb: (attempt: Attempt) => Promise<IncomingMessage | undefined>,
+  ) {
+    let count = 0;
+    const relay = createServer((request, response) => {
+      const { method, url: path, headers } = request;
+      void buffer(request).then(async (body) => {
+        const forward = async (other = token) => {
+          const options = { method, path, headers: { ...headers, authorization: `Bearer ${other}` } };
+          const onward = send({ ...options, host: '127.0.0.1', port: cluster.port(0) }).end(body);
+          return (await once(onward, 'response'))[0] as IncomingMessage;
+        };
+        const isDisturbed = path?.startsWith('/transactions') && (count += 1) > chosen;
+        const answer = await (isDisturbed
+          ? disturb({ program, forward, isFirst: count === chosen + 1 })
+          : forward());
+        if (answer === undefined) response.destroy();
+        else answer.pipe(response.writeHead(answer.statusCode, answer.headers));
+      });
+    });
+    await once(relay.listen(0, '127.0.0.1'), 'listening');
+    atEnd(() => relay.close().closeAllConnections());
+    const config = writeClusterFile([(relay.address() as AddressInfo).port]);
+    const program = surfstore([...args(config), '--timeout', '5s'], { env: { SURFSTORE_TOKEN: token } });
+    return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
+  }
+
+  const never = new Promise<undefined>(() => undefined);
+  const loseAnswer = async ({ forward }: Attempt) => void (await forward()).resume();
+  async function interrupt({ program }: Attempt) {
+    program.signal('SIGINT');
+    await until('the signal is handled', () => program.stderr.includes('stopping after'));
+  }
+
+  /** `applied` and `confirmed` say what has become of the chosen transaction. */
+  const endings = [
+    {
+      name: 'a signal',
+      expected: { status: 130, applied: true, confirmed: true },
+      disturb: (attempt: Attempt) => interrupt(attempt).then(() => attempt.forward()),
+    },
+    {
+      name: 'two signals',
+      expected: { status: 130, applied: true, confirmed: false },
+      async disturb(attempt: Attempt) {
+        await loseAnswer(attempt);
+        if (!attempt.isFirst) return never;
+        await interrupt(attempt);
+        // Signals within 100 ms count as one.
+        await sleep(150);
+        attempt.program.signal('SIGTERM');
+        return never;
+      },
+    },
+    { name: 'a timeout', expected: { status: 3, applied: false, confirmed: false }, disturb: () => never },
+    { name: 'lost answers', expected: { status: 3, applied: true, confirmed: false }, disturb: loseAnswer },
+    {
+      name: 'a refused token',
+      expected: { status: 1, applied: false, confirmed: true },
+      disturb: ({ forward }: Attempt) => forward(newToken()),
+    },
+    {
+      name: 'a token that is refused after a lost answer',
+      expected: { status: 1, applied: true, confirmed: false },
+      disturb: (attempt: Attempt) => (attempt.isFirst ? loseAnswer(attempt) : attempt.forward(newToken())),
+    },
+    {
+      name: 'a full store',
+      expected: { status: 1, applied: false, confirmed: true },
+      disturb: ({ forward }: Attempt) => fillStore().then(() => forward()),
+      isAlone: true,
+    },
+  ];
+
+  before(async () => {
+    const tokens = temporaryFile('tokens', `peer ${newToken()}\nwrite ${token} ci\nread *\n`);
+    const flags = ['--tokens', tokens, '--state-bytes-max', '1000000'];
+    ({ cluster } = await Cluster.startWithLeader(1, { durable: true, inProcess: true, flags }));
+  });
+  afterEach(() => run('kv', 'delete', '--prefix', '', '--all'));
+  after(stopEverything);
+
+  for (const { name, expected, disturb, isAlone } of endings)
+    it(`gives true counts, and an undo that restores the keys, after ${name} at each transaction`, async () => {
+      async function check(chosen: number) {
+        const prefix = `p${chosen}/`;
+        await run('kv', 'import', fileOf(OLD, prefix));
+        const flags = ['--delete-missing', prefix, '--transaction-keys', '2'];
+        const args = (config: string) => ['kv', 'import', config, fileOf(NEW, prefix), ...flags];
+        const { status, stdout, stderr } = await runDisturbed(args, chosen, disturb);
+        expect(status, stderr).to.equal(expected.status);
+
+        const applied = TRANSACTIONS.slice(0, chosen + Number(expected.applied)).flat();
+        const state = [
+          ...Object.entries(OLD).filter(([key]) => !applied.includes(key)),
+          ...Object.entries(NEW).filter(([key]) => applied.includes(key)),
+        ].sort();
+        expect(await exported(prefix)).to.equal(toExport(Object.fromEntries(state), prefix));
+
+        const counted = expected.confirmed ? applied : TRANSACTIONS.slice(0, chosen).flat();
+        const [added, deleted] = [OLD, NEW].map((keys) => counted.filter((key) => !(key in keys)).length);
+        expect(stdout.split(/[;\n]/)[0]).to.equal(
+          `${added} added, ${counted.length - added - deleted} changed, ${deleted} deleted, 1 unchanged` +
+            (expected.confirmed ? '' : ', 2 unknown'),
+        );
+        expect(stderr.includes(`surfstore: deleted "${prefix}gone"`)).to.equal(deleted === 1);
+        expect(stderr.includes(`may have deleted "${prefix}gone"`)).to.equal(
+          !expected.confirmed && chosen === 2,
+        );
+
+        await run('kv', 'set', `${prefix}theirs`, 'kept');
+        if (counted.length > 0 || !expected.confirmed) await undo(stdout);
+        expect(await exported(prefix)).to.equal(toExport({ ...OLD, theirs: 'kept' }, prefix));
+        if (isAlone) await run('kv', 'delete', '--prefix', 'ballast/');
+      }
+      if (isAlone) for (const chosen of TRANSACTIONS.keys()) await check(chosen);
+      else await Promise.all(TRANSACTIONS.map((_keys, chosen) => check(chosen)));
+    });
+
+  it('counts a transaction once if only its first answer is lost', async () => {
+    const { status, stdout } = await runDisturbed(
+      (config) => ['kv', 'import', config, fileOf(NEW, 'p/')],
+      0,
+      (attempt) => (attempt.isFirst ? loseAnswer(attempt) : attempt.forward()),
+    );
+    expect([status, stdout.split(';')[0]]).to.deep.equal([0, '6 added, 0 changed, 0 deleted, 0 unchanged']);
+  });
+
+  it('is undone in a store that it has filled, although a value must grow again', async () => {
+    const value = 'x'.repeat(300_000);
+    await run('kv', 'import', fileOf({ a: value }, 'p/'));
+    const { stdout, stderr } = await run(
+      'kv',
+      'import',
+      fileOf({ a: '', b: value, c: value, d: value, e: value }, 'p/'),
+    );
+    expect(stderr).to.include('the store is full');
+    await undo(stdout);
+    expect(await exported('p/')).to.equal(toExport({ a: value }, 'p/'));
+  });
+
+  for (const { name, expected, disturb } of endings.filter(({ name }) => name.includes('signal')))
+    it(`prints the undo of a revert after ${name}`, async () => {
+      const keys = { a: long.repeat(3), b: long.repeat(3), c: long.repeat(3) };
+      await run('kv', 'import', fileOf(keys, 'p/'));
+      const { stdout } = await run('kv', 'import', fileOf({ z: '' }, 'p/'), '--delete-missing', 'p/');
+      const to = /--to (\d+)/.exec(stdout)[1];
+      const args = (config: string) => ['revert', config, 'p/', '--prefix', '--keys', '--to', to];
+      const { status, stderr } = await runDisturbed(args, 1, disturb);
+      expect([status, stderr.includes('is unknown')]).to.deep.equal([130, !expected.confirmed]);
+      expect(await exported('p/')).to.equal(toExport({ a: keys.a, b: keys.b, z: '' }, 'p/'));
+      await undo(stderr);
+      expect(await exported('p/')).to.equal(toExport({ z: '' }, 'p/'));
+    });
+});
