@@ -24,7 +24,12 @@ export class ShellCommand {
     const pipe = { logFile: join(folder, 'pipe') };
     execFileSync('mkfifo', [pipe.logFile]);
     const fd = openSync(pipe.logFile, constants.O_RDONLY | constants.O_NONBLOCK);
-    this.group = new ProcessGroup(['/bin/sh', '-c', command], { env, stdout: pipe, stderr: pipe });
+    this.group = new ProcessGroup(['/bin/sh', '-c', command], {
+      env,
+      stdout: pipe,
+      stderr: pipe,
+      endsWithParent: true,
+    });
     process.once('exit', this.onExit);
     rmSync(folder, { recursive: true });
     this.ended = this.group.ended;

@@ -10,7 +10,7 @@ import { gradeMarkdown } from './output/markdown.js';
 import { gradePage } from './output/page.js';
 import { resultOf, startFailureOf, type GradeResult } from './result.js';
 import { Scorecard } from './scorecard.js';
-import { explainThreadLimit, killAllOf, type Confinement } from './subject/confinement.js';
+import { explainThreadLimit, killAllAtExit, killAllOf, type Confinement } from './subject/confinement.js';
 import { fixScript } from './subject/scripts.js';
 import { enclosedFolder, SubmissionError, SubmissionFolder } from './subject/submissionFolder.js';
 import { wordsOf } from './subject/template.js';
@@ -34,6 +34,7 @@ interface GradeOneOptions {
  * Grades one submission and writes the result. One that cannot be copied gets a result that says so.
  *
  * @throws UsageError when the results cannot be written
+ * @throws MachineError when the machine keeps the servers from running; no result is written
  */
 export async function gradeOne(
   name: string,
@@ -45,8 +46,10 @@ export async function gradeOne(
   const { confinement, cwd, start } = options.submission;
   const about = aboutOf(name, start, options);
   const copy = copyOf === undefined ? undefined : mkdtempSync(join(tmpdir(), 'surfstore-submission-'));
+  const watchdog = killAllAtExit(confinement);
   const onExit = (): void => {
     killAllOf(confinement);
+    watchdog?.dismiss();
     if (copy !== undefined) removeCopy(copy);
   };
   process.once('exit', onExit);

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { chmodSync, chownSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { Watchdog } from '../../../lab/kit/processes/watchdog.js';
 import { ServerLog } from './serverLog.js';
 
 /** Limits of a submission's processes. */
@@ -110,10 +111,21 @@ export function letRead(folder: string, { user }: Confinement): void {
 }
 
 /** A process may have left its group; it cannot have left its user. */
-export function killAllOf({ user }: Confinement): void {
-  if (user === undefined || user < USERS.first) return;
-  const [program = '', ...words] = asUser(user);
-  spawnSync(program, [...words, 'kill', '-KILL', '-1'], { stdio: 'ignore' });
+export function killAllOf(confinement: Confinement): void {
+  const [program, ...words] = killCommand(confinement) ?? [];
+  if (program !== undefined) spawnSync(program, words, { stdio: 'ignore' });
+}
+
+/** Does the same as {@link killAllOf} when the grader ends, even by SIGKILL. */
+export function killAllAtExit(confinement: Confinement): Watchdog | undefined {
+  const command = killCommand(confinement);
+  return command && new Watchdog(command);
+}
+
+/** Uses the shell's builtin, because slim containers have no program `kill`. */
+function killCommand({ user }: Confinement): string[] | undefined {
+  if (user === undefined || user < USERS.first) return undefined;
+  return [...asUser(user), '/bin/sh', '-c', 'kill -s KILL -- -1'];
 }
 
 /** The command prefix that runs the grader without a network; undefined where that is not possible. */

@@ -1,5 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
+import { killAtExit, type Watchdog } from './watchdog.js';
 
 /** The exit code, or the name of the signal that ended the process. */
 export type ExitStatus = number | NodeJS.Signals;
@@ -15,6 +16,8 @@ interface SpawnOptions {
   readonly env?: NodeJS.ProcessEnv;
   /** Opens an IPC channel. A SurfStore server reports on it that it is ready, and exits when the channel closes. */
   readonly ipc?: boolean;
+  /** Whether the group is killed when this process ends, even by SIGKILL. @default false */
+  readonly endsWithParent?: boolean;
 }
 
 /**
@@ -27,18 +30,26 @@ export class ProcessGroup {
   /** Resolves when the process has exited and every process that shares its output pipes has closed them. */
   readonly closed: Promise<ExitStatus>;
   protected readonly child: ChildProcess;
+  private readonly watchdog: Watchdog | undefined;
   private wasKilled = false;
   private isEmpty = false;
 
-  constructor([file = '', ...args]: readonly string[], { stdout, stderr, cwd, env, ipc }: SpawnOptions) {
+  constructor(
+    [file = '', ...args]: readonly string[],
+    { stdout, stderr, cwd, env, ipc, endsWithParent }: SpawnOptions,
+  ) {
     const outputs = [stdout, stderr].map((to) => (typeof to === 'string' ? to : openSync(to.logFile, 'a')));
     const channel = ipc === true ? (['ipc'] as const) : [];
     this.child = spawn(file, args, { cwd, env, detached: true, stdio: ['ignore', ...outputs, ...channel] });
     for (const output of outputs) if (typeof output === 'number') closeSync(output);
     // A program that cannot be started has no pid, which `pid` and `isRunning` report.
     this.child.on('error', () => undefined);
+    if (endsWithParent === true && this.child.pid !== undefined) this.watchdog = killAtExit(-this.child.pid);
     // The system may reuse the id of an empty group, so no signal must be sent to it later.
-    this.child.once('exit', () => (this.isEmpty = !this.signalGroup(0)));
+    this.child.once('exit', () => {
+      this.isEmpty = !this.signalGroup(0);
+      if (this.isEmpty) this.watchdog?.dismiss();
+    });
     this.closed = this.statusAt('close');
     this.ended = Promise.race([this.statusAt('exit'), this.closed]);
   }
@@ -96,6 +107,7 @@ export class ProcessGroup {
   killNow(): void {
     this.wasKilled ||= this.isRunning;
     this.signalGroup('SIGKILL');
+    this.watchdog?.dismiss();
   }
 
   private statusAt(event: 'exit' | 'close'): Promise<ExitStatus> {
