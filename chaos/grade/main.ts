@@ -8,6 +8,7 @@ import { expandHomePaths } from '../../src/config/homePaths.js';
 import { shellWord } from '../../src/config/ownCommand.js';
 import { UsageError } from '../flags.js';
 import { createFolder } from '../output/files.js';
+import { MachineError, requireShell } from '../prerequisites.js';
 import { disableDebuggerSignal } from '../../src/process/signals.js';
 import { gradeCourse } from './course/course.js';
 import { parseStartLines } from './course/startLines.js';
@@ -83,6 +84,7 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
       throw new UsageError('--cwd and --gradescope cannot be combined with --submissions');
     if (!isFolder(folder)) throw new UsageError(`--submissions: there is no folder ${folder}`);
   }
+  requireShell('the grader');
   const isConfined = flags.confine ?? folder !== undefined;
   if (isConfined) {
     const code = await rerunOffline();
@@ -184,6 +186,7 @@ function report(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.full : EXIT.usage;
   process.stderr.write(`grade: ${error instanceof Error ? error.message : String(error)}\n`);
   if (error instanceof UsageError) return EXIT.usage;
+  if (error instanceof MachineError) return EXIT.nothing;
   if (error instanceof Error && error.stack !== undefined) process.stderr.write(`${error.stack}\n`);
   return EXIT.nothing;
 }

@@ -3,9 +3,11 @@ import { join } from 'node:path';
 import { decodeText } from '../../../src/util/decodeText.js';
 import { createFolder } from '../../output/files.js';
 import { UsageError } from '../../flags.js';
+import { MachineError } from '../../prerequisites.js';
 import type { GradingListener, GradingOptions } from '../gradingRun.js';
 import { gradeOne, ungraded } from '../gradeOne.js';
 import { doubtOf, startFailureOf, wasGraded, type GradeResult } from '../result.js';
+import { requireNoListener } from '../subject/ports.js';
 import { SubmissionFolder } from '../subject/submissionFolder.js';
 import type { Submission } from '../subject/template.js';
 import { nameText, neverStartedText, scoreText, warningsText } from './courseText.js';
@@ -48,6 +50,7 @@ const quiet: GradingListener = {
  *
  * @returns whether all have a full score
  * @throws UsageError
+ * @throws MachineError when one of the fixed ports is taken
  */
 export async function gradeCourse(
   course: CourseOptions,
@@ -106,6 +109,8 @@ async function firstTry(
   } catch (error) {
     // A mistake in the command would affect all submissions.
     if (error instanceof UsageError) throw error;
+    // So would a port that is still taken, now that the servers of this submission have ended.
+    if (error instanceof MachineError) await Promise.all((course.ports ?? []).map(requireNoListener));
     return { result: ungraded(entry.name, start, options, error), isKept: false };
   }
 }

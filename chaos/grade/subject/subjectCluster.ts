@@ -6,11 +6,16 @@ import { ClusterError, type Cluster, type Processes } from '../../cluster/cluste
 import { ProxiedCluster } from '../../cluster/proxiedCluster.js';
 import type { ServerId } from '../../../lab/kit/runRecord.js';
 import { UsageError } from '../../flags.js';
+import { MachineError } from '../../prerequisites.js';
+import { requireNoListener } from './ports.js';
 import { scriptAdvice } from './scripts.js';
 import { FLUSH_HINT, isErrorLine, ServerLog } from './serverLog.js';
 import { SubjectProcess, MemoryWatch } from './subjectProcess.js';
 import { giveToUser, letRead } from './confinement.js';
-import { shellLine, type Submission } from './template.js';
+import { shellLine, wordsOf, type Submission } from './template.js';
+
+/** How a shell ends if it finds no program of some name. */
+const NOT_FOUND = 'exit code 127';
 
 export interface SubjectClusterOptions {
   readonly submission: Submission;
@@ -51,7 +56,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     if (memoryMb !== undefined) this.memoryWatch = new MemoryWatch(() => this.latest.values(), memoryMb);
   }
 
-  /** Prepares everything; no server is running yet. */
+  /** Prepares everything; no server is running yet. @throws MachineError when a port is taken */
   static async prepare(options: SubjectClusterOptions): Promise<SubjectCluster> {
     const { size, logDir, submission } = options;
     mkdirSync(logDir, { recursive: true });
@@ -59,6 +64,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     const own = submission.ports?.slice(0, size) ?? ports.slice(0, size);
     if (own.length < size)
       throw new UsageError(`--ports names ${own.length} ports, and ${size} servers are started`);
+    await Promise.all(own.map(requireNoListener));
     const cluster = new SubjectCluster(options, own, ports.slice(size));
     // The traceback of an earlier run must not explain a failure of this one.
     for (const id of cluster.ids) rmSync(cluster.log(id).file, { force: true });
@@ -77,8 +83,12 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
 
   /**
    * @throws ClusterError when it does not start listening on its port; the last lines that it wrote are in the message
+   * @throws MachineError when its port is taken, or the machine cannot run the start line
    */
   async start(server: ServerId): Promise<void> {
+    // The children of a server that has died may still hold its port.
+    this.latest.get(server)?.killNow();
+    await requireNoListener(this.port(server));
     if (this.isClosed) throw new ClusterError('the run is over');
     this.epoch += 1;
     const { start, cwd, confinement } = this.options.submission;
@@ -91,6 +101,8 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
       dir: home,
     });
     const started = SubjectProcess.start(line, { cwd, home, confinement, logFile: this.log(server).file });
+    if (!started.wasSpawned)
+      throw new MachineError(`the system could not start a process for server ${server} in ${cwd}`);
     this.latest.set(server, started);
     const problem = await started.listens(this.ports[server] ?? 0, this.options.startMs);
     if (problem === undefined) return;
@@ -98,9 +110,9 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     const hints = started.deathCause?.startsWith('exit') === true ? [] : [FLUSH_HINT];
     await started.kill();
     this.latest.delete(server);
-    const written = this.log(server)
-      .tail(12)
-      .map((line) => writtenText(server, line));
+    const lines = this.log(server).tail(12);
+    if (started.deathCause === NOT_FOUND) requirePrograms(start, lines);
+    const written = lines.map((line) => writtenText(server, line));
     throw new ClusterError(
       [`server ${server} ${problem}`, ...hints, ...written, ...scriptAdvice(start, cwd)].join('\n'),
     );
@@ -154,8 +166,10 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   }
 
   private noteDeaths(): void {
-    for (const [server, { deathCause }] of this.latest) {
+    for (const [server, process] of this.latest) {
+      const { deathCause } = process;
       if (deathCause === undefined) continue;
+      process.killNow();
       const lastLines = this.log(server).tail(3);
       this.deathReports.push(
         `server ${server} ended on its own (${deathCause})${lastLines.length > 0 ? `: ${lastLines.join(' | ')}` : ''}`,
@@ -170,6 +184,22 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     giveToUser(folder, this.options.submission.confinement);
     return folder;
   }
+}
+
+/**
+ * A program that the start line names without a path, such as `python3`, belongs to the machine. One with a path, or one
+ * that only a script of the submission names, is the submission's concern.
+ *
+ * @throws MachineError if the shell has written that it found no such program
+ */
+function requirePrograms(start: string, written: readonly string[]): void {
+  const missing = written
+    .map((line) => /: ([^\s/]+): (?:command )?not found$/.exec(line)?.[1])
+    .find((name) => name !== undefined && wordsOf(start).includes(name));
+  if (missing !== undefined)
+    throw new MachineError(
+      `the start line needs ${missing}, which was not found on this machine: install it, or correct the start line`,
+    );
 }
 
 /** Whether a line of a trace is one that a server wrote. */

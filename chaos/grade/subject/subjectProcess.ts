@@ -1,12 +1,10 @@
-import { once } from 'node:events';
 import { readFileSync, readdirSync } from 'node:fs';
-import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ProcessGroup } from '../../../lab/kit/processes/processGroup.js';
 import { type Confinement, confinedCommand, confinedEnvironment } from './confinement.js';
+import { accepts, CONNECT_MS } from './ports.js';
 
 const POLL_MS = 25;
-const CONNECT_MS = 500;
 /** Linux counts the time of a process in hundredths of a second. */
 const TICK_MS = 10;
 const PAGE_BYTES = 4_096;
@@ -35,7 +33,18 @@ export class SubjectProcess extends ProcessGroup {
 
   static start(line: string, { cwd, home, confinement, logFile }: ProcessOptions): SubjectProcess {
     const [log, env] = [{ logFile }, confinedEnvironment(confinement, home)];
-    return new SubjectProcess(confinedCommand(line, confinement), { cwd, env, stdout: log, stderr: log });
+    return new SubjectProcess(confinedCommand(line, confinement), {
+      cwd,
+      env,
+      stdout: log,
+      stderr: log,
+      endsWithParent: true,
+    });
+  }
+
+  /** False if the system could not create the process. */
+  get wasSpawned(): boolean {
+    return this.child.pid !== undefined;
   }
 
   override get deathCause(): string | undefined {
@@ -130,21 +139,6 @@ function statOf(folder: string, id: string): ProcessStat | undefined {
     };
   } catch {
     return undefined;
-  }
-}
-
-async function accepts(port: number): Promise<boolean> {
-  const socket = connect({ port, host: '127.0.0.1', timeout: CONNECT_MS });
-  try {
-    await Promise.race([
-      once(socket, 'connect'),
-      once(socket, 'timeout').then(() => Promise.reject(new Error('no answer'))),
-    ]);
-    return true;
-  } catch {
-    return false;
-  } finally {
-    socket.destroy();
   }
 }
 
