@@ -17,6 +17,13 @@ export function replicasEqual({ replicas: seen, unhealed, application, dialect }
   const details = seen.replicas.map((replica, server) =>
     replica === undefined ? `server ${server}: no answer` : replicaText(replica, dialect),
   );
+  const silent = seen.replicas.flatMap((replica, server) => (replica === undefined ? [server] : []));
+  if (silent.length > 0 && areEqual(seen.replicas.filter((replica) => replica !== undefined))) {
+    const who = `${silent.length === 1 ? 'Server' : 'Servers'} ${listed(silent)}`;
+    const others = seen.replicas.length - silent.length > 1 ? ' The others have the same state.' : '';
+    const summary = `${who} still gave no answer ${duration(seen.afterMs)} after all faults were healed.${others}`;
+    return { name, verdict: 'fail', summary, details };
+  }
   if (!areEqual(seen.replicas)) {
     const differing = differingLists(seen.replicas);
     const summary = `The replicas still differ ${duration(seen.afterMs)} after all faults were healed: ${[...details, ...differing.slice(0, 2)].join('; ')}.`;

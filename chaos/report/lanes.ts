@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import { counted } from '../../src/util/format.js';
 import { scaledDuration } from '../format.js';
 import type { FaultSpan, RunRecord, RunMs, ServerId, StatusSample, Step } from '../../lab/kit/runRecord.js';
@@ -38,7 +39,14 @@ export function lanes(record: RunRecord, axis: TimeAxis, noMajority: readonly Pe
   const yOf = (index: number): number => lanesY + index * (lanePx + apartPx);
   const plot = record.servers.map(({ id }, index) => {
     const own = segments.get(id) ?? [];
-    return lane(axis, yOf(index), faultsOf(id, record.faults, own, axis.endMs), own, classOf);
+    return lane(
+      axis,
+      yOf(index),
+      faultsOf(id, record.faults, own, axis.endMs),
+      own,
+      classOf,
+      record.servers.length,
+    );
   });
   const names = record.servers.map(
     ({ id, address }, index) =>
@@ -61,31 +69,46 @@ function lane(
   faults: readonly FaultSpan[],
   segments: readonly RoleSegment[],
   classOf: TermClass,
+  serverCount: number,
 ): Markup {
   let labelledTo = -Infinity;
   const bands = faults.map((fault) => {
     const free = fault.startedAt >= labelledTo;
     labelledTo = Math.max(labelledTo, fault.endedAt ?? axis.endMs);
-    return faultBand(axis, y, fault, free);
+    return faultBand(axis, y, fault, free, serverCount);
   });
   const leaders = segments.filter(({ role, crashed }) => role === 'leader' && !crashed);
   return markup`<g><rect class="lane" y="${y}" width="100%" height="${lanePx}" rx="4"/>${bands}<svg y="${y + roleY}" height="${rolePx}">${roleLines(axis, segments, classOf)}</svg>${leaders.map((leader) => leaderBlock(axis, y + roleY, leader, classOf(leader.term)))}</g>`;
 }
 
-function faultBand(axis: TimeAxis, y: number, fault: FaultSpan, labelled: boolean): Markup {
+/** The long and the short label of a fault. A server that still hears a majority is not the one that is cut off. */
+function labelsOf(fault: FaultSpan, serverCount: number): { readonly words: string; readonly short: string } {
+  const { kind, from = [] } = fault;
+  if (from.length > 0 && serverCount - from.length >= majorityOf(serverCount))
+    return { words: `does not hear ${from.join(', ')}`, short: `no ${from.join(', ')}` };
+  return { words: faultInWords(fault), short: faultWords[kind] };
+}
+
+function faultBand(
+  axis: TimeAxis,
+  y: number,
+  fault: FaultSpan,
+  labelled: boolean,
+  serverCount: number,
+): Markup {
   const { kind, startedAt, endedAt, server } = fault;
   const to = endedAt ?? axis.endMs;
-  const words = faultInWords(fault);
+  const { words, short } = labelsOf(fault, serverCount);
   const part = fraction(axis, to) - fraction(axis, startedAt);
   const long = fitsFrom(part, words);
-  const brief = faultWords[kind] === words ? undefined : fitsFrom(part, faultWords[kind]);
+  const brief = short === words ? undefined : fitsFrom(part, short);
   const text = (label: string, when: string): Markup =>
     markup`<text class="fault-label ${when}" x="5" y="12">${label}</text>`;
   const labels = [
     long === undefined ? undefined : text(words, `need-${long}`),
     brief === undefined || brief === long
       ? undefined
-      : text(faultWords[kind], `need-${brief}${long === undefined ? '' : ` upto-${long}`}`),
+      : text(short, `need-${brief}${long === undefined ? '' : ` upto-${long}`}`),
   ];
   const tip = `server ${server} ${words}\n${clock(startedAt, axis.endMs)} to ${endedAt === null ? 'the end' : clock(to, axis.endMs)}, ${scaledDuration(to - startedAt)}`;
   return markup`<svg class="fault" x="${percent(axis, startedAt)}" y="${y}" width="${percentBetween(axis, startedAt, to)}" height="${lanePx}" data-tip="${tip}"><rect class="fault-${kind}" width="100%" height="100%"/><rect class="edge-${kind}" width="2" height="100%"/>${labelled ? labels : undefined}</svg>`;
@@ -129,7 +152,7 @@ export function lanesLegend(record: RunRecord): Markup {
     (_, index) =>
       markup`<rect class="leader ${colourClass(index)}" x="${(index * 26) / termColours}" width="${26 / termColours}" height="16"/>`,
   );
-  return markup`<ul class="legend">${legendItem(markup`${colours}`, 'leader (colour and number show its term)')}${legendItem(line(`follower ${colourClass(0)}`), 'follower, in the colour of the term')}${legendItem(line('candidate'), 'candidate')}${legendItem(line('preCandidate'), 'pre-candidate')}${kinds.map((kind) => legendItem(markup`${box('lane')}${box(`fault-${kind}`)}`, faultWords[kind]))}${legendItem(box('lane'), 'no answer')}${legendItem(markup`<rect class="wait" y="4" width="26" height="8"/>`, 'a majority without a leader')}${legendItem(box('strip-none'), 'no majority')}</ul>`;
+  return markup`<ul class="legend">${legendItem(markup`${colours}`, 'leader (colour and number show its term)')}${legendItem(line(`follower ${colourClass(0)}`), 'follower, in the colour of the term')}${legendItem(line('candidate'), 'candidate')}${legendItem(line('preCandidate'), 'pre-candidate')}${kinds.map((kind) => legendItem(markup`${box('lane')}${box(`fault-${kind}`)}`, kind === 'unreachable' ? 'cut links' : faultWords[kind]))}${legendItem(box('lane'), 'no answer')}${legendItem(markup`<rect class="wait" y="4" width="26" height="8"/>`, 'a majority without a leader')}${legendItem(box('strip-none'), 'no majority')}</ul>`;
 }
 
 /** A period in which a server reported the same role and term. */

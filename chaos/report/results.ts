@@ -82,9 +82,10 @@ function countOf(checks: readonly CheckResult[], status: CheckStatus): number {
 function tally({ checks }: RunRecord): string {
   if (checks.length === 0) return 'Nothing was checked.';
   const of = (status: CheckStatus): number => countOf(checks, status);
+  const failed = checks.filter(({ verdict }) => verdict === 'fail').map(({ name }) => `“${name}”`);
   const parts = [
     `${of('pass')} of ${counted(checks.length, 'check')} passed`,
-    of('fail') > 0 ? `${of('fail')} failed` : '',
+    failed.length > 0 ? `${failed.length} failed (${failed.join(', ')})` : '',
     of('unknown') > 0 ? `${of('unknown')} could not be decided` : '',
     of('skipped') > 0 ? `${of('skipped')} not exercised by this run` : '',
   ];

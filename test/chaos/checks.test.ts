@@ -361,6 +361,13 @@ describe('chaos: checks', () => {
       expect(resultOf(replica(0), undefined)).to.equal('fail');
     });
 
+    it('names a server that gives no answer, and does not say that equal replicas differ', () => {
+      const replicas = { afterMs: 10_000, replicas: [replica(0), replica(1), undefined] };
+      expect(replicasEqual(facts({ replicas })).summary).to.match(
+        /^Server 2 still gave no answer .* The others have the same state\.$/,
+      );
+    });
+
     it('compares the sizes of the states when only other clients have written', () => {
       const ofSizes = (...sizes: number[]) =>
         resultOf(...sizes.map((stateBytes, id) => replica(id, { versions: {}, lists: {}, stateBytes })));

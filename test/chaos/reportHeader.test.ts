@@ -21,6 +21,13 @@ describe('chaos: the head of the report', () => {
     expect(resultWord({ ...record, checks: skipped })).to.equal('UNKNOWN');
   });
 
+  it('names the checks that failed', () => {
+    const failed: CheckResult = { name: 'calls are answered', verdict: 'fail', summary: '', details: [] };
+    expect(resultHeader({ ...record, checks: [failed] }).markup).to.contain(
+      '1 failed (“calls are answered”)',
+    );
+  });
+
   it('still counts a check that could not be decided', () => {
     const checks = [...record.checks, ...ofEmptyRun('linearizable'), ...ofEmptyRun('blocked calls finish')];
     expect(resultWord({ ...record, checks })).to.equal('PASS with 1 unknown');

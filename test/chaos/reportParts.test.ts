@@ -8,6 +8,7 @@ import {
   outcomeClasses,
   summarize,
 } from '../../chaos/report/summary.js';
+import { lanes } from '../../chaos/report/lanes.js';
 import { escapeText, markup } from '../../chaos/report/markup.js';
 import { clock, callInWords, replyInWords } from '../../chaos/report/words.js';
 import { termClasses } from '../../chaos/report/styles.js';
@@ -263,4 +264,17 @@ describe('report: time axis', () => {
       }
     });
   }
+});
+
+describe('chaos: the lanes of the report', () => {
+  it('label only the isolated server as cut off', () => {
+    const faults = five.map(({ id }): FaultSpan => ({
+      ...{ server: id, kind: 'unreachable', startedAt: 1_000, endedAt: 9_000 },
+      from: id === 2 ? [0, 1, 3, 4] : [2],
+    }));
+    const record = emptyRecord({ servers: five, faults, durationMs: 10_000 });
+    const [, ...drawn] = lanes(record, wholeRun(record), []).markup.split('<rect class="lane"');
+    expect(drawn.map((lane) => lane.includes('cut off'))).to.deep.equal([false, false, true, false, false]);
+    expect(drawn[0]).to.contain('does not hear 2');
+  });
 });

@@ -67,7 +67,9 @@ function framesOf(replay: Replay, events: readonly RunEvent[], calls: readonly C
     while (firstCall < begun - CALLS_TOLD && (calls[firstCall]?.endMs ?? Infinity) < goneMs) firstCall += 1;
     const areFaultsNew = faults.moveTo(atMs);
     const isNew = areFaultsNew || sampled > known || last === undefined;
-    const servers = isNew ? latest.map((sample, id) => pictureOf(id, sample, faults.of(id))) : last.servers;
+    const servers = isNew
+      ? latest.map((sample, id) => pictureOf(id, withLatestCommit(sample, latest), faults.of(id)))
+      : last.servers;
     frames.push({
       atMs,
       servers,
@@ -121,6 +123,19 @@ class FaultsInTime {
   cutLinks(): ReadonlySet<string> {
     return new Set(this.active.flatMap(({ server, from = [] }) => from.map((other) => `${other} ${server}`)));
   }
+}
+
+/** Followers learn of commits from their leader, so it has committed at least as much as one that was polled later. */
+function withLatestCommit(
+  sample: Sample | undefined,
+  all: readonly (Sample | undefined)[],
+): Sample | undefined {
+  if (sample?.role !== 'leader') return sample;
+  const { server, term, at } = sample;
+  const later = all.flatMap((other) =>
+    other?.leader === server && other.term === term && other.at > at ? [other.commitIndex] : [],
+  );
+  return { ...sample, commitIndex: Math.max(sample.commitIndex, ...later) };
 }
 
 function pictureOf(id: NodeId, sample: Sample | undefined, faults: readonly Fault[]): ServerPicture {

@@ -11,6 +11,8 @@ const LEAST = 5;
 /** The width of a letter; the label of a call is left out where the next one begins within it. */
 const LETTER = 6.6;
 const LABEL_MIN = 46;
+/** A longer answer would cover the other calls of its lane, so the read is labelled with its question. */
+const ANSWER_LETTERS_MAX = 24;
 
 export const outcomeWords: Readonly<Record<CallPicture['outcome'], string>> = {
   waiting: 'waits',
@@ -118,7 +120,9 @@ function LaneTime(props: {
       <path class="lane-line" d={`M0 ${HEIGHT / 2}H${x(model.shownMs).toFixed(1)}`} />
       {shown.map((call, index) => {
         const from = Math.max(0, x(call.atMs));
-        const label = call.kind === 'read' && call.outcome === 'done' ? call.text : call.label;
+        const showsAnswer =
+          call.kind === 'read' && call.outcome === 'done' && call.text.length <= ANSWER_LETTERS_MAX;
+        const label = showsAnswer ? call.text : call.label;
         const room = Math.max(LABEL_MIN, label.length * LETTER);
         const to = Math.max(from + LEAST, x(call.endMs ?? model.shownMs));
         const isInside = to - from > room;

@@ -30,6 +30,21 @@ describe('a run of the chaos monkey on the Raft page', function () {
     expect(at(recording, 1e9).views()[0]?.commitIndex).to.equal(last?.commitIndex);
   });
 
+  it('shows no follower ahead of its leader because it was polled later', () => {
+    const seen = { crashed: false, term: 2, leader: 0 };
+    const record = emptyRecord({
+      durationMs: 1_000,
+      servers: [0, 1, 2].map((id) => ({ id, address: `localhost:${id}` })),
+      samples: [
+        { ...seen, server: 0, at: 100, role: 'leader', commitIndex: 5 },
+        { ...seen, server: 1, at: 150, role: 'follower', commitIndex: 7 },
+        { ...seen, server: 2, at: 150, role: 'leader', term: 3, leader: 2, commitIndex: 9 },
+      ],
+    });
+    const views = at(recordingOf(replayOf(record)), 200).views();
+    expect(views.map(({ commitIndex }) => commitIndex)).to.deep.equal([7, 7, 9]);
+  });
+
   it('draws the links that did not carry messages, each in its direction', () => {
     const record: RunRecord = emptyRecord({
       durationMs: 3_000,
