@@ -10,6 +10,7 @@ import { KeyClient } from './clients/keyClient.js';
 import { KeyServer } from './calls/keyServer.js';
 import { Server } from './calls/server.js';
 import type { Cluster } from './cluster/cluster.js';
+import { StallWatch } from './machine.js';
 import type { ServerId } from '../lab/kit/runRecord.js';
 
 const EQUAL_MS = 10_000;
@@ -68,7 +69,7 @@ export async function finalKeyReads(
 
 /**
  * Polls the applied state of all servers until it is the same, or the time is up. Servers that have died are not waited
- * for.
+ * for, and a stall of the machine does not count as time.
  */
 export async function finalReplicas(
   cluster: Cluster,
@@ -78,11 +79,12 @@ export async function finalReplicas(
 ): Promise<Replicas> {
   const readers = cluster.servers.map((address) => new ReplicaReader(address, cluster));
   const since = performance.now();
+  const stalls = new StallWatch();
   for (;;) {
     const states = await Promise.all(readers.map((reader) => reader.state(files).catch(() => undefined)));
     const afterMs = performance.now() - since;
     const answered = states.filter((state) => state !== undefined);
-    const isLastPoll = afterMs >= withinMs * (cluster.allowance ?? 1);
+    const isLastPoll = afterMs - stalls.totalMs >= withinMs * (cluster.allowance ?? 1);
     if (areEqual(answered) || isLastPoll) {
       const replicas = await Promise.all(
         readers.map((reader, server) => reader.withLists(states[server], keys).catch(() => undefined)),
@@ -92,6 +94,7 @@ export async function finalReplicas(
       const areAllEqual = areEqual(someEnded ? answering : replicas);
       if (areAllEqual || isLastPoll) {
         for (const reader of readers) reader.hangUp();
+        stalls.close();
         return { afterMs, replicas };
       }
     }

@@ -119,7 +119,7 @@ class Run {
     this.leadership = new Leadership(this.control.ids, this.watcher, this.control.ledger);
     const newProbe = (): Client => new Client('probe', cluster, this.log, PROBE_OPTIONS);
     const [firstFile = ''] = settings.files;
-    this.expectations = new Expectations(this.leadership, newProbe, firstFile, now);
+    this.expectations = new Expectations(this.leadership, newProbe, firstFile, now, this.allowance);
     this.evaluator = new Evaluator(cluster, this.control, this.log, settings.nameFor, this.allFiles, now);
     this.runner = new ScenarioRunner({
       control: this.control,
@@ -128,6 +128,7 @@ class Run {
       evaluator: this.evaluator,
       prng: this.prng.fork(1),
       now,
+      allowance: this.allowance,
     });
     this.progress =
       settings.isPart === true
@@ -279,13 +280,17 @@ class Run {
       crashObservations: control.crashObservations,
       expectations: this.expectations.results,
       pollGapMs: watcher.pollGapMsMax,
-      allowance: this.allowance,
+      // The monkey passes only what was in time, and leaves it to `withBusyMachine` to excuse the rest.
+      allowance: settings.isPart === true ? this.allowance : 1,
       endedAt,
     };
     const checks = runChecks(facts);
     const stalledMs = (from: RunMs, to: RunMs): number =>
       this.stalls.totalBetween(this.origin + from, this.origin + to);
-    const machine = { stalledMs, measureAllowance };
+    const machine = {
+      stalledMs,
+      measureAllowance: async (): Promise<number> => Math.max(this.allowance, await measureAllowance()),
+    };
     const record: RunRecord = {
       format: 1,
       program: settings.program,

@@ -1,10 +1,9 @@
 import { type Agent, request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
-import { seconds } from '../format.js';
 import { lookupOptions } from '../../src/wire/net/lookup.js';
 import type { ServerId } from '../../lab/kit/runRecord.js';
 import { agentFor, headersFor, isSecure, type CalledServer } from './agent.js';
-import { errorOfExchange, NoAnswerError, Refusal } from './outcome.js';
+import { errorOfExchange, GaveUpError, NoAnswerError, Refusal } from './outcome.js';
 
 /** The id under which a write can be sent any number of times and is applied once. */
 export interface RequestId {
@@ -146,7 +145,7 @@ export class KeyServer {
       };
       const onError = (error: unknown): void => fail(errorOfExchange(error));
       const timer = setTimeout(() => {
-        fail(new NoAnswerError(`no answer within ${seconds(timeoutMs)}`));
+        fail(new GaveUpError(timeoutMs));
         this.hangUp();
       }, timeoutMs);
       const options = {

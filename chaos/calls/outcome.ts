@@ -1,3 +1,5 @@
+import { seconds } from '../format.js';
+
 /** The fault code for a token that is missing, wrong, or lacks the permission. */
 export const NOT_ALLOWED = 25;
 
@@ -98,6 +100,13 @@ export class NotSentError extends Error {
  */
 export class NoAnswerError extends Error {
   override readonly name = 'NoAnswerError';
+}
+
+/** The client has hung up, because its own time limit had passed. */
+export class GaveUpError extends NoAnswerError {
+  constructor(readonly afterMs: number) {
+    super(`no answer within ${seconds(afterMs)}`);
+  }
 }
 
 /** Errors that occur before a connection is established. */

@@ -1,10 +1,9 @@
 import type { Agent } from 'node:http';
 import xmlrpc from 'xmlrpc';
-import { seconds } from '../format.js';
 import type { Credentials } from '../../src/wire/net/credentials.js';
 import { lookupOptions } from '../../src/wire/net/lookup.js';
 import { agentFor, headersFor, isSecure } from './agent.js';
-import { errorOfExchange, NoAnswerError, NOT_ALLOWED, RpcFault } from './outcome.js';
+import { errorOfExchange, GaveUpError, NOT_ALLOWED, RpcFault } from './outcome.js';
 
 /** A parameter of a call. The package writes whole numbers as int and strings as string. */
 export type RpcParameter = string | number | boolean | readonly RpcParameter[];
@@ -38,7 +37,7 @@ export class RpcClient {
   call(method: string, params: readonly RpcParameter[], timeoutMs: number): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        reject(new NoAnswerError(`no answer within ${seconds(timeoutMs)}`));
+        reject(new GaveUpError(timeoutMs));
         this.hangUp();
       }, timeoutMs);
       // The callback may be called more than once, as when a connection breaks in the middle of an answer: the first

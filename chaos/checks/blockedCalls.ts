@@ -1,5 +1,5 @@
 import { counted } from '../../src/util/format.js';
-import type { Attempt } from '../clients/attempts.js';
+import { wasAbandoned, type Attempt } from '../clients/attempts.js';
 import type { CheckResult, RunMs } from '../../lab/kit/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
@@ -92,10 +92,11 @@ function waitedBy(
 }
 
 /** Whether a call missed its deadline. A server that was paused or killed in the meantime is exempt. */
-function isLate(attempt: Attempt, { faults, endedAt }: RunFacts): boolean {
+function isLate(attempt: Attempt, { faults, endedAt, allowance }: RunFacts): boolean {
   const { server, sentAt, deadlineMs } = attempt;
   const until = attempt.endedAt ?? endedAt;
-  if (deadlineMs === undefined || until - sentAt <= deadlineMs + LATE_MS) return false;
+  if (deadlineMs === undefined || wasAbandoned(attempt)) return false;
+  if (until - sentAt <= deadlineMs + LATE_MS * allowance) return false;
   return !faults.some(
     (fault) =>
       fault.server === server &&

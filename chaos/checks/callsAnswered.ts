@@ -1,5 +1,5 @@
 import { counted } from '../../src/util/format.js';
-import type { Attempt } from '../clients/attempts.js';
+import { wasAbandoned, type Attempt } from '../clients/attempts.js';
 import type { CheckResult, RunMs, StatusSample } from '../../lab/kit/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
@@ -11,8 +11,8 @@ const SETTLED_MS = 1_000;
 /** The number of calls to a leader that may fail for reasons that cannot be seen from outside. */
 const TOLERATED_FAILURES = 2;
 const TOLERATED_SHARE = 0.02;
-/** Every second client times out after this long, even on a slow machine. */
-const GIVEN_UP_MS = 1_500;
+/** The time limit of every second file client, and the deadline of a call on a key, even on a slow machine. */
+export const GIVEN_UP_MS = 1_500;
 /** A majority that was up for this long could have answered something. */
 const ELECTED_MS = 6_000;
 
@@ -24,10 +24,12 @@ const ELECTED_MS = 6_000;
 export function callsAnswered(facts: RunFacts): CheckResult {
   const name = 'calls are answered';
   const periods = conditionsOf(facts.serverCount, facts.faults, facts.endedAt);
-  const ended = facts.attempts.filter(({ endedAt }) => endedAt !== null);
+  const ended = facts.attempts.filter(
+    (attempt) => attempt.endedAt !== null && !wasAbandoned(attempt) && !wasGivenUpEarly(attempt, facts),
+  );
   const eligible = ended
     .filter((attempt) => isAtSettledLeader(attempt, facts.samples, periods))
-    .filter((attempt) => !wasGivenUpEarly(attempt, facts.allowance) && !isRefusedVersion(attempt, facts));
+    .filter((attempt) => !isRefusedVersion(attempt, facts));
   const unanswered = eligible.filter(({ gaveResult }) => !gaveResult);
   const figures = `${counted(eligible.length, 'call')} to a leader with a majority`;
   const details = unanswered.map(attemptText);
@@ -91,10 +93,28 @@ function isRefusedVersion(
   );
 }
 
-/** A slow machine might have answered later. */
-function wasGivenUpEarly({ sentAt, endedAt, gaveResult }: Attempt, allowance: number): boolean {
-  const tookMs = (endedAt ?? sentAt) - sentAt;
-  return !gaveResult && tookMs >= GIVEN_UP_MS && tookMs < GIVEN_UP_MS * allowance;
+/**
+ * Whether the call ran into a limit of the monkey's own choosing, and a result might have come later: the machine is
+ * slow, or a more patient client had to wait as long for its result at the same time. The check "blocked calls finish"
+ * decides how long is too long.
+ */
+function wasGivenUpEarly(attempt: Attempt, { allowance, attempts }: RunFacts): boolean {
+  const waitedMs = attempt.gaveUpAfterMs ?? lengthOf(attempt);
+  if (attempt.gaveResult || waitedMs < GIVEN_UP_MS) return false;
+  if (waitedMs < GIVEN_UP_MS * allowance) return true;
+  const limitMs = attempt.gaveUpAfterMs ?? attempt.deadlineMs ?? Infinity;
+  return attempts.some(
+    (other) =>
+      other.gaveResult &&
+      other.server === attempt.server &&
+      lengthOf(other) >= limitMs &&
+      other.sentAt < attempt.sentAt + waitedMs &&
+      other.sentAt + lengthOf(other) > attempt.sentAt,
+  );
+}
+
+function lengthOf({ sentAt, endedAt }: Attempt): number {
+  return (endedAt ?? sentAt) - sentAt;
 }
 
 function leads({ role, crashed }: StatusSample): boolean {

@@ -1,5 +1,5 @@
 import type { RequestId } from '../calls/keyServer.js';
-import { isAnswer } from '../calls/outcome.js';
+import { GaveUpError, isAnswer } from '../calls/outcome.js';
 import type { RunMs, ServerId } from '../../lab/kit/runRecord.js';
 
 /** One call to one server, as part of an operation. */
@@ -16,8 +16,15 @@ export interface Attempt {
   gaveResult: boolean;
   /** Why there was no result, as text for the report. */
   reason?: string;
+  /** The client's own time limit, if that has ended the call. */
+  gaveUpAfterMs?: number;
   /** The server was asked to answer within this time; undefined: there was no limit. */
   readonly deadlineMs?: number;
+}
+
+/** Whether the client hung up before the deadline that it had given the server. Such a call proves nothing. */
+export function wasAbandoned({ gaveUpAfterMs = Infinity, deadlineMs = 0 }: Attempt): boolean {
+  return gaveUpAfterMs < deadlineMs;
 }
 
 /** Every call that the clients made, in chronological order. */
@@ -46,6 +53,7 @@ export class AttemptLog {
       return answer;
     } catch (error) {
       attempt.answered = isAnswer(error);
+      if (error instanceof GaveUpError) attempt.gaveUpAfterMs = error.afterMs;
       attempt.reason = error instanceof Error ? error.message : String(error);
       throw error;
     } finally {

@@ -4,10 +4,11 @@ import { Server, type Dialect } from '../calls/server.js';
 import { ClusterError, type Cluster } from './cluster.js';
 
 /** A cluster that is already running: only its public calls are used. */
-export function attachedCluster(servers: readonly ServerAddress[], dialect: Dialect): Cluster {
+export function attachedCluster(servers: readonly ServerAddress[], dialect: Dialect, allowance = 1): Cluster {
   return {
     servers,
     dialect,
+    allowance,
     processes: undefined,
     durable: false,
     messageCounts: () => undefined,

@@ -34,11 +34,13 @@ interface ManagedOptions {
   readonly state: 'inMemory' | 'temporary' | { readonly dataDir: string };
   /** Where the servers' stderr goes: `serverN.log`. */
   readonly logDir: string;
+  /** The factor by which time limits are stretched on this machine. @default 1 */
+  readonly allowance?: number;
 }
 
 /**
- * Servers on free local ports that the monkey starts and stops. If the monkey is killed, they exit by themselves,
- * because their IPC channel closes.
+ * Servers on free local ports that the monkey starts and stops. They end with the monkey, even if it is killed while
+ * they are paused.
  */
 export class ManagedCluster extends ProxiedCluster<ProcessGroup> implements Cluster, Processes {
   readonly processes: Processes = this;
@@ -75,6 +77,10 @@ export class ManagedCluster extends ProxiedCluster<ProcessGroup> implements Clus
     return cluster;
   }
 
+  get allowance(): number {
+    return this.options.allowance ?? 1;
+  }
+
   /** @throws ClusterError when the server exits, or does not answer in time */
   async start(server: ServerId): Promise<void> {
     const { program, flags } = this.options;
@@ -82,7 +88,12 @@ export class ManagedCluster extends ProxiedCluster<ProcessGroup> implements Clus
     // The cluster files differ because of the proxies, so a cluster name tells the servers that they belong together.
     const args = this.serverArgs(server, this.writeConfigOf(server), ['--cluster-name', 'monkey', ...flags]);
     const command = [process.execPath, program, ...args];
-    const started = new ProcessGroup(command, { stdout: 'ignore', stderr: { logFile }, ipc: true });
+    const started = new ProcessGroup(command, {
+      stdout: 'ignore',
+      stderr: { logFile },
+      ipc: true,
+      endsWithParent: true,
+    });
     this.latest.set(server, started);
     const isReady = await Promise.race([
       this.answers(server, started),

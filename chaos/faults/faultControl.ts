@@ -168,8 +168,7 @@ export class FaultControl {
         await this.restore(id);
         return undefined;
       } catch (error) {
-        if (tries === TRIES || performance.now() > until)
-          return `server ${id} could not be healed: ${String(error)}`;
+        if (isLastTry(tries, until)) return `server ${id} could not be healed: ${String(error)}`;
         await sleep(BETWEEN_TRIES_MS);
       }
     }
@@ -200,10 +199,15 @@ async function withRetries(call: () => Promise<void>): Promise<void> {
       await call();
       return;
     } catch (error) {
-      if (tries === TRIES || error instanceof RpcFault || performance.now() > until) throw error;
+      if (error instanceof RpcFault || isLastTry(tries, until)) throw error;
       await sleep(BETWEEN_TRIES_MS);
     }
   }
+}
+
+/** There is always a second try, because a stall of the machine may have used up all the time of the first. */
+function isLastTry(tries: number, until: number): boolean {
+  return tries === TRIES || (tries > 1 && performance.now() > until);
 }
 
 function sameMembers(a: readonly ServerId[], b: readonly ServerId[]): boolean {

@@ -28,6 +28,8 @@ export class Expectations {
     private readonly newProbe: () => Client,
     private readonly file: string,
     private readonly now: () => RunMs,
+    /** The factor by which time limits are stretched on this machine. */
+    private readonly allowance = 1,
   ) {}
 
   leaderIs(leader: ServerId): void {
@@ -74,11 +76,11 @@ export class Expectations {
     signal: AbortSignal,
   ): Promise<void> {
     const since = this.now();
-    const leader = await this.leadership.wait(ELECTION_MS + SLACK_MS, signal, isAcceptable);
+    const leader = await this.leadership.wait(ELECTION_MS * this.allowance + SLACK_MS, signal, isAcceptable);
     const afterMs = Math.round(this.now() - since);
     if (leader !== undefined) this.lastLeader = leader;
     const found = leader === undefined ? 'there is none' : `server ${leader} after ${afterMs} ms`;
-    this.note(leader !== undefined, `${what} within 5 s: ${found}`);
+    this.note(leader !== undefined, `${what} within ${this.limitText}: ${found}`);
   }
 
   private async expectNoLeader(signal: AbortSignal): Promise<void> {
@@ -119,7 +121,7 @@ export class Expectations {
 
   private async expectAnswers(signal: AbortSignal): Promise<void> {
     const since = this.now();
-    const until = performance.now() + ANSWER_MS + SLACK_MS;
+    const until = performance.now() + ANSWER_MS * this.allowance + SLACK_MS;
     if (this.waiting.size === 0) {
       this.note(
         false,
@@ -132,7 +134,11 @@ export class Expectations {
     }
     const left = this.waiting.size;
     const found = left === 0 ? `after ${Math.round(this.now() - since)} ms` : `${left} still wait`;
-    this.note(left === 0, `the waiting update is answered within 5 s: ${found}`);
+    this.note(left === 0, `the waiting update is answered within ${this.limitText}: ${found}`);
+  }
+
+  private get limitText(): string {
+    return this.allowance === 1 ? '5 s' : `5 s (times ${this.allowance} on this busy machine)`;
   }
 
   private note(isMet: boolean, text: string): void {

@@ -21,6 +21,8 @@ interface RunnerParts {
   readonly evaluator: Evaluator;
   readonly prng: Prng;
   readonly now: () => RunMs;
+  /** The factor by which time limits are stretched on this machine. */
+  readonly allowance: number;
 }
 
 /** Runs a scenario: performs its steps in order, and records what each step did. */
@@ -140,8 +142,8 @@ export class ScenarioRunner {
 
   /** The servers that a step applies to; for `leader`, waits until there is one. */
   private async resolve(target: Target, signal: AbortSignal): Promise<ServerId[]> {
-    const { control, leadership, expectations, prng } = this.parts;
-    if (target === 'leader') await leadership.wait(LEADER_MS, signal);
+    const { control, leadership, expectations, prng, allowance } = this.parts;
+    if (target === 'leader') await leadership.wait(LEADER_MS * allowance, signal);
     const leader = leadership.claimedLeader;
     const choice = { servers: control.ids, up: control.up, leader, oldLeader: this.oldLeader };
     const servers = resolveTarget(target, choice, prng);

@@ -1,11 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeenStatus } from '../calls/answers.js';
+import { GaveUpError } from '../calls/outcome.js';
 import { Server } from '../calls/server.js';
 import type { Cluster } from '../cluster/cluster.js';
 import type { RunMs, ServerId, StatusSample } from '../../lab/kit/runRecord.js';
 
 const POLL_INTERVAL_MS = 75;
-/** A server of this product answers immediately. Other implementations may be slow, and get the usual limit of a call. */
+/**
+ * A server of this product answers immediately, so a short limit shows soon that it is paused. After a slow poll, as on
+ * a busy machine or a slow network, it gets the usual limit of a call, which other implementations always get.
+ */
 const OWN_STATUS_MS = 400;
 
 const roles = ['leader', 'candidate', 'preCandidate', 'follower'] as const;
@@ -46,16 +50,22 @@ export class Watcher {
 
   private async watch(server: Server): Promise<void> {
     let answeredAt: RunMs | null = null;
+    let lastPollMs = 0;
     while (!this.isEnding) {
-      const status = await server
-        .status(server.dialect === 'own' ? OWN_STATUS_MS : undefined)
-        .catch(() => undefined);
+      const isHurried = server.dialect === 'own' && lastPollMs < OWN_STATUS_MS / 2;
+      const sentAt = this.now();
+      const answer = await server
+        .status(isHurried ? OWN_STATUS_MS : undefined)
+        .catch((error: unknown) => (error instanceof GaveUpError ? error : undefined));
+      const status = answer instanceof GaveUpError ? undefined : answer;
       const at = this.now();
+      lastPollMs = at - sentAt;
       if (status !== undefined && answeredAt !== null) {
         this.longestGapMs = Math.max(this.longestGapMs, at - answeredAt);
       }
       answeredAt = status === undefined ? null : at;
-      this.latest.set(server.id, status);
+      // One hurried poll must not make a scenario believe that its leader is gone.
+      if (!(isHurried && answer instanceof GaveUpError)) this.latest.set(server.id, status);
       this.note(sampleOf(server.id, at, status, this.lastSample.get(server.id)));
       await sleep(POLL_INTERVAL_MS);
     }

@@ -36,6 +36,34 @@ describe('chaos: the checks of answers and leaders', () => {
       expect(result.summary).to.contain('5 of 50 calls').and.contain('Exception: KeyError');
     });
 
+    describe('when clients hang up', () => {
+      const gaveUp = (afterMs: number, changes: Partial<Attempt> = {}): Attempt =>
+        attempt(5_000, 'fault', {
+          endedAt: 5_000 + afterMs,
+          answered: false,
+          gaveUpAfterMs: afterMs,
+          ...changes,
+        });
+      const verdictOf = (failed: Attempt, other = attempt(5_000, 'value')): string =>
+        callsAnswered(facts({ samples, attempts: [other, failed, failed, failed] })).verdict;
+
+      it('ignores a call that was abandoned before its deadline', () => {
+        expect(verdictOf(gaveUp(400, { deadlineMs: 1_500 }))).to.equal('pass');
+      });
+
+      it('counts a call that the server has cut, or left unanswered beyond its deadline', () => {
+        expect(verdictOf(attempt(5_000, 'fault', { answered: false, deadlineMs: 1_500 }))).to.equal('fail');
+        expect(verdictOf(gaveUp(4_000, { deadlineMs: 1_500 }))).to.equal('fail');
+      });
+
+      it('ignores a timeout only if a patient client waited as long for a result at the same time', () => {
+        const slow = (sentAt: number): Attempt => attempt(sentAt, 'value', { endedAt: sentAt + 1_800 });
+        expect(verdictOf(gaveUp(1_500), slow(5_100))).to.equal('pass');
+        expect(verdictOf(gaveUp(1_500), slow(20_000))).to.equal('fail');
+        expect(verdictOf(gaveUp(1_500))).to.equal('fail');
+      });
+    });
+
     it('takes a fault of another implementation for a refusal only if another update took the version', () => {
       const verdictFor = (version: number): string => {
         const operations = [updated(0, 1, 'x'), updated(1, version, 'y', false)];
