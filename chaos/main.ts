@@ -16,13 +16,16 @@ import type { ApplicationSettings } from './application/application.js';
 import { COMMAND_LOG } from './application/commandOutput.js';
 import type { CalledServer } from './calls/agent.js';
 import { attachedCluster, findDialect } from './cluster/attached.js';
+import { deleteFilesOfRun } from './cleanUp.js';
 import { ClusterError, type Cluster } from './cluster/cluster.js';
 import { ManagedCluster, serverProgram } from './cluster/managed.js';
 import { addFlags, type Flags, commandLine, flagsOf, splitArguments, UsageError } from './flags.js';
+import { measureAllowance } from './machine.js';
 import { evaluationText } from './output/evaluationText.js';
 import { createFolder, writeRun } from './output/files.js';
 import { scenarioList } from './output/scenarioList.js';
 import { summaryTable } from './output/summaryTable.js';
+import { MachineError, requireShell } from './prerequisites.js';
 import { runChaos, type RunSettings } from './run.js';
 import type { RunRecord } from '../lab/kit/runRecord.js';
 import { clientFaultsFrom, planFrom, type RunPlan } from './runPlan.js';
@@ -86,15 +89,17 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
   const addresses = config === undefined ? undefined : await serversIn(config);
   const size = addresses?.length ?? flags.servers ?? SERVERS;
   const wanted = planFrom(flags, size, seed, 'own');
+  if (flags.run !== undefined) requireShell('--run', 'mkfifo');
   const out = flags.out ?? join('chaos-results', `${dateText(new Date())}-${wanted.scenario}-${seed}`);
   createFolder(out);
   if (flags.writeEvaluation !== undefined) createFolder(dirname(flags.writeEvaluation));
   const interrupted = interruption(config);
+  const allowance = await measureAllowance();
 
   const cluster =
     addresses === undefined
-      ? await startCluster(flags, wanted, out)
-      : attachedCluster(addresses, await findDialect(addresses));
+      ? await startCluster(flags, wanted, out, allowance)
+      : attachedCluster(addresses, await findDialect(addresses), allowance);
   try {
     if (flags.revisions === true && cluster.dialect !== 'own')
       throw new UsageError(
@@ -118,9 +123,22 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
     }
     process.stdout.write(`${summaryTable(record)}\n${files.join('\n')}\nagain: ${record.command}\n`);
     process.exitCode = exitCodeOf(record);
+    // Another implementation may mark a deletion in another way.
+    if (cluster.dialect === 'own' && !isTemporary(flags)) await cleanUp(cluster, record);
   } finally {
     await cluster.close();
   }
+}
+
+async function cleanUp(cluster: Cluster, { operations }: RunRecord): Promise<void> {
+  const left = await deleteFilesOfRun(cluster, operations);
+  if (left.length > 0)
+    process.stderr.write(`chaos: these files of the run could not be deleted: ${left.join(', ')}\n`);
+}
+
+/** Whether the state of the servers begins and ends with this run. */
+function isTemporary({ managed, dataDir }: Flags): boolean {
+  return managed === true && dataDir === undefined;
 }
 
 /** A run in which no check was decided has not shown that anything works. */
@@ -152,7 +170,12 @@ function checkUsage(config: string | undefined, flags: Flags): void {
     throw new UsageError('--servers, --data-dir, --server-program and flags after -- require --managed');
 }
 
-function startCluster(flags: Flags, { needsDisk }: RunPlan, out: string): Promise<Cluster> {
+function startCluster(
+  flags: Flags,
+  { needsDisk }: RunPlan,
+  out: string,
+  allowance: number,
+): Promise<Cluster> {
   const hasCommand = flags.run !== undefined;
   return ManagedCluster.start({
     size: flags.servers ?? SERVERS,
@@ -165,6 +188,7 @@ function startCluster(flags: Flags, { needsDisk }: RunPlan, out: string): Promis
           : 'inMemory'
         : { dataDir: flags.dataDir },
     logDir: out,
+    allowance,
   });
 }
 
@@ -186,8 +210,7 @@ function settingsOf(
   interrupted: AbortSignal,
 ): RunSettings {
   // On servers that may hold data from earlier runs, this run's files, keys and clients get unique names.
-  const isFresh = flags.managed === true && flags.dataDir === undefined;
-  const suffix = isFresh ? '' : `-${Date.now().toString(36)}`;
+  const suffix = isTemporary(flags) ? '' : `-${Date.now().toString(36)}`;
   const nameFor = (name: string): string => `${name}${suffix}`;
   if (flags.faults?.split(',').includes('kill') === true && !cluster.durable) {
     process.stderr.write(
@@ -250,7 +273,7 @@ function report(error: unknown): number {
   if (error instanceof UsageError || (error instanceof Error && error.name === 'ConfigError'))
     return EXIT.usage;
   if (
-    !(error instanceof ClusterError || error instanceof ClientError) &&
+    !(error instanceof ClusterError || error instanceof ClientError || error instanceof MachineError) &&
     error instanceof Error &&
     error.stack !== undefined
   )

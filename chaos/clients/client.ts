@@ -61,14 +61,14 @@ export class Client {
   }
 
   /**
-   * Writes the next version of a file, as far as this client knows, with a content that no other update has.
+   * Writes the next version of a file, as far as this client knows, by default with a content that no other update has.
    *
    * @returns whether it was applied; undefined when there was no answer
    */
-  async update(file: string): Promise<boolean | undefined> {
+  async update(file: string, hashes?: readonly string[]): Promise<boolean | undefined> {
     const version = (this.known.get(file) ?? 0) + 1;
     this.writes += 1;
-    const hashList = [`${this.name}-${this.writes}`];
+    const hashList = hashes ?? [`${this.name}-${this.writes}`];
     const content = canonicalJson(hashList);
     const call = this.log.history.invoke(this.name, { kind: 'update', file, version, content });
     const answer = await this.perform(call, async (server) => ({
