@@ -85,7 +85,7 @@ function lane(
 function labelsOf(fault: FaultSpan, serverCount: number): { readonly words: string; readonly short: string } {
   const { kind, from = [] } = fault;
   if (from.length > 0 && serverCount - from.length >= majorityOf(serverCount))
-    return { words: `does not hear ${from.join(', ')}`, short: `no ${from.join(', ')}` };
+    return { words: `does not hear ${from.join(', ')}`, short: `deaf to ${from.join(', ')}` };
   return { words: faultInWords(fault), short: faultWords[kind] };
 }
 
