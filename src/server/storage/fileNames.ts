@@ -4,6 +4,8 @@
  */
 export const OWNER = 'owner';
 export const NEW_OWNER = 'owner.new';
+/** A preallocated segment, for the moment in which it changes its number. */
+export const NEW_SEGMENT = 'log.new';
 export const ACKNOWLEDGED = 'acknowledged';
 export const LAST_BACKUP = 'last-backup';
 

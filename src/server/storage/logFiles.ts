@@ -8,15 +8,19 @@ import {
   readSync,
   writeSync,
 } from 'node:fs';
-import { open, readdir, readFile, unlink, type FileHandle } from 'node:fs/promises';
+import { open, readdir, readFile, rename, unlink, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { segmentNameOf, segmentsAmong } from './fileNames.js';
+import { codeOf } from '../../util/errors.js';
+import { NEW_SEGMENT, segmentNameOf, segmentsAmong } from './fileNames.js';
 import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
 import { Corruption } from './storage.js';
 
 /** A buffer of zeros for preallocating segments. */
 const ZEROS = Buffer.alloc(256 * 1024);
+
+/** The unit of `Stats.blocks`. */
+const BLOCK_BYTES = 512;
 
 /** A full segment keeps at most this many zeros at its end. */
 const UNUSED_BYTES_MAX = 8 * 1024;
@@ -102,6 +106,8 @@ export class Segment {
   private constructor(
     readonly number: number,
     readonly size: number,
+    /** Whether the file had a hole when it was opened, so that a write may need more space on the disk. */
+    readonly isSparse: boolean,
     private readonly handle: FileHandle,
   ) {}
 
@@ -126,7 +132,22 @@ export class Segment {
 
   static async open(directory: string, number: number): Promise<Segment> {
     const handle = await open(segmentPathOf(directory, number), constants.O_RDWR | constants.O_DSYNC);
-    return new Segment(number, (await handle.stat()).size, handle);
+    const { size, blocks } = await handle.stat();
+    return new Segment(number, size, blocks * BLOCK_BYTES < size, handle);
+  }
+
+  /** Keeps the preallocated segment that an earlier process has left, because its space may be the last on the disk. */
+  static async reuse(directory: string, number: number): Promise<Segment | null> {
+    const path = segmentPathOf(directory, number);
+    if (existsSync(join(directory, NEW_SEGMENT))) await rename(join(directory, NEW_SEGMENT), path);
+    if (!existsSync(path)) return null;
+    const segment = await Segment.open(directory, number);
+    if (segment.size > 0 && !segment.isSparse && (await Segment.isEmpty(directory, number))) {
+      await segment.handle.sync();
+      return segment;
+    }
+    await segment.close();
+    return null;
   }
 
   async write(bytes: Buffer, position: number): Promise<void> {
@@ -141,10 +162,18 @@ export class Segment {
     if (!isDsyncDurable()) fdatasyncSync(this.handle.fd);
   }
 
-  /** Erases the remains of a torn write. */
+  /** Erases the remains of a torn write. A hole after them stays, because a full disk could not fill it. */
   async zero(from: number): Promise<void> {
-    await writeZeros(this.handle, from, this.size);
+    const rest = Buffer.alloc(this.size - from);
+    await this.handle.read(rest, 0, rest.length, from);
+    await writeZeros(this.handle, from, from + rest.findLastIndex((byte) => byte !== 0) + 1);
     if (!isDsyncDurable()) await this.handle.datasync();
+  }
+
+  /** Removes the remains of a failed write, durably, and everything after them. */
+  async cut(end: number): Promise<void> {
+    await this.handle.truncate(end);
+    await this.handle.sync();
   }
 
   /**
@@ -159,9 +188,18 @@ export class Segment {
   }
 }
 
-/** Writes to the current segment, and preallocates the next one while the current one fills up. */
+/**
+ * Writes to the current segment, and preallocates the next one while the current one fills up. So the log always owns
+ * about half a segment of free space, which takes the deletions after another program has filled the disk.
+ *
+ * For large groups, writing every byte twice costs more than the syncs of the metadata, so they go into sparse
+ * segments. A hole owns no space. A sparse segment is therefore inserted before the preallocated one, and the log
+ * continues in the latter if the disk cannot fill the hole. Recovery allows only one empty segment, so the preallocated
+ * one is set aside as {@link NEW_SEGMENT} until the sparse one has its first group.
+ */
 export class SegmentWriter {
-  private next: Promise<Segment | null> | null = null;
+  private next: Promise<Segment | null> | null;
+  private isNextSetAside = false;
   private readonly pace = new DiskSpeed();
   /** The part of the current segment that was written in large groups. */
   private largeBytes = 0;
@@ -171,7 +209,10 @@ export class SegmentWriter {
     private readonly sizes: SegmentSizes,
     private current: Segment,
     private position: number,
-  ) {}
+    next: Segment | null,
+  ) {
+    this.next = next === null ? null : Promise.resolve(next);
+  }
 
   get isDiskSlow(): boolean {
     return this.pace.isSlow;
@@ -199,24 +240,37 @@ export class SegmentWriter {
 
   /** Switches to the next segment. */
   async advance(): Promise<void> {
-    const next = (await this.next) ?? (await this.prepare());
-    this.next = null;
+    // A disk that is short of space has smaller segments, which all claim their space in advance.
+    const hasSpace = Math.min(this.current.size, this.sizes.max) >= SEGMENT_SIZES.max;
+    const isMostlyLarge = this.largeBytes > this.position / 2;
+    const next = await this.takeNext();
     await this.current.trim(this.position);
-    await this.current.close();
-    this.current = next;
-    this.position = this.largeBytes = 0;
+    await this.switchTo(hasSpace && isMostlyLarge ? await this.insertSparseBefore(next) : next);
   }
 
-  /** The group is durable when this resolves. */
-  async write(group: Buffer): Promise<void> {
+  /**
+   * @returns true once the group is durable; false if a sparse segment had no space for it. The log then continues in
+   * another segment, for which the group must be encoded again.
+   */
+  async write(group: Buffer): Promise<boolean> {
     const startedAt = performance.now();
-    if (this.pace.isQuickFor(group.length)) this.current.writeSync(group, this.position);
-    else await this.current.write(group, this.position);
+    try {
+      if (this.pace.isQuickFor(group.length)) this.current.writeSync(group, this.position);
+      else await this.current.write(group, this.position);
+    } catch (error) {
+      // An empty segment can be left only for one that takes its number.
+      const canLeave = this.current.isSparse && (!this.isAtStart || this.isNextSetAside);
+      if (!canLeave || !isOutOfSpace(error)) throw error;
+      await this.leaveSparse();
+      return false;
+    }
     this.pace.took(performance.now() - startedAt);
     this.position += group.length;
     if (group.length > SMALL_BYTES) this.largeBytes += group.length;
-    // After a failure, `advance` tries again, because a disk that is full now may have room by then.
-    if (this.position > this.current.size / 2) this.next ??= this.prepare().catch(() => null);
+    // After a failure, `takeNext` tries again, because a disk that is full now may have room by then.
+    if (this.current.isSparse || this.position > this.current.size / 2)
+      this.next ??= this.prepare().catch(() => null);
+    return true;
   }
 
   async close(): Promise<void> {
@@ -224,13 +278,55 @@ export class SegmentWriter {
     await (await this.next)?.close();
   }
 
+  private async leaveSparse(): Promise<void> {
+    const next = this.isAtStart ? await this.takeBack(this.number) : await this.takeNext();
+    // Remains of the write with a valid group after them would be corruption.
+    await this.current.cut(this.position);
+    await this.switchTo(next);
+  }
+
+  private async switchTo(segment: Segment): Promise<void> {
+    await this.current.close();
+    this.current = segment;
+    this.position = this.largeBytes = 0;
+  }
+
+  private async takeNext(): Promise<Segment> {
+    const next = (await this.next) ?? (await this.prepare());
+    this.next = null;
+    return next;
+  }
+
   private prepare(): Promise<Segment> {
     const { number, size } = this.current;
-    // For large groups, writing every byte twice costs more than the syncs of the metadata. A disk that is short of
-    // space has smaller segments, which still claim their space in advance.
-    const isSparse = size >= SEGMENT_SIZES.max && this.largeBytes > this.position / 2;
-    return Segment.create(this.directory, number + 1, Math.min(this.sizes.max, 2 * size), isSparse);
+    return this.isNextSetAside
+      ? this.takeBack(number + 1)
+      : Segment.create(this.directory, number + 1, Math.min(this.sizes.max, 2 * size));
   }
+
+  private async insertSparseBefore(next: Segment): Promise<Segment> {
+    await next.close();
+    await rename(segmentPathOf(this.directory, next.number), join(this.directory, NEW_SEGMENT));
+    this.isNextSetAside = true;
+    try {
+      return await Segment.create(this.directory, next.number, SEGMENT_SIZES.max, true);
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error;
+      return this.takeBack(next.number);
+    }
+  }
+
+  /** Gives this number to the segment that was set aside, durably. */
+  private async takeBack(number: number): Promise<Segment> {
+    await rename(join(this.directory, NEW_SEGMENT), segmentPathOf(this.directory, number));
+    this.isNextSetAside = false;
+    await syncDirectory(this.directory);
+    return Segment.open(this.directory, number);
+  }
+}
+
+function isOutOfSpace(error: unknown): boolean {
+  return codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT';
 }
 
 export function isZero(bytes: Buffer): boolean {

@@ -294,7 +294,7 @@ export class WriteAheadLog implements Storage {
       await this.writer.advance();
       bytes = this.encode(changes, number);
     }
-    await this.writer.write(bytes);
+    while (!(await this.writer.write(bytes))) bytes = this.encode(changes, number);
     this.acknowledged.write(number);
     this.groups = number;
     this.meta = changes.at(-1)?.meta ?? this.meta;
@@ -544,20 +544,21 @@ async function refuseUnowned(directory: string): Promise<void> {
     throw new Corruption('the file owner is missing');
 }
 
-/** Erases a torn tail, and deletes the segments before and after those that hold groups. */
+/** Erases a torn tail, and deletes the segments that neither hold groups nor are preallocated. */
 async function openWriter(
   directory: string,
   { end, isTorn, lastGroups, segments }: RecoveredLog,
   sizes: SegmentSizes,
 ): Promise<SegmentWriter> {
   const first = segments[0]?.number ?? end.segment;
+  const next = await Segment.reuse(directory, end.segment + 1);
   for (const number of await segmentsOf(directory))
-    if (number < first || number > end.segment) await deleteSegment(directory, number);
+    if (number < first || number > (next?.number ?? end.segment)) await deleteSegment(directory, number);
   await syncDirectory(directory);
   const segment = await Segment.open(directory, end.segment);
   // Rewrite the groups: after a failed write Linux keeps the pages readable but marks them clean, so no sync would
   // flush them.
   await segment.write(lastGroups, 0);
   if (isTorn) await segment.zero(end.position);
-  return new SegmentWriter(directory, sizes, segment, end.position);
+  return new SegmentWriter(directory, sizes, segment, end.position, next);
 }
