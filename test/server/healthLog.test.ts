@@ -39,7 +39,7 @@ class HealthBench {
   private readonly lines: string[] = [];
   private readonly health: HealthLog;
 
-  constructor(electionMaxMs = 1_200) {
+  constructor(electionMaxMs = 1_200, { listensOnLoopbackOnly = false, peerHost = 'lcoalhost' } = {}) {
     const write = (text: string): void => {
       const { level, msg } = JSON.parse(text) as { level: number; msg: string };
       this.lines.push(`${pino.levels.labels[level] ?? ''}: ${msg}`);
@@ -48,7 +48,7 @@ class HealthBench {
       this.lookedUp.push(host);
       done(this.unknownHosts.has(host) ? new Error(`getaddrinfo ENOTFOUND ${host}`) : null, '', 4);
     };
-    const servers = ['127.0.0.1', 'lcoalhost', 'localhost'].map((host, id) => ({
+    const servers = ['127.0.0.1', peerHost, 'localhost'].map((host, id) => ({
       id,
       host,
       port: 1,
@@ -56,7 +56,17 @@ class HealthBench {
     }));
     const { node, listener, disk, diskLimit } = this;
     const log = pino({}, { write });
-    this.health = new HealthLog({ log, node, servers, electionMaxMs, lookup, listener, disk, diskLimit });
+    this.health = new HealthLog({
+      log,
+      node,
+      servers,
+      electionMaxMs,
+      listensOnLoopbackOnly,
+      lookup,
+      listener,
+      disk,
+      diskLimit,
+    });
   }
 
   /** The lines of the next seconds. */
@@ -97,6 +107,19 @@ describe('server: the log of conditions', () => {
       'warn: no leader for 5 s: writes wait; 2 of 3 servers must reach each other',
     ]);
   });
+
+  for (const { when, peerHost, reachablePeers, isNamed } of [
+    { when: 'no peer answers', peerHost: 'localhost', reachablePeers: [], isNamed: true },
+    { when: 'a peer is on another machine', peerHost: '192.0.2.1', reachablePeers: [1], isNamed: true },
+    { when: 'all peers are local, and one answers', peerHost: '::1', reachablePeers: [1], isNamed: false },
+  ])
+    it(`${isNamed ? 'says' : 'does not say'} that it listens only on loopback when ${when}`, () => {
+      const server = new HealthBench(1_200, { listensOnLoopbackOnly: true, peerHost });
+      server.node.status = { ...statusWith({}), reachablePeers };
+      const [line = ''] = server.after(100);
+      expect(line).to.include('no leader for 5 s');
+      expect(line.includes('this server listens only on loopback')).to.equal(isNamed);
+    });
 
   it('says that reaching a server with a new directory is not enough', () => {
     const server = new HealthBench();

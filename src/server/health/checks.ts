@@ -1,3 +1,4 @@
+import { isLoopbackOnly } from '../../process/listenAddresses.js';
 import { votersOf } from '../../raft/membership/configuration.js';
 import type { PeerNetwork } from '../peers/peerNetwork.js';
 import { historyCompactor } from '../replica/historyCompaction.js';
@@ -13,7 +14,7 @@ import { comparePeerDisks } from './peerDisks.js';
  * short, and log problems. Returns a function that stops them.
  */
 export function startPeriodicChecks(
-  { options, log }: ServerSetup,
+  { options, log, server }: ServerSetup,
   { disk, diskLimit, memory }: StateAndStorage,
   { node, state, status }: Pick<Replica, 'node' | 'state' | 'status'>,
   { proposeOwn }: Pick<ReplicatedLog, 'proposeOwn'>,
@@ -33,6 +34,7 @@ export function startPeriodicChecks(
       return status.members.servers;
     },
     electionMaxMs,
+    listensOnLoopbackOnly: isLoopbackOnly(server.host, options.bind),
     lookup: peers.lookup,
     listener,
     disk,

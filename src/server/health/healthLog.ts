@@ -1,6 +1,7 @@
 import { isIP, type LookupFunction } from 'node:net';
 import type { Logger } from 'pino';
 import { isPlaceholder } from '../../config/placeholder.js';
+import { isLoopbackOnly } from '../../process/listenAddresses.js';
 import { quorumOf, votersOf } from '../../raft/membership/configuration.js';
 import type { DiskLimit } from '../storage/diskLimit.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
@@ -32,6 +33,8 @@ interface HealthParts {
   /** The current members. */
   readonly servers: readonly LeaderAddress[];
   readonly electionMaxMs: number;
+  /** Whether this server can be reached from its own machine only. */
+  readonly listensOnLoopbackOnly?: boolean;
   readonly lookup: LookupFunction;
   readonly listener: { readonly connectionCounts: { readonly max: number; readonly refused: number } };
   /** Undefined when the server has no data directory. */
@@ -95,7 +98,17 @@ export class HealthLog {
       status.core.standing === null
         ? ''
         : ', and one with a new directory does not count: see surfstore health';
-    this.begin('leader', `${what}; ${needed}${voters}`, { reason: whyNotReady(status) });
+    this.begin('leader', `${what}; ${needed}${voters}${this.loopbackHint()}`, {
+      reason: whyNotReady(status),
+    });
+  }
+
+  /** Empty if all servers are on this machine and one of them answers, because the address is then not at fault. */
+  private loopbackHint(): string {
+    const { listensOnLoopbackOnly = false, node, servers } = this.parts;
+    const isAllLocal = servers.every((server) => isPlaceholder(server) || isLoopbackOnly(server.host));
+    if (!listensOnLoopbackOnly || (isAllLocal && node.status.reachablePeers.length > 0)) return '';
+    return '; this server listens only on loopback: if the others run on other machines, correct the cluster file or --bind';
   }
 
   private checkDisk(): void {
