@@ -1,4 +1,4 @@
-# The common start of run-server.sh, run-client.sh and run-tester.sh, which source it. They may have been started by any sh,
+# The common start of run-server.sh, run-client.sh, run-tester.sh and ready.sh. They may have been started by any sh,
 # so they and the first lines here use nothing of bash. A script sets `usage` first, and gets `root` and the functions.
 
 if [ -z "${BASH_VERSION-}" ]; then
@@ -28,19 +28,22 @@ require_arguments() {
   exit 2
 }
 
-# Ends with one line when Node.js is missing or too old.
+# Ends with one line when Node.js is missing, too old or faulty. src/process/nodeCheck.ts repeats the last check.
 require_node() {
-  local version major minor
+  local version major minor advice='install Node.js ^20.15 || >=22.2 <22.7 || >=22.8'
   version=$(node --version 2>/dev/null) || version=none
   major=${version#v}
   minor=${major#*.}
   major=${major%%.*}
   minor=${minor%%.*}
   if [ "$version" = none ]; then
-    echo 'surfstore: node is not on the PATH: install Node.js ^20.15 || >=22.2' >&2
+    echo "surfstore: node is not on the PATH: $advice" >&2
     exit 1
   elif [ "$major" -lt 20 ] || { [ "$major" -eq 20 ] && [ "$minor" -lt 15 ]; }; then
-    echo "surfstore: node is $version: install Node.js ^20.15 || >=22.2" >&2
+    echo "surfstore: node is $version: $advice" >&2
+    exit 1
+  elif [ "$version" = v22.7.0 ]; then
+    echo "surfstore: node is $version, which corrupts text that is not ASCII (nodejs/node issue 54521): $advice" >&2
     exit 1
   fi
 }

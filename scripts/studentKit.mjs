@@ -50,6 +50,7 @@ for (const path of PAGES) removeDeadLinks(join(kit, path));
 const { metafile } = await build({
   absWorkingDir: root,
   entryPoints: ['chaos/grade/main.ts'],
+  inject: ['src/process/nodeCheck.ts'],
   outfile: join(kit, 'dist/chaos/grade/main.js'),
   bundle: true,
   minify: true,

@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import '../process/nodeCheck.js';
 import { DESCRIPTORS_MIN, descriptorLimit } from '../process/descriptors.js';
 import { installDefaultSignalHandlers } from '../process/signals.js';
 

@@ -183,14 +183,32 @@ describe('run-server.sh', function () {
   it('says so when node is missing or too old', async () => {
     const none = tree.start(['cluster.txt', '0'], { path: tree.commands(['bash', 'dirname', 'readlink']) });
     expect(await none.ended).to.equal(1);
-    expect(none.stderr).to.equal('surfstore: node is not on the PATH: install Node.js ^20.15 || >=22.2\n');
+    expect(none.stderr).to.equal(
+      'surfstore: node is not on the PATH: install Node.js ^20.15 || >=22.2 <22.7 || >=22.8\n',
+    );
 
     for (const version of ['v18.20.4', 'v20.14.0']) {
       const path = tree.commands(['bash', 'dirname', 'readlink'], { node: `echo ${version}` });
       const old = tree.start(['cluster.txt', '0'], { path });
       expect(await old.ended).to.equal(1);
-      expect(old.stderr).to.equal(`surfstore: node is ${version}: install Node.js ^20.15 || >=22.2\n`);
+      expect(old.stderr).to.equal(
+        `surfstore: node is ${version}: install Node.js ^20.15 || >=22.2 <22.7 || >=22.8\n`,
+      );
     }
+  });
+
+  it('refuses Node.js 22.7.0 with the reason, and accepts its neighbors', async () => {
+    tree.markBuilt();
+    const startOn = (version: string): Run => {
+      const node = `[ "$1" = --version ] && echo ${version} || exec '${process.execPath}' "$@"`;
+      const path = [tree.commands([], { node }), process.env['PATH']].join(delimiter);
+      return tree.start(['cluster.txt', '0'], { path });
+    };
+    await allRun([startOn('v22.6.0'), startOn('v22.8.0')]);
+    const refused = startOn('v22.7.0');
+    expect(await refused.introduction().catch(String)).to.include(
+      'ended with 1: surfstore: node is v22.7.0, which corrupts text that is not ASCII',
+    );
   });
 
   describe('and packages', () => {

@@ -170,6 +170,6 @@ describe('commands in a shell', () => {
     const { stderr } = await run(
       'NODE_OPTIONS="-r ./older.cjs" surfstore server $SURFSTORE_CLUSTER 0 --data-dir d',
     );
-    expect(stderr).to.include('install Node.js ^20.15 || >=22.2');
+    expect(stderr).to.include('install Node.js ^20.15 || >=22.2 <22.7 || >=22.8');
   });
 });

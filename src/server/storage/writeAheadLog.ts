@@ -151,7 +151,7 @@ export class WriteAheadLog implements Storage {
       throw unusable(
         directory,
         `Node.js ${process.version} lacks zlib.crc32`,
-        'install Node.js ^20.15 || >=22.2',
+        'install Node.js ^20.15 || >=22.2 <22.7 || >=22.8',
       );
     try {
       await prepareDirectory(directory, owner);

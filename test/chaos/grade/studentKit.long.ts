@@ -59,6 +59,14 @@ describe('grade: the kit for students', function () {
     expect(stdout).to.contain('✓ the leader takes the first version of a file');
   });
 
+  it('refuses Node.js 22.7.0, also without its script', () => {
+    const pretend = `data:text/javascript,Object.defineProperty(process, 'version', { value: 'v22.7.0' })`;
+    const args = ['--import', pretend, join(kit, 'dist/chaos/grade/main.js'), '--help'];
+    const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+    expect(status).to.equal(1);
+    expect(stderr).to.contain('corrupts text that is not ASCII');
+  });
+
   it('is not written into an existing folder', () => {
     const { status, stderr } = buildKit(kit);
     expect(status).to.equal(2);
