@@ -233,4 +233,8 @@ ensure_ready() {
   ensure_built
 }
 
-if [ "${BASH_SOURCE[0]}" = "$0" ]; then ensure_built; fi
+if [ "${BASH_SOURCE[0]}" = "$0" ]; then
+  . "$build_root/scripts/start.sh"
+  require_node
+  ensure_built
+fi

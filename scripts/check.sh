@@ -62,7 +62,7 @@ if [ -z "$found" ]; then
 fi
 
 shift
-[ "${needs// /}" = sources ] || bash scripts/build.sh
+[ "${needs// /}" = sources ] || bash scripts/ready.sh
 # The loader of the tests runs TypeScript with less CPU time than tsx.
 [[ $found != ' node '*.ts* ]] || found=${found/node/node --import ./test/support/loader.mjs}
 # Unquoted: the words of the command.

@@ -7,6 +7,8 @@
 # the target folder is lost, so package.json bundles the dependencies, and they arrive with the package.
 
 . "$(dirname -- "${BASH_SOURCE[0]}")/build.sh"
+. "$build_root/scripts/start.sh"
+require_node
 
 target="${npm_config_global_prefix:-}/lib/node_modules/surfstore"
 # npm sets this variable only for the second installation.
