@@ -6,15 +6,15 @@ import { Program, killPrograms } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { allMutations } from '../../lab/mutations/data/index.js';
 import { blocksOf, readPages, root, type Block } from './markdown.js';
-import { OPERATING, Workplace } from './session.js';
+import { OPERATING, SHELLS, Workplace, type Shell } from './session.js';
 
 // Runs the command blocks of the documents: sh, console, python and ts. The blocks of a page follow each other in one
 // shell, on ports that are free. The README starts its servers itself; all other pages share one cluster, in which
 // server 1 leads when a page begins.
 //
-// What a page shows is compared: the lines below a command in a console block, and what follows `# ->` (`// ->` in
-// TypeScript) on a line of the other languages. `...` stands for anything. A block after `<!-- not run: REASON -->` is
-// left out.
+// What a page shows is compared: the text block after an sh block, the lines below a command in a console block, and
+// what follows `# ->` in Python or `// ->` in TypeScript. `...` stands for anything. A block after
+// `<!-- not run: REASON -->` is left out.
 
 const LANGUAGES = ['sh', 'console', 'python', 'ts'];
 /** The store has no files yet when it begins: those of other pages name blocks that nobody has. */
@@ -31,9 +31,13 @@ const PAGE_MS = 120_000;
 /** Longer than usual: on a busy machine nobody is to campaign unasked, since the pages say who leads. */
 const QUIET = ['--election-min-ms', '1000', '--election-max-ms', '2000', '--log-level', 'silent'];
 
-describe('documents: their commands', function () {
-  this.timeout(PAGE_MS + 10_000);
+for (const shell of SHELLS)
+  (shell.isInstalled ? describe : describe.skip)(`documents: their commands in ${shell.name}`, function () {
+    this.timeout(PAGE_MS + 10_000);
+    itRunsThePagesIn(shell);
+  });
 
+function itRunsThePagesIn(shell: Shell): void {
   const commands = new Map<string, Block[]>();
   const pages = readPages();
   for (const page of pages.toSorted((one, other) => turnOf(one.path) - turnOf(other.path))) {
@@ -47,7 +51,7 @@ describe('documents: their commands', function () {
   let client: SurfStoreClient;
 
   async function startShared() {
-    shared = await Workplace.make();
+    shared = await Workplace.make(shell);
     // The first start after a change of the sources builds them.
     client = new SurfStoreClient({ servers: shared.servers, deadlineMs: PAGE_MS });
     const servers = ['./run-server.sh', 'myconfig.txt', 'all', ...QUIET];
@@ -81,9 +85,16 @@ describe('documents: their commands', function () {
   }
 
   describe('can fail', () => {
-    async function failureOf(language: string, text: string): Promise<string> {
+    async function failureOf(
+      language: string,
+      text: string,
+      shown: Pick<Block, 'output'> = {},
+    ): Promise<string> {
       try {
-        await shared.run([{ page: 'docs/a.md', line: 7, language, text, notRun: undefined }], PAGE_MS);
+        await shared.run(
+          [{ page: 'docs/a.md', line: 7, language, text, notRun: undefined, ...shown }],
+          PAGE_MS,
+        );
         return '';
       } catch (error) {
         return String(error);
@@ -96,8 +107,14 @@ describe('documents: their commands', function () {
       expect(await failureOf('python', '1 + 1  # -> 3\n')).to.include('docs/a.md:7');
     });
 
+    if (shell.name === 'zsh')
+      it('when a command works only in bash', async () => {
+        expect(await failureOf('sh', 'cd . # in this folder\ntrue\n')).to.include('too many arguments');
+        expect(await failureOf('sh', 'echo keys?prefix=a\ntrue\n')).to.include('no matches found');
+      });
+
     it('when something else is printed', async () => {
-      expect(await failureOf('sh', 'echo one  # -> two\n')).to.include('printed\none\nand not\ntwo');
+      expect(await failureOf('sh', 'echo one\n', { output: 'two' })).to.include('printed\none\nand not\ntwo');
       expect(await failureOf('console', '$ echo one\n$ echo two\none\n')).to.include(
         'printed\none\nand not\n',
       );
@@ -109,11 +126,11 @@ describe('documents: their commands', function () {
   for (const [page, blocks] of commands) {
     it(`${page} can be typed as written`, async () => {
       if (page === 'README.md') {
-        const own = await Workplace.make();
+        const own = await Workplace.make(shell);
         try {
           // The reader gives the servers a terminal of their own, and waits until they have started.
           const [start, ...session] = blocks;
-          const servers = new Program(['bash', '-c', start?.text ?? ''], { cwd: own.folder });
+          const servers = own.paste(start?.text ?? '', 'servers.sh');
           await until('the table of servers', () => servers.stdout.includes('Dashboard'), PAGE_MS);
           await own.run(session, PAGE_MS);
           // The guides say that they can continue on these servers.
@@ -125,7 +142,7 @@ describe('documents: their commands', function () {
           own.remove();
         }
       } else if (page === STRAWMAN) {
-        const own = await Workplace.make();
+        const own = await Workplace.make(shell);
         await own.run(blocks, PAGE_MS).finally(() => own.remove());
       } else {
         if (page === LAST) await stopShared().then(startShared);
@@ -134,7 +151,7 @@ describe('documents: their commands', function () {
       }
     });
   }
-});
+}
 
 describe('documents: the lists that they leave to commands', () => {
   const printedBy = (...words: string[]): string =>

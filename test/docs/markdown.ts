@@ -12,6 +12,8 @@ export interface Block {
   readonly text: string;
   /** The reason in a comment `<!-- not run: REASON -->` before the block. */
   readonly notRun: string | undefined;
+  /** What an `sh` block prints, according to a `text` block directly after it. */
+  readonly output?: string;
 }
 
 export interface Page {
@@ -52,17 +54,43 @@ export function blocksOf({ path, text }: Page): Block[] {
     const end = lines.indexOf(`${indent}\`\`\``, index + 1);
     if (end < 0) throw new Error(`${path}:${index + 1}: the block has no end`);
     const inside = lines.slice(index + 1, end).map((inner) => inner.slice(indent.length));
-    blocks.push({
-      page: path,
-      line: index + 1,
-      language,
-      text: `${first}${inside.join('\n')}\n`,
-      notRun: remark,
-    });
+    const previous = blocks.at(-1);
+    if (language === 'text' && previous?.language === 'sh' && lines[index - 2] === `${indent}\`\`\``)
+      blocks[blocks.length - 1] = { ...previous, output: inside.join('\n') };
+    else
+      blocks.push({
+        page: path,
+        line: index + 1,
+        language,
+        text: `${first}${inside.join('\n')}\n`,
+        notRun: remark,
+      });
     [remark, first] = [undefined, ''];
     index = end;
   }
   return blocks;
+}
+
+/** What an interactive zsh without settings reads differently from bash, outside quotes. */
+const UNPORTABLE = [
+  { what: 'a comment', pattern: /(?:^|[\s;])#/ },
+  { what: 'an unquoted ? or [', pattern: /[\w/]\?|\S\[|\[\S/ },
+  { what: 'an unquoted =word', pattern: /\s=\w/ },
+  { what: 'a history expansion', pattern: /![^\s=(]/ },
+  { what: 'a modifier after a variable', pattern: /\$\w+:[a-zA-Z]/ },
+  { what: 'a special variable of zsh', pattern: /(?:^|\s)(?:status|path)=/ },
+  { what: 'an option that zsh understands differently', pattern: /\b(?:jobs|read) -p/ },
+];
+
+/** The commands of a block that cannot be pasted into both bash and zsh. */
+export function unportableCommands({ page, line, language, text }: Block): string[] {
+  const lines = text.split('\n');
+  const typed = language === 'console' ? lines.filter((one) => /^[$#] /.test(one)) : lines;
+  return (['sh', 'console'].includes(language) ? typed : []).flatMap((command) => {
+    const unquoted = command.replace(/'[^']*'|"(?:\\.|[^"\\])*"|\$\{[^}]*\}/g, "''");
+    const found = UNPORTABLE.filter(({ pattern }) => pattern.test(unquoted));
+    return found.map(({ what }) => `${page}:${line}: ${what}: ${command}`);
+  });
 }
 
 /** The text of a page without what is in its fenced blocks; lines keep their numbers. */

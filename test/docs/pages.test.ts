@@ -3,7 +3,16 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parse } from 'yaml';
 import { checkHistory, decodeHistory } from '../../lab/kit/linearizability/index.js';
-import { blocksOf, brokenLinks, readPages, root, wideLines, type Block, type Page } from './markdown.js';
+import {
+  blocksOf,
+  brokenLinks,
+  readPages,
+  root,
+  unportableCommands,
+  wideLines,
+  type Block,
+  type Page,
+} from './markdown.js';
 
 /** Languages of blocks that are run (test/docs/commands.long.ts), that are parsed, and that are only shown. */
 const RUN = ['sh', 'console', 'python', 'ts'];
@@ -68,6 +77,10 @@ describe('documents: their form', () => {
     const commands = /^(?:\$ |npm |npx |curl |surfstore |node |\.\/run-server|python)/m;
     const hidden = blocks.filter(({ language, text }) => SHOWN.includes(language) && commands.test(text));
     expect(hidden.map(at)).to.deep.equal([]);
+  });
+
+  it('has commands that can be pasted into zsh, which takes a comment for arguments', () => {
+    expect(blocks.flatMap(unportableCommands)).to.deep.equal([]);
   });
 
   it('has JSON and YAML that can be parsed', () => {
@@ -146,6 +159,22 @@ describe('documents: their form', () => {
       const wide = 'word '.repeat(25);
       expect(wideLines(page(`${wide}\n| ${wide} |\n\`\`\`\n${wide}\n\`\`\``))).to.have.length(1);
       expect(wideLines(page(`[a](https://example.org/${'x'.repeat(120)})`))).to.deep.equal([]);
+    });
+
+    it('finds commands that zsh reads differently, and leaves quoted text alone', () => {
+      const found = (command: string): string[] =>
+        blocksOf(page(`\`\`\`sh\n${command}\n\`\`\``)).flatMap(unportableCommands);
+      const wrong = ['ls # all', '# all', 'curl a/b?c', 'pip install a[b]', 'ls =a', 'ls $a:h', 'path=a'];
+      for (const command of [...wrong, 'kill $(jobs -p)', 'a=($!)'])
+        expect(found(command), command).to.have.length(1);
+      expect(found(`[ -d a ] || curl 'a/b?c # d' "e#f" \${g:?} h#i`)).to.deep.equal([]);
+    });
+
+    it('finds the output that is shown directly after a block', () => {
+      const [commands, output] = ['```sh\na\n```\n\n', '```text\nb\n```\n'];
+      expect(blocksOf(page(commands + output)).map((block) => block.output)).to.deep.equal(['b']);
+      const apart = blocksOf(page(`${commands}Prose.\n\n${output}`));
+      expect(apart.map(({ language }) => language)).to.deep.equal(['sh', 'text']);
     });
 
     it('finds broken links', () => {

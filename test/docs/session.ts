@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,6 +19,28 @@ export const OPERATING = [
   'teams/backups',
   'reference/upgrading',
 ].map((name) => `docs/${name}.md`);
+
+/** A shell into which a reader pastes the commands. */
+export interface Shell {
+  readonly name: string;
+  readonly isInstalled: boolean;
+  /** The command that runs the lines of a file. */
+  readonly run: (file: string) => string[];
+  /** Lines that make the first failure end the shell, beyond `set -e`. */
+  readonly strictness: string;
+}
+
+export const SHELLS: readonly Shell[] = [
+  { name: 'bash', isInstalled: true, run: (file) => ['bash', file], strictness: '' },
+  {
+    name: 'zsh',
+    isInstalled: spawnSync('zsh', ['--version']).status === 0,
+    // zsh takes comments for arguments only in what it reads from its standard input, and only when it is interactive.
+    run: (file) => ['sh', '-c', 'exec zsh -f -i <"$0"', file],
+    // After a syntax error or a pattern without a match, an interactive shell only shows its next prompt.
+    strictness: 'PS1= PS2=; unsetopt prompt_sp; precmd() { [ $? = 0 ] || exit 1; }',
+  },
+];
 
 /** The parts of the tree that the commands use. */
 const LINKED = [
@@ -53,7 +76,10 @@ export class Workplace {
 
   private isMachine = false;
 
-  private constructor(private readonly firstPort: number) {
+  private constructor(
+    private readonly firstPort: number,
+    private readonly shell: Shell,
+  ) {
     for (const name of LINKED) {
       symlinkSync(join(root, name), join(this.folder, name));
     }
@@ -66,8 +92,8 @@ export class Workplace {
     writeFileSync(join(this.folder, 'blocks.py'), interpreter);
   }
 
-  static async make(): Promise<Workplace> {
-    return new Workplace(await portsInARow());
+  static async make(shell: Shell): Promise<Workplace> {
+    return new Workplace(await portsInARow(), shell);
   }
 
   get servers(): { id: number; host: string; port: number }[] {
@@ -109,9 +135,7 @@ export class Workplace {
   /** Runs the blocks one after another; throws with what went wrong and where. */
   async run(blocks: readonly Block[], deadlineMs: number): Promise<void> {
     const script = this.scriptOf(blocks);
-    const file = join(this.folder, 'page.sh');
-    writeFileSync(file, script.text);
-    const program = new Program(['bash', file], { cwd: this.folder });
+    const program = this.paste(script.text, 'page.sh');
     try {
       // Servers that a page leaves running keep the output open.
       const status = await within(program.ended, deadlineMs, 'the end of the commands');
@@ -119,6 +143,13 @@ export class Workplace {
     } finally {
       await program.kill();
     }
+  }
+
+  /** Starts a shell that reads this text, which is kept in a file of this name. */
+  paste(text: string, name: string): Program {
+    const file = join(this.folder, name);
+    writeFileSync(file, `${text}\n`);
+    return new Program(this.shell.run(file), { cwd: this.folder });
   }
 
   remove(): void {
@@ -144,7 +175,11 @@ export class Workplace {
 
   private scriptOf(blocks: readonly Block[]): Script {
     const expectations: Expectation[] = [];
-    const lines = [prelude, 'export MACHINE=$PWD PATH=$PWD/bin:$PATH PYTHONPATH=$PWD/python'];
+    const lines = [
+      this.shell.strictness,
+      prelude,
+      'export MACHINE=$PWD PATH=$PWD/bin:$PATH PYTHONPATH=$PWD/python',
+    ];
     /** The command, with its output kept when the page shows it. */
     const add = (block: Block, command: string, expected: string | undefined): void => {
       if (expected === undefined) {
@@ -171,10 +206,7 @@ export class Workplace {
           add(block, `node --import tsx block-${index}.ts`, remarks(text, '//').join('\n'));
           break;
         default:
-          for (const line of text.split('\n')) {
-            const [expected] = remarks(line, '#');
-            add(block, line, expected === undefined ? undefined : this.toDocumented(expected));
-          }
+          add(block, text.trimEnd(), block.output);
       }
     }
     return { text: lines.join('\n'), expectations };
@@ -258,13 +290,12 @@ function remarks(text: string, comment: '#' | '//'): string[] {
   });
 }
 
-/** The commands after `$`, each with the output below it. Comments are for the reader. */
+/** The commands after `$`, each with the output below it. */
 function dialogue(text: string): { command: string; output: string }[] {
   const found: { command: string; output: string }[] = [];
   for (const line of text.trimEnd().split('\n')) {
     const last = found.at(-1);
     if (line.startsWith('$ ')) found.push({ command: line.slice(2), output: '' });
-    else if (line.startsWith('# ')) continue;
     else if (last?.command.endsWith('\\') === true) last.command += `\n${line}`;
     else if (last !== undefined) last.output += `${last.output === '' ? '' : '\n'}${line}`;
   }
