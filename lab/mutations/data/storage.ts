@@ -18,7 +18,7 @@ export const storageMutations: readonly Mutation[] = [
     edits: [
       {
         file: storage,
-        find: '    await this.writer.write(bytes);\n',
+        find: '    while (!(await this.writer.write(bytes))) bytes = this.encode(changes, number);\n',
         replace: '    void this.writer.write(bytes).catch(() => undefined);\n',
       },
     ],
@@ -228,8 +228,9 @@ export const storageMutations: readonly Mutation[] = [
     edits: [
       {
         file: storage,
-        find: '    await this.writer.write(bytes);\n    this.acknowledged.write(number);\n',
-        replace: '    this.acknowledged.write(number);\n    await this.writer.write(bytes);\n',
+        find: '    while (!(await this.writer.write(bytes))) bytes = this.encode(changes, number);\n    this.acknowledged.write(number);\n',
+        replace:
+          '    this.acknowledged.write(number);\n    while (!(await this.writer.write(bytes))) bytes = this.encode(changes, number);\n',
       },
     ],
   },
