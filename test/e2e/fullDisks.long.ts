@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Scrape } from '../server/metrics/scrape.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
@@ -100,5 +100,40 @@ describe('three servers on equal disks that fill up', function () {
       async () => (await write('beyond', VALUE.repeat(5))) === '204',
       LONG_TIMEOUT_MS,
     );
+  });
+});
+
+describe('a server whose disk other files have filled completely', function () {
+  this.timeout(4 * LONG_TIMEOUT_MS);
+  after(stopEverything);
+
+  it('postpones its snapshot, so that it accepts deletes and starts again', async function () {
+    if (whyNoMounts() !== undefined) this.skip();
+    const cluster = await Cluster.prepare(1, ['--snapshot-entries', '50'], { durable: true });
+    const directory = cluster.dataDir(0);
+    mountSmallDisk(directory, DISK_MIB);
+    await cluster.restart(0);
+    const url = `http://127.0.0.1:${cluster.port(0)}`;
+    const keys = Array.from({ length: 40 }, (_, key) => `${url}/values/k${key}`);
+    const hasSnapshot = (): boolean => readdirSync(directory).some((name) => name.startsWith('snapshot-'));
+    await cluster.leader(LONG_TIMEOUT_MS);
+    for (const key of keys) expect((await fetch(key, { method: 'PUT', body: 'v' })).status).to.equal(204);
+
+    const { bavail, bsize } = statfsSync(directory);
+    writeFileSync(join(directory, 'filler'), Buffer.alloc(bavail * bsize));
+    const freeBytes = async (): Promise<number> =>
+      new Scrape(await (await fetch(`${url}/metrics`)).text()).value('surfstore_storage_free_bytes');
+    await until('the measurement', async () => (await freeBytes()) === 0, LONG_TIMEOUT_MS);
+    for (const key of keys) expect((await fetch(key, { method: 'DELETE' })).status).to.equal(204);
+    await cluster.kill(0);
+    await cluster.restart(0);
+    await cluster.leader(LONG_TIMEOUT_MS);
+    expect((await fetch(`${url}/values/k39`)).status).to.equal(404);
+    expect(hasSnapshot()).to.equal(false);
+
+    rmSync(join(directory, 'filler'));
+    await until('the measurement', async () => (await freeBytes()) > 0, LONG_TIMEOUT_MS);
+    expect((await fetch(`${url}/values/new`, { method: 'PUT', body: 'v' })).status).to.equal(204);
+    await until('the snapshot', hasSnapshot, LONG_TIMEOUT_MS);
   });
 });

@@ -153,9 +153,11 @@ export function buildReplica(
     clock: systemClock,
     idleMs: () => performance.eventLoopUtilization().idle,
     snapshots: {
-      entriesMax: options.snapshotEntries,
+      get entriesMax() {
+        return stored.diskLimit?.mustPostponeSnapshot === true ? Infinity : options.snapshotEntries;
+      },
       get bytesMax() {
-        return stored.snapshotBytes();
+        return stored.diskLimit?.mustPostponeSnapshot === true ? Infinity : stored.snapshotBytes();
       },
       get chunkChars() {
         return snapshotChunkChars(state.bytesWithHistory);

@@ -14,6 +14,9 @@ const NEAR_BYTES = 128 * 1024 * 1024;
 /** A snapshot is taken at the latest when the log has grown by the capacity divided by this. */
 const LOG_SHARE = 32;
 
+/** Even the smallest snapshot needs a few blocks of the disk. */
+const SNAPSHOT_BYTES_MIN = 16 * 1024;
+
 /** Approximate size of a session in a snapshot, and the log's overhead per command. */
 const SESSION_BYTES = 100;
 const ENTRY_BYTES = 64;
@@ -66,6 +69,7 @@ export class DiskLimit {
   /** Bytes in a snapshot for each byte of {@link contentBytes} and of the history. */
   private expansion = 1;
   private notedBytes = 0;
+  private lastSnapshotBytes = 0;
 
   constructor(private readonly parts: DiskLimitParts) {}
 
@@ -105,6 +109,17 @@ export class DiskLimit {
     return space !== null && this.spareBytes({ ...space, stagedBytes: 0 }, 0) < 0;
   }
 
+  /**
+   * Whether a snapshot must wait for space, because its failure would end the server. Unlike `isShort`, this errs on the
+   * side of trying: only a snapshot frees the space of the log.
+   */
+  get mustPostponeSnapshot(): boolean {
+    const { disk, state } = this.parts;
+    if (disk.space === null) return false;
+    const leastBytes = Math.min(this.lastSnapshotBytes, this.contentBytes + state.historyBytes);
+    return disk.space.freeBytes + disk.space.stagedBytes < Math.max(SNAPSHOT_BYTES_MIN, leastBytes);
+  }
+
   /** The growth of the log after which a snapshot is due at the latest, in bytes. */
   get logBytesMax(): number {
     return Math.floor(this.capacityBytes / LOG_SHARE);
@@ -119,6 +134,7 @@ export class DiskLimit {
 
   /** Updates the expansion factor from the file size of the snapshot recorded by `noteState`. */
   calibrate(snapshotBytes: number): void {
+    this.lastSnapshotBytes = snapshotBytes;
     this.expansion = Math.min(EXPANSION_MAX, Math.max(1, snapshotBytes / Math.max(1, this.notedBytes)));
   }
 
