@@ -32,8 +32,11 @@ const PAGE_MS = 120_000;
 const QUIET = ['--election-min-ms', '1000', '--election-max-ms', '2000', '--log-level', 'silent'];
 
 for (const shell of SHELLS)
-  (shell.isInstalled ? describe : describe.skip)(`documents: their commands in ${shell.name}`, function () {
+  describe(`documents: their commands in ${shell.name}`, function () {
     this.timeout(PAGE_MS + 10_000);
+    before(function () {
+      if (!shell.isInstalled) this.skip();
+    });
     itRunsThePagesIn(shell);
   });
 
@@ -67,7 +70,7 @@ function itRunsThePagesIn(shell: Shell): void {
   }
 
   before(startShared);
-  after(stopShared);
+  if (shell.isInstalled) after(stopShared);
 
   /** Heals all servers, and gives the lead to one of them: after a leader that is crashed the next server is the first to stand. */
   async function leadBy(wanted: number): Promise<void> {
