@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { chmodSync, chownSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { Watchdog } from '../../../lab/kit/processes/watchdog.js';
+import { Watchdog } from '../../../src/process/watchdog.js';
 import { ServerLog } from './serverLog.js';
 
 /** Limits of a submission's processes. */

@@ -10,6 +10,7 @@ import {
   simulatorProgram,
 } from '../../config/builtFiles.js';
 import { exitCodeOf, onStopSignal } from '../../process/signals.js';
+import { Watchdog } from '../../process/watchdog.js';
 import { CommandError, EXIT } from '../shared/command.js';
 
 export function chaosCommand(program: Command): void {
@@ -85,6 +86,9 @@ export function simCommand(program: Command): void {
 function runChild(main: string, args: readonly string[]): Promise<number> {
   const child = spawn(process.execPath, [main, ...args], { stdio: 'inherit' });
   onStopSignal((signal) => child.kill(signal));
+  // SIGKILL cannot be forwarded.
+  const watchdog = child.pid === undefined ? undefined : new Watchdog(['kill', String(child.pid)]);
+  child.once('exit', () => watchdog?.dismiss());
   return new Promise((resolve, reject) => {
     child.once('error', reject);
     child.once('exit', (code, signal) =>

@@ -7,7 +7,7 @@ import type { GradeResult } from '../../../chaos/grade/result.js';
 import { confinementHere } from '../../../chaos/grade/subject/confinement.js';
 import { atEnd, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
 import { freePorts } from '../../../lab/cluster/ports.js';
-import { Program, root } from '../../../lab/cluster/program.js';
+import { Program, root, surfstore } from '../../../lab/cluster/program.js';
 import { until } from '../../../lab/cluster/waiting.js';
 import { expectToEnd, withoutShell } from '../support/processes.js';
 import { folderWith } from './support/folders.js';
@@ -126,4 +126,14 @@ describe('grade: faults of the machine', () => {
       program.signal(signal);
       await expectToEnd(readIfAny(log).trim().split(' ').map(Number));
     });
+
+  it('leaves no process behind after SIGKILL for the command that has started it', async () => {
+    const out = temporaryFolder();
+    const start = 'sleep 300 & echo $$ $! $PPID; wait # {config} {id}';
+    const program = surfstore(['grade', '--out', out, '--start', start, '--cwd', temporaryFolder()]);
+    const log = join(out, 'logs', 'five', 'server0.log');
+    await until('the server runs', () => readIfAny(log).endsWith('\n'), LONG_TIMEOUT_MS);
+    process.kill(program.pid, 'SIGKILL');
+    await expectToEnd(readIfAny(log).trim().split(' ').map(Number));
+  });
 });
