@@ -60,6 +60,8 @@ export interface NodeListener {
   snapshotInstalled?(last: EntryId, chunks: number): void;
   /** A received snapshot cannot be decoded by the state machine. */
   snapshotUnusable?(error: Error): void;
+  /** The storage had no space for a snapshot of this node's own state. The log stays as it is. */
+  snapshotPostponed?(last: EntryId): void;
   /** The node has failed permanently and serves no more calls. */
   failed?(error: Error): void;
 }
@@ -110,6 +112,7 @@ export function listeners(
     stateDropped: toAll('stateDropped'),
     snapshotInstalled: toAll('snapshotInstalled'),
     snapshotUnusable: toAll('snapshotUnusable'),
+    snapshotPostponed: toAll('snapshotPostponed'),
     failed: toAll('failed'),
   };
 }

@@ -46,6 +46,7 @@ export class Snapshots {
       defer,
       (snapshot) => storage.stage(snapshot, this.whenStaged()),
       storage.stageStream && ((snapshot, done) => storage.stageStream?.(snapshot, this.whenStaged(done))),
+      (last) => listener.snapshotPostponed?.(last),
     );
     this.receiver = new SnapshotReceiver(parts, {
       ready: (snapshot, needsLoading) => events.staged(snapshot, needsLoading),
@@ -196,6 +197,8 @@ export class SnapshotTaker {
     private readonly onTaken: (snapshot: Snapshot) => void,
     /** If given, it gets each snapshot while the snapshot is being taken, and `onTaken` is not called. */
     private readonly stream?: (snapshot: StreamedSnapshot, done: (staged: Snapshot) => void) => void,
+    /** The storage had no space for a streamed snapshot. {@link takeEarly} can try again. */
+    private readonly onPostponed?: (last: EntryId) => void,
   ) {}
 
   get isTaking(): boolean {
@@ -257,7 +260,14 @@ export class SnapshotTaker {
     }
     // A canceled snapshot is still completed, like any that is being staged: a truncated one must never be stored.
     const giveUp = (this.giveUp = (): void => undefined);
-    this.stream({ ...head, chunks: chunksOf(reader, this.defer) }, ({ chunks }) => {
+    const onNoSpace = (): void => {
+      reader.return?.();
+      if (this.giveUp !== giveUp) return;
+      this.giveUp = undefined;
+      this.uncovered ??= last;
+      this.onPostponed?.(head.last);
+    };
+    this.stream({ ...head, chunks: chunksOf(reader, this.defer), onNoSpace }, ({ chunks }) => {
       reader.return?.();
       if (this.giveUp !== giveUp) return;
       this.giveUp = undefined;

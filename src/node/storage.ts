@@ -71,4 +71,9 @@ export interface Storage {
 /** A snapshot whose chunks can be read only once. */
 export interface StreamedSnapshot extends Omit<Snapshot, 'chunks'> {
   readonly chunks: Iterable<string> | AsyncIterable<string>;
+  /**
+   * Present if the log still has all that the snapshot holds. A lack of space is then no failure: what was written is
+   * discarded, and this is called instead of `done`.
+   */
+  readonly onNoSpace?: () => void;
 }

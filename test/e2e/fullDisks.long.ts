@@ -1,6 +1,7 @@
 import { expect } from 'chai';
-import { readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { MetadataClient } from '../../src/client/index.js';
 import { Scrape } from '../server/metrics/scrape.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { logLinesOf } from '../support/logLines.js';
@@ -103,37 +104,59 @@ describe('three servers on equal disks that fill up', function () {
   });
 });
 
-describe('a server whose disk other files have filled completely', function () {
+describe('a server whose disk other files have filled', function () {
   this.timeout(4 * LONG_TIMEOUT_MS);
   after(stopEverything);
 
-  it('postpones its snapshot, so that it accepts deletes and starts again', async function () {
-    if (whyNoMounts() !== undefined) this.skip();
+  async function fillAfter(value: string, freeBytes: number) {
     const cluster = await Cluster.prepare(1, ['--snapshot-entries', '50'], { durable: true });
     const directory = cluster.dataDir(0);
     mountSmallDisk(directory, DISK_MIB);
     await cluster.restart(0);
-    const url = `http://127.0.0.1:${cluster.port(0)}`;
-    const keys = Array.from({ length: 40 }, (_, key) => `${url}/values/k${key}`);
-    const hasSnapshot = (): boolean => readdirSync(directory).some((name) => name.startsWith('snapshot-'));
     await cluster.leader(LONG_TIMEOUT_MS);
-    for (const key of keys) expect((await fetch(key, { method: 'PUT', body: 'v' })).status).to.equal(204);
-
+    await cluster.connect(MetadataClient).keepHistory({ keys_bytes: 0 });
+    const keys = Array.from({ length: 40 }, (_, key) => `http://127.0.0.1:${cluster.port(0)}/values/k${key}`);
+    for (const key of keys) expect((await fetch(key, { method: 'PUT', body: value })).status).to.equal(204);
     const { bavail, bsize } = statfsSync(directory);
-    writeFileSync(join(directory, 'filler'), Buffer.alloc(bavail * bsize));
-    const freeBytes = async (): Promise<number> =>
-      new Scrape(await (await fetch(`${url}/metrics`)).text()).value('surfstore_storage_free_bytes');
-    await until('the measurement', async () => (await freeBytes()) === 0, LONG_TIMEOUT_MS);
+    writeFileSync(join(directory, 'filler'), Buffer.alloc(bavail * bsize - freeBytes));
+    const hasSnapshot = async (): Promise<boolean> => {
+      const status = await fetch(new URL('/admin/status', keys[0]));
+      return ((await status.json()) as { snapshot_idx: number }).snapshot_idx > 0;
+    };
+    return { cluster, directory, keys, hasSnapshot };
+  }
+
+  async function remove(keys: readonly string[]) {
     for (const key of keys) expect((await fetch(key, { method: 'DELETE' })).status).to.equal(204);
+  }
+
+  it('postpones its snapshot until there is space, so that it accepts deletes and starts again', async function () {
+    if (whyNoMounts() !== undefined) this.skip();
+    const { cluster, directory, keys, hasSnapshot } = await fillAfter('v', 0);
+    await remove(keys);
     await cluster.kill(0);
     await cluster.restart(0);
     await cluster.leader(LONG_TIMEOUT_MS);
-    expect((await fetch(`${url}/values/k39`)).status).to.equal(404);
-    expect(hasSnapshot()).to.equal(false);
+    expect((await fetch(keys[39])).status).to.equal(404);
+    await until('the warning', () => cluster.process(0).stderr.includes('is postponed'), LONG_TIMEOUT_MS);
+    const freeBytes = async (): Promise<number> =>
+      new Scrape(await (await fetch(new URL('/metrics', keys[0]))).text()).value(
+        'surfstore_storage_free_bytes',
+      );
+    await until('the measurement', async () => (await freeBytes()) === 0, LONG_TIMEOUT_MS);
+    expect(await hasSnapshot()).to.equal(false);
 
     rmSync(join(directory, 'filler'));
-    await until('the measurement', async () => (await freeBytes()) > 0, LONG_TIMEOUT_MS);
-    expect((await fetch(`${url}/values/new`, { method: 'PUT', body: 'v' })).status).to.equal(204);
+    await until('the snapshot', hasSnapshot, LONG_TIMEOUT_MS);
+  });
+
+  it('takes a postponed snapshot once deletes have made it fit', async function () {
+    if (whyNoMounts() !== undefined) this.skip();
+    const { cluster, keys, hasSnapshot } = await fillAfter('v'.repeat(2_000), 16 * 1024);
+    await remove(keys.slice(0, 12));
+    await until('the warning', () => cluster.stderr.includes('is postponed'), LONG_TIMEOUT_MS);
+    expect(await hasSnapshot()).to.equal(false);
+    await remove(keys.slice(12));
     await until('the snapshot', hasSnapshot, LONG_TIMEOUT_MS);
   });
 });

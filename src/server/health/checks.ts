@@ -44,6 +44,7 @@ export function startPeriodicChecks(
   memory.compact = historyCompactor(state, proposeOwn, log, 'memory is short');
   const timer = setInterval(() => {
     void disk?.measure();
+    if (diskLimit?.mayRetrySnapshot() === true) node.takeSnapshot();
     if (diskLimit !== undefined)
       void comparePeerDisks({
         node,

@@ -100,6 +100,13 @@ export class NodeLog implements NodeListener {
     this.log.debug({ index, term, chunks }, 'snapshot of the leader installed');
   }
 
+  snapshotPostponed({ index }: EntryId): void {
+    this.log.warn(
+      { index },
+      'a snapshot is postponed, because the disk has no space for it: make room, or delete keys or files',
+    );
+  }
+
   snapshotUnusable(error: Error): void {
     this.log.error({ err: error }, 'the snapshot received from the leader cannot be loaded');
   }

@@ -153,11 +153,9 @@ export function buildReplica(
     clock: systemClock,
     idleMs: () => performance.eventLoopUtilization().idle,
     snapshots: {
-      get entriesMax() {
-        return stored.diskLimit?.mustPostponeSnapshot === true ? Infinity : options.snapshotEntries;
-      },
+      entriesMax: options.snapshotEntries,
       get bytesMax() {
-        return stored.diskLimit?.mustPostponeSnapshot === true ? Infinity : stored.snapshotBytes();
+        return stored.snapshotBytes();
       },
       get chunkChars() {
         return snapshotChunkChars(state.bytesWithHistory);

@@ -146,6 +146,7 @@ function calibrating(limit: DiskLimit, storage: { readonly snapshotBytes: number
   };
   return {
     snapshotTaken: () => limit.calibrate(storage.snapshotBytes),
+    snapshotPostponed: () => limit.notePostponed(),
     snapshotInstalled: loaded,
     lifecycleChanged: (state) => {
       // After `restore` the state is ahead of the snapshot.

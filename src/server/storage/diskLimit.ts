@@ -14,8 +14,8 @@ const NEAR_BYTES = 128 * 1024 * 1024;
 /** A snapshot is taken at the latest when the log has grown by the capacity divided by this. */
 const LOG_SHARE = 32;
 
-/** Even the smallest snapshot needs a few blocks of the disk. */
-const SNAPSHOT_BYTES_MIN = 16 * 1024;
+/** A postponed snapshot is tried again once the free space has grown, or the state has shrunk, by this factor. */
+const RETRY_FACTOR = 1.05;
 
 /** Approximate size of a session in a snapshot, and the log's overhead per command. */
 const SESSION_BYTES = 100;
@@ -69,7 +69,8 @@ export class DiskLimit {
   /** Bytes in a snapshot for each byte of {@link contentBytes} and of the history. */
   private expansion = 1;
   private notedBytes = 0;
-  private lastSnapshotBytes = 0;
+  /** While a snapshot is postponed: the least space that the disk has had for it since the attempt. */
+  private postponedAtBytes: number | undefined;
 
   constructor(private readonly parts: DiskLimitParts) {}
 
@@ -109,17 +110,6 @@ export class DiskLimit {
     return space !== null && this.spareBytes({ ...space, stagedBytes: 0 }, 0) < 0;
   }
 
-  /**
-   * Whether a snapshot must wait for space, because its failure would end the server. Unlike `isShort`, this errs on the
-   * side of trying: only a snapshot frees the space of the log.
-   */
-  get mustPostponeSnapshot(): boolean {
-    const { disk, state } = this.parts;
-    if (disk.space === null) return false;
-    const leastBytes = Math.min(this.lastSnapshotBytes, this.contentBytes + state.historyBytes);
-    return disk.space.freeBytes + disk.space.stagedBytes < Math.max(SNAPSHOT_BYTES_MIN, leastBytes);
-  }
-
   /** The growth of the log after which a snapshot is due at the latest, in bytes. */
   get logBytesMax(): number {
     return Math.floor(this.capacityBytes / LOG_SHARE);
@@ -130,11 +120,26 @@ export class DiskLimit {
    */
   noteState(): void {
     this.notedBytes = this.contentBytes + this.parts.state.historyBytes;
+    this.postponedAtBytes = undefined;
+  }
+
+  /** The snapshot that began at {@link noteState} has found no space. */
+  notePostponed(): void {
+    this.postponedAtBytes = Infinity;
+  }
+
+  /** Whether a postponed snapshot is worth another attempt, which may fill the disk for a moment. Call periodically. */
+  mayRetrySnapshot(): boolean {
+    const { disk, state } = this.parts;
+    if (this.postponedAtBytes === undefined || disk.space === null) return false;
+    const spaceBytes = disk.space.freeBytes + disk.space.stagedBytes;
+    this.postponedAtBytes = Math.min(this.postponedAtBytes, spaceBytes);
+    const hasShrunk = RETRY_FACTOR * (this.contentBytes + state.historyBytes) < this.notedBytes;
+    return hasShrunk || spaceBytes > RETRY_FACTOR * this.postponedAtBytes;
   }
 
   /** Updates the expansion factor from the file size of the snapshot recorded by `noteState`. */
   calibrate(snapshotBytes: number): void {
-    this.lastSnapshotBytes = snapshotBytes;
     this.expansion = Math.min(EXPANSION_MAX, Math.max(1, snapshotBytes / Math.max(1, this.notedBytes)));
   }
 

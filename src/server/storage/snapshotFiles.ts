@@ -7,7 +7,7 @@ import type { Entry, EntryId, Snapshot, SnapshotChunks } from '../../raft/types.
 import { codeOf } from '../../util/errors.js';
 import { snapshotNameOf, snapshotsAmong } from './fileNames.js';
 import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
-import { isDsyncDurable, writeAll } from './logFiles.js';
+import { isDsyncDurable, isOutOfSpace, writeAll } from './logFiles.js';
 import { Corruption } from './storage.js';
 import { chooseEncoding, decodeStoredText, TEXT_ENCODINGS } from './textEncodings.js';
 
@@ -126,7 +126,7 @@ export async function writeSnapshot(
     };
     return new SnapshotFile(path, record, offsets);
   } catch (error) {
-    if (error instanceof SnapshotAbandoned) await unlink(path);
+    if (error instanceof SnapshotAbandoned || isOutOfSpace(error)) await unlink(path);
     throw error;
   } finally {
     await handle.close();

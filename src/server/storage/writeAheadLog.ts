@@ -23,6 +23,7 @@ import { MetaTracker, type LogChange, type LogMeta } from './logMeta.js';
 import { GroupEncoder, seedOf } from './records.js';
 import { HELD_BYTES_MAX, readLog, type RecoveredLog } from './recovery.js';
 import {
+  isOutOfSpace,
   AcknowledgedFile,
   deleteSegment,
   Segment,
@@ -368,6 +369,10 @@ export class WriteAheadLog implements Storage {
       if (this.failure === null) staged = await this.writeSnapshotFile(id, snapshot);
     } catch (error) {
       if (error instanceof SnapshotAbandoned) return;
+      if (snapshot.onNoSpace !== undefined && isOutOfSpace(error)) {
+        snapshot.onNoSpace();
+        return;
+      }
       this.failure ??= storageErrorOf(this.directory, 'write to', error);
     }
     done(this.failure, staged);
