@@ -111,8 +111,13 @@ export class SavedBlocks {
   }
 
   /** Like {@link readAll}, for some files of a backup. */
-  async readFiles(files: FileView, absent: ReadonlySet<string>): Promise<BlockCount> {
-    return this.readAll({ absent, referenced: await referencedBlocks(files) });
+  async readFiles(
+    files: FileView,
+    absent: ReadonlySet<string>,
+  ): Promise<BlockCount & Pick<Backup, 'absent'>> {
+    const referenced = await referencedBlocks(files);
+    const ofFiles = new Set([...absent].filter((hash) => referenced.has(hash)));
+    return { ...(await this.readAll({ absent, referenced })), absent: ofFiles };
   }
 }
 

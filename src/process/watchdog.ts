@@ -9,11 +9,11 @@ export class Watchdog {
   private readonly shell: ChildProcess;
 
   /** @param command a program or a builtin of the shell, and its arguments */
-  constructor(command: readonly string[]) {
+  constructor(command: readonly string[], stdout: 'ignore' | 'inherit' = 'ignore') {
     this.shell = spawn('/bin/sh', ['-c', 'read -r line; "$@"', 'watchdog', ...command], {
       cwd: '/',
       detached: true,
-      stdio: ['pipe', 'ignore', 'ignore'],
+      stdio: ['pipe', stdout, 'ignore'],
     });
     // A system without a shell has only the exit handlers.
     this.shell.on('error', () => undefined);

@@ -49,7 +49,8 @@ describe('the commands that vouch for a backup', function () {
       writeFileSync(new SavedBlocks(damaged).pathOf(keyOf(Buffer.from('first'))), 'fir');
       const { status, stderr } = await diff(damaged);
       expect([status, stderr.includes('lacks 1 block of "docs/a"')]).to.deep.equal([2, true]);
-      expect(await diff(damaged, 'other/')).to.include({ status: 0 });
+      const other = await diff(damaged, 'other/');
+      expect([other.status, other.stderr.includes('block')]).to.deep.equal([0, false]);
 
       rmSync(join(store.directory, 'blocks'), { recursive: true });
       const lacking = await diff(store.directory);

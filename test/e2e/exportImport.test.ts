@@ -1,5 +1,5 @@
 import type { KeyRecord, Step } from '../../src/protocol/records.js';
-import { truncateSync } from 'node:fs';
+import { existsSync, truncateSync } from 'node:fs';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import {
@@ -351,24 +351,14 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     expect(await exported()).to.equal(before);
   });
 
-  it('refuse the output of an export that was killed before it had any key', async () => {
+  it('mark the output of an export that was killed before it had any key', async () => {
     const proxy = await TcpProxy.start(cluster.port(0));
     proxy.hold();
     const program = surfstore(['kv', 'export', writeClusterFile([proxy.port]), '--timeout', '1m']);
     await until('the export has begun', () => proxy.connections.size > 0, LONG_TIMEOUT_MS);
     await program.kill().finally(() => proxy.close());
     await program.closed;
-    for (const text of [A + END + program.stdout, program.stdout + A + END])
-      expect(await imported(text, '--delete-missing', 'a')).to.include({ status: 2 });
-  });
-
-  it('write no warning into a line of an export', async () => {
-    await client.transact([
-      { key: 'a', value: '1' },
-      { key: 'lock', value: 1, ttl_ms: 600_000 },
-    ]);
-    const merged = ['sh', '-c', '"$@" 2>&1', 'sh', ...surfstoreCommand, 'kv', 'export', cluster.configFile];
-    expect(await new Program(merged).output()).to.match(/^surfstore: left out .*\n\{"key":"a".*\n\{"end"/);
+    expect(program.stdout).to.equal(FAILED);
   });
 
   it('leave the neighbors of an exported folder alone, and name what they delete', async () => {
@@ -382,10 +372,33 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     expect(await exported()).to.equal(keysOf('app', 'app-admin/password', 'app/a', 'db/a'));
     // This file may be an export of all keys.
     const { status, stderr } = await imported(keysOf('app/a', 'db/a'), '--delete-missing', 'app');
-    expect([status, stderr.includes('also covers "app-admin/password"')]).to.deep.equal([0, true]);
+    expect([status, stderr.includes('2 other keys, such as "app"')]).to.deep.equal([0, true]);
     expect(await imported(keysOf('app/a'), '--delete-missing', 'app')).to.include({ status: 0, stderr: '' });
     expect(await exported()).to.equal(keysOf('app/a', 'db/a'));
   });
+
+  it('warn of a narrower export, and of an export that was cut off before another', async () => {
+    const a = lines({ key: 't/a/1', value: '1' });
+    const b = lines({ key: 't/b/1', value: '1' });
+    await imported(a + b + lines({ key: 't/b/2', value: '1' }) + END);
+    const warningOf = async (text: string) =>
+      (await imported(text, '--delete-missing', 't/', '--dry-run')).stderr;
+    expect(await warningOf(a + END)).to.include('only "t/a/", but --delete-missing also covers 2 other keys');
+    expect(await warningOf(b + a + END)).to.include('is not sorted at line 2');
+    expect(await warningOf(b + END + a + END)).not.to.include('warning');
+  });
+
+  for (const { name, redirection } of [
+    { name: 'its reader has gone', redirection: '| true' },
+    { name: 'its disk is full', redirection: '>/dev/full' },
+  ])
+    it(`print the counts and the undo on stderr if stdout fails because ${name}`, async function () {
+      if (!existsSync('/dev/full')) this.skip();
+      const command = [...surfstoreCommand, 'kv', 'import', cluster.configFile, saved(A + END)];
+      const program = new Program(['sh', '-c', `"$@" ${redirection}`, 'sh', ...command]);
+      await program.closed;
+      expect(program.stderr.match(/1 added, .* to undo, run: surfstore revert/g)).to.have.length(1);
+    });
 
   it('warn before the first write if the history cannot hold the undo', async () => {
     const { keys, files } = await client.getHistory();

@@ -18,6 +18,7 @@ import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 const token = newToken();
+const limitedToken = newToken();
 const toExport = (keys: Record<string, string>, prefix: string) =>
   [
     ...Object.entries(keys).map(([key, value]) => ({ key: prefix + key, value })),
@@ -153,7 +154,10 @@ describe('an import or a revert that ends early', function () {
   ];
 
   before(async () => {
-    const tokens = temporaryFile('tokens', `peer ${newToken()}\nwrite ${token} ci\nread *\n`);
+    const tokens = temporaryFile(
+      'tokens',
+      `peer ${newToken()}\nwrite ${token} ci\nwrite:keys=a/,write:keys=b/ ${limitedToken}\nread:files=public/ *\n`,
+    );
     const flags = ['--tokens', tokens, '--state-bytes-max', '1000000'];
     ({ cluster } = await Cluster.startWithLeader(1, { durable: true, inProcess: true, flags }));
   });
@@ -204,6 +208,15 @@ describe('an import or a revert that ends early', function () {
       (attempt) => (attempt.isFirst ? loseAnswer(attempt) : attempt.forward()),
     );
     expect([status, stdout.split(';')[0]]).to.deep.equal([0, '6 added, 0 changed, 0 deleted, 0 unchanged']);
+  });
+
+  it('says if its token does not cover the prefix of its undo', async () => {
+    const env = { SURFSTORE_CLUSTER: cluster.configFile, SURFSTORE_TOKEN: limitedToken };
+    const program = callSurfstore(['kv', 'import', fileOf({ 'a/1': '', 'b/1': '' }, '')], { env });
+    const output = await program.output();
+    expect(program.stderr).to.include('this token does not cover ""');
+    for (const prefix of ['a/', 'b/']) await undo(output.replace("''", prefix));
+    expect(await exported('')).to.equal(toExport({}, ''));
   });
 
   it('is undone in a store that it has filled, although a value must grow again', async () => {

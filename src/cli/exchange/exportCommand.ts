@@ -1,14 +1,15 @@
 import type { Command } from 'commander';
 import { listBackup } from '../../backup/backupPast.js';
 import type { Moment } from '../../client/index.js';
+import { treatOutputAs } from '../../process/stdio.js';
 import type { Listing } from '../../protocol/pagedReads.js';
 import type { KeyRecord } from '../../protocol/records.js';
 import { withMetadataClient } from '../data/revisionCommands.js';
 import { refuseMistakenCluster } from '../shared/clusterArgument.js';
-import { clientCommand, type ClientFlags, warn } from '../shared/command.js';
+import { clientCommand, type ClientFlags, printJsonLines, warn } from '../shared/command.js';
 import { atOption } from '../shared/moment.js';
-import { beginExport, expectExport, printExport } from './exportOutput.js';
-import { toExportLine } from './keyFormats.js';
+import { beginExport, endExport } from './exportOutput.js';
+import { END_LINE, toExportLine } from './keyFormats.js';
 import { BACKUP_HELP, listCluster, openBackup, prefixScope, selectPermanent } from './listings.js';
 
 interface Flags extends ClientFlags {
@@ -23,21 +24,22 @@ export function exportCommand(kv: Command): void {
     .option('--from-backup <path>', `instead of a cluster, read ${BACKUP_HELP}`)
     .action(exportKeys);
   kv.hook('preSubcommand', (_kv, chosen) => {
-    if (chosen === command) expectExport();
+    if (chosen === command) beginExport();
   });
 }
 
 async function exportKeys(config: string, prefix: string, flags: Flags, command: Command): Promise<void> {
   const { at, fromBackup } = flags;
   const scope = prefixScope('keys', prefix);
-  const exportRecords = (records: Listing['records'], source: string): Promise<void> => {
+  const exportRecords = async (records: Listing['records'], source: string): Promise<void> => {
     if (records.size === 0) refuseMistakenCluster(command, prefix);
     if (records.size === 0 && prefix !== '') warn(`no key begins with ${JSON.stringify(prefix)}`);
     const keys = [...selectPermanent(records, source).values()] as KeyRecord[];
     keys.sort((one, other) => (one.name < other.name ? -1 : 1));
-    return printExport(keys.map(toExportLine));
+    treatOutputAs('stream');
+    await printJsonLines([...keys.map(toExportLine), END_LINE]);
+    endExport(false);
   };
-  beginExport();
   if (fromBackup !== undefined)
     return exportRecords(listBackup(await openBackup(fromBackup, scope, at), scope), 'the backup');
   return withMetadataClient(config, flags, async (client) =>

@@ -1,6 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { revertStore } from '../../client/api/revertStore.js';
-import { SiblingCheck } from '../../protocol/activity.js';
 import type { HistoryUsage } from '../../protocol/history.js';
 import { STEPS_MAX } from '../../protocol/records.js';
 import type { Comparison, Plan } from '../../revert/plan.js';
@@ -11,7 +10,7 @@ import { WriteLedger } from '../undo/writeLedger.js';
 import { historyBytesOf, planImport, requireSizes } from './importPlan.js';
 import { ImportRun, readHistory } from './importRun.js';
 import { KEY_FILE_MIB_MAX, KeyFile } from './keyFile.js';
-import { selectPermanent } from './listings.js';
+import { findCommonPrefix, selectPermanent } from './listings.js';
 
 interface Flags extends ClientFlags {
   readonly dryRun?: boolean;
@@ -58,6 +57,7 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
     const store = revertStore(ledger.client, blocks);
     const { comparison, plan } = await planImport(store, file, prefix);
     const neighbors = spareNeighbors(plan, file, prefix ?? '');
+    if (prefix !== undefined) warnOfCoverage(plan, file, prefix);
     await requireSizes(plan.steps, file, config);
     const history = await readHistory(store);
     if (history !== undefined) warnOfBudget(plan, comparison, history.keys);
@@ -94,24 +94,37 @@ function requireComplete(
 }
 
 /**
- * An export of `app/` says nothing about `app-admin/password`, which the prefix `app` covers too. A file with keys
- * outside `app/` may be an export of all keys, so it gets only a warning.
+ * An export of `app/` says nothing about `app-admin/password`, which the prefix `app` covers too.
  *
  * @returns the keys whose deletion was removed from the plan
  */
-function spareNeighbors({ steps }: Plan, { records }: KeyFile, prefix: string): string[] {
+function spareNeighbors(plan: Plan, file: KeyFile, prefix: string): string[] {
+  const folder = `${prefix}/`;
   if (prefix === '' || prefix.endsWith('/')) return [];
-  const isInFolder = (name: string): boolean => name.startsWith(`${prefix}/`);
-  const names = [...records.keys()];
-  const neighbors = [...steps.keys()].filter((name) => !records.has(name) && !isInFolder(name));
-  if (names.every(isInFolder)) {
-    for (const name of neighbors) steps.delete(name);
-    return neighbors;
-  }
-  const siblings = new SiblingCheck(prefix);
-  for (const name of [...names.filter(isInFolder), ...neighbors]) siblings.add(name);
-  if (siblings.warning !== undefined) warn(`warning: ${siblings.warning}`);
-  return [];
+  if (![...file.records.keys()].every((name) => name.startsWith(folder))) return [];
+  const neighbors = deletedOutside(plan, folder);
+  for (const name of neighbors) plan.steps.delete(name);
+  return neighbors;
+}
+
+/** Unlike a missing slash, these signs have innocent explanations too. */
+function warnOfCoverage(plan: Plan, { records, title, unsortedLine }: KeyFile, prefix: string): void {
+  const common = findCommonPrefix([...records.keys()].filter((name) => name.startsWith(prefix)));
+  const folder = common.slice(0, common.lastIndexOf('/') + 1);
+  const outside = deletedOutside(plan, folder);
+  if (outside[0] !== undefined)
+    warn(
+      `warning: ${title} may be an export of only ${JSON.stringify(folder)}, but --delete-missing also covers ` +
+        `${counted(outside.length, 'other key')}, such as ${JSON.stringify(outside[0])}`,
+    );
+  if (unsortedLine !== undefined && [...plan.steps.values()].some((step) => step.delete === true))
+    warn(
+      `warning: ${title} is not sorted at line ${unsortedLine}; if another export begins there, the previous one was cut off`,
+    );
+}
+
+function deletedOutside({ steps }: Plan, folder: string): string[] {
+  return [...steps].flatMap(([name, step]) => (step.delete === true && !name.startsWith(folder) ? name : []));
 }
 
 function warnOfBudget(plan: Plan, comparison: Comparison, { bytes_max: bytesMax }: HistoryUsage): void {

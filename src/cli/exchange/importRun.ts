@@ -5,11 +5,11 @@ import { CONCURRENT_WRITE, Report } from '../../revert/report.js';
 import { StepWriter } from '../../revert/steps.js';
 import type { RevertStore } from '../../revert/store.js';
 import { counted } from '../../util/format.js';
-import { CommandError, print, warn } from '../shared/command.js';
+import { CommandError, print, printSurely, warn } from '../shared/command.js';
 import { withProgress } from '../shared/progress.js';
 import type { WriteLedger } from '../undo/writeLedger.js';
 import { orderSteps } from './importPlan.js';
-import { quoteName } from './listings.js';
+import { findCommonPrefix, quoteName } from './listings.js';
 
 type Verb = 'add' | 'change' | 'delete';
 
@@ -104,7 +104,7 @@ export class ImportRun {
     const undo = to === undefined ? '' : await this.adviseUndo(ledger, to, before);
     ledger.warnOfUnknown(undo.startsWith(TO_UNDO));
     const counts = this.summarize(written, (verb) => PAST_TENSE[verb]);
-    print(counts + (unknown.length === 0 ? '' : `, ${unknown.length} unknown`) + undo);
+    printSurely(counts + (unknown.length === 0 ? '' : `, ${unknown.length} unknown`) + undo);
   }
 
   private async adviseUndo(
@@ -113,14 +113,29 @@ export class ImportRun {
     before: HistoryStatus | undefined,
   ): Promise<string> {
     // A cluster that no longer answers may still have its history.
-    const history = ((await readHistory(this.store)) ?? before)?.keys;
+    const now = await readHistory(this.store);
+    const history = (now ?? before)?.keys;
     if (history?.bytes_max === 0) return '';
     if (history !== undefined && history.oldest > to)
       return '; the history of keys is too small to undo this import';
     if (history !== undefined && history.bytes > history.bytes_max)
       warn('warning: the history of keys is over its budget, so the undo works only until the next write');
     const name = findCommonPrefix([...this.written, ...ledger.unknown]);
+    if (now !== undefined && !(await this.mayRead(name)))
+      warn(
+        `warning: this token does not cover ${JSON.stringify(name)}; run the undo with one that does, or once for each of this token's prefixes in its place`,
+      );
     return TO_UNDO + ledger.undoLine({ of: 'keys', name, isPrefix: true }, to);
+  }
+
+  private mayRead(prefix: string): Promise<boolean> {
+    const { store } = this;
+    return store.client
+      .getChanges({ of: 'keys', prefix, at: undefined, binaryNames: true, cursor: undefined, limit: 1 })
+      .then(
+        () => true,
+        (error: unknown) => store.kindOf(error) !== 'denied',
+      );
   }
 }
 
@@ -129,11 +144,4 @@ const TO_UNDO = '; to undo, run: ';
 /** Undefined if the cluster does not answer, or if its feature level has no history. */
 export function readHistory({ client }: RevertStore): Promise<HistoryStatus | undefined> {
   return client.getHistory().catch(() => undefined);
-}
-
-/** Ends before any character that an argument of a command cannot hold. */
-function findCommonPrefix(names: readonly string[]): string {
-  let [prefix = ''] = names;
-  for (const name of names) while (!name.startsWith(prefix)) prefix = prefix.slice(0, -1);
-  return prefix.replace(/[\p{Cc}\p{Cs}].*/su, '');
 }

@@ -29,9 +29,12 @@ const LINE_END = /\r\n|\r|\n/;
 export class KeyFile {
   /** Includes the keys that an export would leave out. */
   readonly records = new Map<string, KeyRecord>();
+  /** The first line whose key precedes that of the line before, which does not happen within one export. */
+  unsortedLine: number | undefined;
   private readonly lines = new Map<string, number>();
   private lacksEnd = false;
   private lastEndLine: number | undefined;
+  private lastKey = '';
   private hasMore = false;
   private charsSinceHeapCheck = 0;
 
@@ -81,6 +84,9 @@ export class KeyFile {
       this.lastEndLine = line;
     } else {
       this.add(json, readOwnEntry, line);
+      const { key = '' } = members as { readonly key?: string };
+      if (this.lacksEnd && key < this.lastKey) this.unsortedLine ??= line;
+      this.lastKey = key;
       this.lacksEnd = true;
       if (typeof members['value'] !== 'string') warnOfRounding(text);
     }

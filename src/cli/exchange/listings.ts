@@ -51,7 +51,7 @@ export async function openBackup(path: string, { of }: Scope, at: Moment | undef
 export async function verifyBackup(backup: FoundBackup, scope: Scope, at: Moment | undefined): Promise<void> {
   const files = [...backup.state.files.list()].filter(([name]) => covers(scope, name));
   const advice = 'backup check names the backups and moments that can be restored';
-  const { lost } = await withProgress('checking', 'blocks', async (progress) =>
+  const { lost, absent } = await withProgress('checking', 'blocks', async (progress) =>
     (await SavedBlocks.beside(backup.file, progress)).readFiles(files, backup.absent),
   );
   if (lost.size > 0)
@@ -67,7 +67,7 @@ export async function verifyBackup(backup: FoundBackup, scope: Scope, at: Moment
     throw new CommandError(
       `the backup has lost blocks of the files after revision ${backup.revision}; ${advice}`,
     );
-  await warnOfAbsent([files], backup.absent);
+  await warnOfAbsent([files], absent);
 }
 
 /** The files that exist, and the keys that an export has. The other keys are counted on stderr. */
@@ -94,4 +94,11 @@ export function selectPermanent(
 /** A name for a line of output. A name that could be mistaken for another, or for several lines, is a JSON string. */
 export function quoteName(name: string): string {
   return terminalText(/^"|[\p{Cc}\p{Cs}]/u.test(name) ? JSON.stringify(name) : name);
+}
+
+/** Ends before any character that an argument of a command cannot hold. */
+export function findCommonPrefix(names: readonly string[]): string {
+  let [prefix = ''] = names;
+  for (const name of names) while (!name.startsWith(prefix)) prefix = prefix.slice(0, -1);
+  return prefix.replace(/[\p{Cc}\p{Cs}].*/su, '');
 }

@@ -107,8 +107,19 @@ export function suggest(line: string): void {
 }
 
 /** Prints lines on stdout. Untrusted text that is not JSON must pass {@link terminalText} first, to stay on its line. */
-export function print(text: string): void {
-  process.stdout.write(`${process.stdout.isTTY ? terminalLines(text, true) : text}\n`);
+export function print(text: string, done?: (error?: Error | null) => void): void {
+  process.stdout.write(`${process.stdout.isTTY ? terminalLines(text, true) : text}\n`, done);
+}
+
+/** Like {@link print}, for a line that must not be lost. It goes to stderr if stdout fails, as after Ctrl-C for `| tee`. */
+export function printSurely(line: string): void {
+  const repeat = (): void => warn(line);
+  // A file that cannot be written ends the process at once.
+  process.once('exit', repeat);
+  print(line, (error) => {
+    process.off('exit', repeat);
+    if (error) repeat();
+  });
 }
 
 /** Prints each item as a line of JSON, no faster than the reader takes them. */

@@ -2,7 +2,7 @@ import type { Action, Report, RevertListener } from '../../revert/report.js';
 import type { RevertRequest } from '../../revert/reverter.js';
 import { isSelective } from '../../revert/selection.js';
 import { counted, listed } from '../../util/format.js';
-import { CommandError, print, terminalText, warn } from '../shared/command.js';
+import { CommandError, print, printSurely, terminalText, warn } from '../shared/command.js';
 import { type RevertArguments, revertLine } from './revertLine.js';
 import type { WriteLedger } from './writeLedger.js';
 
@@ -55,7 +55,7 @@ export class RevertOutput implements RevertListener {
     const undoLine = canUndo ? this.undoLine() : undefined;
     const undo = undoLine === undefined ? '' : `; to undo, run: ${undoLine}`;
     const summary = report.summary(isDryRun, ' (see --delete-newer)');
-    print(isDryRun ? `dry run: ${summary}; nothing was changed` : summary + undo);
+    printSurely(isDryRun ? `dry run: ${summary}; nothing was changed` : summary + undo);
     const problem = `${counted(failures, 'name')} ${isDryRun ? 'cannot' : 'could not'} be reverted`;
     this.warnOfExpiring(nowExpiring);
     if (isPartial)
