@@ -3,7 +3,8 @@
  * with 1 if a server aborts or exceeds its memory, a read discards versions, a lock is lost, or an election happens.
  */
 import { Command, Option } from 'commander';
-import { FREE_REPLY_BYTES, FREE_REQUEST_BYTES } from '../../src/wire/ticket.js';
+import { FREE_REPLY_BYTES } from '../../src/wire/replyMemory.js';
+import { FREE_REQUEST_BYTES } from '../../src/wire/ticket.js';
 import { runAndCleanUp } from '../cluster/interrupts.js';
 import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { Prng } from '../kit/prng.js';

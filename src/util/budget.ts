@@ -1,16 +1,17 @@
 // A limit that many calls share, and the queue in front of it. The design is in src/server/admission/DESIGN.md.
+import { LinkedList } from './linkedList.js';
 
 /** Small holders may take this part of the capacity even while others wait, or while the budget is full. */
-const RESERVE_SHARE = 1 / 8;
+export const RESERVE_SHARE = 1 / 8;
 /** A holder is small up to this part of the capacity. */
-const SMALL_SHARE = RESERVE_SHARE / 4;
-/** While anybody waits, the waiters and the holders are polled at this interval. */
+export const SMALL_SHARE = RESERVE_SHARE / 4;
+/** The waiters, and the holders that depend on a client, are polled at this interval. */
 const POLL_MS = 100;
 /**
  * A client has stalled if it moves fewer bytes within that many polls. Unlike a clock, polls stop with the process. The
- * kernel reports a reader's progress in steps of up to megabytes, so a large step earns more polls, up to a limit.
+ * kernel reports a reader's progress in steps of up to megabytes, so a short wait of others evicts nobody.
  */
-const STALL = { bytes: 16 * 1024, polls: 80, earnedPollsMax: 250 };
+const STALL = { bytes: 16 * 1024, polls: 80, pollsWithWaiters: 10 };
 
 /** Bytes that several holders may share. They count once, because they are in memory once. */
 export interface Piece {
@@ -36,35 +37,49 @@ export interface Holder {
 export interface Share {
   /** Includes the pieces that others hold too. */
   amount(): number;
-  /** Adds to the share if that needs no wait. */
-  tryAdd(item: number | Piece): boolean;
+  /**
+   * Adds to the share if that needs no wait.
+   * @param remainder for a `BodyBudget`: the most that the holder will need besides, before it can finish
+   */
+  tryAdd(item: number | Piece, remainder?: number): boolean;
   /** Adds to the share, now or in turn. Resolves to false if the holder gives up, or releases the share meanwhile. */
-  add(item: number | Piece): true | Promise<boolean>;
+  add(item: number | Piece, remainder?: number): true | Promise<boolean>;
   /** Counts what exists already, even beyond the capacity. A negative number gives some back. */
   force(item: number | Piece): void;
+  /** Replaces the whole share, including its pieces, even beyond the capacity. */
+  setTo(amount: number): void;
   /** Sets the amount without waiting. Beyond the capacity, the oldest holders are evicted, except for a sole one. */
   hold(amount: number): void;
   release(): void;
 }
 
-interface Holding {
+export interface Holding {
   readonly holder: Holder;
   amount: number;
   /** The part of `amount` that is not in pieces. */
   plainAmount: number;
   pieces: Piece[];
+  /** Includes what the holder is waiting for. */
+  remainder: number;
   isSmall: boolean;
-  waits: number;
+  waiters: Waiter[];
   lastProgress: number | undefined;
   stalledPolls: number;
+  /** Those of the stalled polls at which others were waiting. */
+  blockingPolls: number;
 }
 
-interface Waiter {
+export interface Waiter {
   readonly holding: Holding;
   readonly item: number | Piece;
+  readonly remainder: number;
   readonly sinceMs: number;
   readonly end: (isAdmitted: boolean) => void;
+  leaveQueue?: () => void;
 }
+
+/** Whether a request is granted, and as what its holder counts afterwards. */
+export type Verdict = 'small' | 'large' | 'waits';
 
 /**
  * A weighted queue. Waiters are admitted in their order, with these exceptions:
@@ -73,27 +88,31 @@ interface Waiter {
  * 2. A large holder that needs more goes first, because it frees nothing until it has finished.
  * 3. If all large holders are waiting, the first waiter runs alone, even beyond the capacity. So a call that is larger
  *    than the budget succeeds, and holders that grow cannot deadlock.
- * 4. While others wait, a holder whose client has stalled is evicted. Every second time, its room goes to the newest
- *    waiter, because the older ones have probably stalled too.
- * 5. Preferred waiters take turns with the others.
+ * 4. Preferred waiters take turns with the others.
+ *
+ * While others wait, a holder whose client has stalled is evicted.
  */
 export class Budget {
+  /** Since the start. A waiter that gives up counts as refused. */
+  readonly counts = { waits: 0, refusals: 0, evictions: 0 };
   /** Oldest first. */
-  private readonly holdings = new Set<Holding>();
+  protected readonly holdings = new Set<Holding>();
+  /** The amounts of the small holders that are not waiting, and of those that are. */
+  protected smallTotal = 0;
+  protected waitingSmallTotal = 0;
   /** How often each piece is held. A `Map` would keep released pieces until a full collection; see `SlotMap`. */
   private readonly pieces = new WeakMap<Piece, number>();
-  private waiters: Waiter[] = [];
+  private readonly growing = new LinkedList<Waiter>();
+  private readonly preferred = new LinkedList<Waiter>();
+  private readonly ordinary = new LinkedList<Waiter>();
+  private isPreferredNext = false;
+  private waiterCount = 0;
   private total = 0;
-  private piecesTotal = 0;
   private wanted = 0;
-  /** The amounts of the small holders that are not waiting, and of those that are. */
-  private smallTotal = 0;
-  private waitingSmallTotal = 0;
   /** The number of large holders that are not waiting. */
   private running = 0;
   private movedAtMs = 0;
   private isAdmissionDue = false;
-  private isNewestNext = false;
   private timer: NodeJS.Timeout | undefined;
 
   /**
@@ -109,17 +128,19 @@ export class Budget {
     return this.total;
   }
 
-  /** The part of {@link used} that was not added as pieces. */
-  get plainUsed(): number {
-    return this.total - this.piecesTotal;
-  }
-
   get capacity(): number {
     return this.capacityFor(0);
   }
 
   get waiting(): number {
-    return this.waiters.length;
+    return this.waiterCount;
+  }
+
+  /** For how long the oldest waiter has waited; 0 without waiters. */
+  get longestWaitMs(): number {
+    const nowMs = performance.now();
+    const firsts = [this.growing, this.preferred, this.ordinary].map(({ first }) => first?.sinceMs ?? nowMs);
+    return nowMs - Math.min(...firsts);
   }
 
   /** What is used and what the waiters ask for, together. */
@@ -133,16 +154,20 @@ export class Budget {
       amount: 0,
       plainAmount: 0,
       pieces: [],
+      remainder: 0,
       isSmall: true,
-      waits: 0,
+      waiters: [],
       lastProgress: undefined,
       stalledPolls: 0,
+      blockingPolls: 0,
     };
     return {
       amount: () => holding.amount,
-      tryAdd: (item) => this.tryAdd(holding, item),
-      add: (item) => this.tryAdd(holding, item) || this.enqueue(holding, item),
+      tryAdd: (item, remainder = 0) => this.tryAdd(holding, item, remainder),
+      add: (item, remainder = 0) =>
+        this.tryAdd(holding, item, remainder) || this.enqueue(holding, item, remainder),
       force: (item) => this.force(holding, item),
+      setTo: (amount) => this.setTo(holding, amount),
       hold: (amount) => this.hold(holding, amount),
       release: () => this.release(holding),
     };
@@ -164,12 +189,17 @@ export class Budget {
     for (const holding of [...this.holdings]) this.evict(holding);
   }
 
-  private tryAdd(holding: Holding, item: number | Piece, isFirst = this.waiters.length === 0): boolean {
+  protected get waiters(): Waiter[] {
+    return [...this.growing, ...this.preferred, ...this.ordinary];
+  }
+
+  /** @param isFirst whether no other waiter comes before this request */
+  protected decide(holding: Holding, item: number | Piece, _remainder: number, isFirst: boolean): Verdict {
     const size = sizeOf(item);
     const added = typeof item === 'number' || !this.pieces.has(item) ? size : 0;
     const capacity = this.capacityFor(size);
     const isSmall = !isLarge(holding) && holding.amount + size <= SMALL_SHARE * capacity;
-    const isRunning = isLarge(holding) && holding.waits === 0;
+    const isRunning = isLarge(holding) && holding.waiters.length === 0;
     const reserve = RESERVE_SHARE * capacity;
     // A holder that grows may end up waiting with what it has taken, so such holders can block only each other.
     const reserved = this.smallTotal + (holding.amount > 0 ? this.waitingSmallTotal : 0);
@@ -177,27 +207,64 @@ export class Budget {
     const hasTurn = isFirst || isRunning;
     const fits =
       added === 0 || (isSmall && reserved + size <= reserve) || (hasTurn && this.total + added <= capacity);
-    const isAdmitted = fits || (hasTurn && isAlone);
+    if (fits) return isSmall ? 'small' : 'large';
     // A holder that runs alone counts as large. Otherwise small holders would take turns at growing without a limit.
-    if (isAdmitted) this.force(holding, item, isSmall && fits);
-    return isAdmitted;
+    return hasTurn && isAlone ? 'large' : 'waits';
   }
 
-  private enqueue(holding: Holding, item: number | Piece): Promise<boolean> {
+  protected admitWaiters(): void {
+    for (;;) {
+      const [one, other] = this.isPreferredNext
+        ? [this.preferred, this.ordinary]
+        : [this.ordinary, this.preferred];
+      const waiter = this.growing.first ?? one.first ?? other.first;
+      if (waiter === undefined || !this.tryAdmit(waiter, true)) return;
+      this.isPreferredNext = waiter.holding.holder.isPreferred !== true;
+    }
+  }
+
+  protected tryAdmit(waiter: Waiter, isFirst: boolean): boolean {
+    if (!this.tryAdd(waiter.holding, waiter.item, waiter.remainder, isFirst)) return false;
+    if (isFirst) this.movedAtMs = performance.now();
+    this.endWait(waiter, true);
+    return true;
+  }
+
+  /** Changes a holding, and with it the figures that depend on it. */
+  protected update(holding: Holding, change: () => unknown): void {
+    this.tally(holding, -1);
+    change();
+    this.tally(holding, 1);
+    if (holding.amount === 0) this.holdings.delete(holding);
+    else this.holdings.add(holding);
+  }
+
+  private tryAdd(
+    holding: Holding,
+    item: number | Piece,
+    remainder: number,
+    isFirst = this.waiterCount === 0,
+  ): boolean {
+    const verdict = this.decide(holding, item, remainder, isFirst);
+    if (verdict === 'waits') return false;
+    holding.remainder = remainder;
+    this.force(holding, item, verdict === 'small');
+    return true;
+  }
+
+  private enqueue(holding: Holding, item: number | Piece, remainder: number): Promise<boolean> {
     return new Promise((end) => {
-      const waiter = { holding, item, sinceMs: performance.now(), end };
+      const waiter: Waiter = { holding, item, remainder, sinceMs: performance.now(), end };
+      const queue = holding.holder.isPreferred === true ? this.preferred : this.ordinary;
+      waiter.leaveQueue = (isLarge(holding) ? this.growing : queue).push(waiter);
       this.wanted += sizeOf(item);
-      this.waiters.splice(this.placeFor(holding), 0, waiter);
-      this.update(holding, () => (holding.waits += 1));
-      this.timer ??= setInterval(() => this.poll(), POLL_MS).unref();
+      this.waiterCount += 1;
+      this.counts.waits += 1;
+      holding.remainder = sizeOf(item) + remainder;
+      this.update(holding, () => holding.waiters.push(waiter));
+      this.startPolling();
       this.reconsider();
     });
-  }
-
-  private placeFor(holding: Holding): number {
-    if (isLarge(holding)) return 0;
-    if (holding.holder.isPreferred !== true) return this.waiters.length;
-    return this.waiters.findLastIndex((waiter) => waiter.holding.holder.isPreferred === true) + 2;
   }
 
   private force(holding: Holding, item: number | Piece, isSmall?: boolean): void {
@@ -213,7 +280,17 @@ export class Budget {
       holding.amount += size;
       holding.isSmall = isSmall ?? holding.amount <= SMALL_SHARE * this.capacity;
     });
+    if (holding.holder.progress !== undefined) this.startPolling();
     if (size < 0) this.reconsider();
+  }
+
+  private setTo(holding: Holding, amount: number): void {
+    if (holding.pieces.length > 0) {
+      for (const piece of holding.pieces.splice(0)) this.countPiece(piece, -1);
+      this.update(holding, () => (holding.amount = holding.plainAmount));
+      this.reconsider();
+    }
+    if (amount !== holding.amount) this.force(holding, amount - holding.amount);
   }
 
   private hold(holding: Holding, amount: number): void {
@@ -227,12 +304,12 @@ export class Budget {
   }
 
   private release(holding: Holding): void {
-    if (holding.waits > 0) this.endWaits((waiter) => waiter.holding === holding);
-    else if (holding.amount === 0) return;
+    if (holding.amount === 0 && holding.waiters.length === 0) return;
+    for (const waiter of holding.waiters) this.endWait(waiter, false);
     for (const piece of holding.pieces.splice(0)) this.countPiece(piece, -1);
     this.total -= holding.plainAmount;
     holding.lastProgress = undefined;
-    this.update(holding, () => (holding.amount = holding.plainAmount = holding.stalledPolls = 0));
+    this.update(holding, () => (holding.amount = holding.plainAmount = holding.remainder = 0));
     this.reconsider();
   }
 
@@ -242,68 +319,41 @@ export class Budget {
 
   private countPiece(piece: Piece, change: 1 | -1): void {
     const count = this.pieces.get(piece) ?? 0;
-    const added = count === 0 || count + change === 0 ? change * piece.length : 0;
-    this.total += added;
-    this.piecesTotal += added;
+    if (count === 0 || count + change === 0) this.total += change * piece.length;
     if (count + change === 0) this.pieces.delete(piece);
     else this.pieces.set(piece, count + change);
   }
 
-  /** Changes a holding, and with it the figures that depend on it. */
-  private update(holding: Holding, change: () => unknown): void {
-    this.tally(holding, -1);
-    change();
-    this.tally(holding, 1);
-    if (holding.amount === 0) this.holdings.delete(holding);
-    else this.holdings.add(holding);
-  }
-
   private tally(holding: Holding, sign: 1 | -1): void {
-    if (isLarge(holding)) this.running += holding.waits > 0 ? 0 : sign;
-    else if (holding.waits > 0) this.waitingSmallTotal += sign * holding.amount;
+    const isWaiting = holding.waiters.length > 0;
+    if (isLarge(holding)) this.running += isWaiting ? 0 : sign;
+    else if (isWaiting) this.waitingSmallTotal += sign * holding.amount;
     else this.smallTotal += sign * holding.amount;
   }
 
   private evict(holding: Holding): void {
+    this.counts.evictions += 1;
     this.release(holding);
     holding.holder.evict?.();
   }
 
   /** Not at once, because a holder may release its share only to replace it. */
   private reconsider(): void {
-    if (this.waiters.length === 0 || this.isAdmissionDue) return;
+    if (this.waiterCount === 0 || this.isAdmissionDue) return;
     this.isAdmissionDue = true;
     queueMicrotask(() => {
       this.isAdmissionDue = false;
-      this.admitInOrder();
+      this.admitWaiters();
     });
   }
 
-  private admitInOrder(): void {
-    while (this.tryAdmit(0));
-  }
-
-  private tryAdmit(at: number): boolean {
-    const waiter = this.waiters.at(at);
-    if (waiter === undefined || !this.tryAdd(waiter.holding, waiter.item, true)) return false;
-    this.waiters.splice(at, 1);
-    this.movedAtMs = performance.now();
-    this.endWait(waiter, true);
-    return true;
-  }
-
-  private endWaits(isEnded: (waiter: Waiter) => boolean, isAdmitted = false): void {
-    this.waiters = this.waiters.filter((waiter) => {
-      if (!isEnded(waiter)) return true;
-      this.endWait(waiter, isAdmitted);
-      return false;
-    });
-  }
-
-  private endWait({ holding, item, end }: Waiter, isAdmitted: boolean): void {
+  private endWait(waiter: Waiter, isAdmitted: boolean): void {
+    const { holding, item } = waiter;
+    waiter.leaveQueue?.();
     this.wanted -= sizeOf(item);
-    this.update(holding, () => (holding.waits -= 1));
-    end(isAdmitted);
+    this.waiterCount -= 1;
+    this.update(holding, () => (holding.waiters = holding.waiters.filter((other) => other !== waiter)));
+    waiter.end(isAdmitted);
   }
 
   /** Evicts the largest first, and no more than the waiters need. */
@@ -313,52 +363,58 @@ export class Budget {
       .sort((one, other) => other.amount - one.amount);
     for (const holding of stalled) {
       const isHarmless = holding.isSmall && this.smallTotal <= (RESERVE_SHARE * this.capacity) / 2;
-      if (this.waiters.length === 0 || isHarmless) return;
+      if (this.waiterCount === 0 || isHarmless) return;
       this.evict(holding);
-      this.isNewestNext = !this.isNewestNext;
-      if (this.isNewestNext) this.tryAdmit(-1);
-      this.admitInOrder();
+      this.admitWaiters();
     }
   }
 
   /** Call once for each poll. */
   private hasStalled(holding: Holding): boolean {
-    const progress = holding.waits > 0 ? undefined : holding.holder.progress?.();
+    const progress = holding.waiters.length > 0 ? undefined : holding.holder.progress?.();
     const { lastProgress } = holding;
     const moved =
       progress === undefined || lastProgress === undefined ? undefined : Math.abs(progress - lastProgress);
     if (moved === undefined || moved >= STALL.bytes) {
-      holding.lastProgress = progress;
       if (moved !== undefined) this.movedAtMs = performance.now();
-      const earnedPolls = Math.min(STALL.earnedPollsMax, Math.floor((moved ?? 0) / STALL.bytes));
-      holding.stalledPolls = Math.min(0, holding.stalledPolls + 1, -earnedPolls);
-    } else holding.stalledPolls += 1;
-    return holding.stalledPolls >= STALL.polls;
+      holding.lastProgress = progress;
+      holding.stalledPolls = holding.blockingPolls = 0;
+      return false;
+    }
+    holding.stalledPolls += 1;
+    if (this.waiterCount > 0) holding.blockingPolls += 1;
+    return holding.stalledPolls >= STALL.polls && holding.blockingPolls >= STALL.pollsWithWaiters;
+  }
+
+  private startPolling(): void {
+    this.timer ??= setInterval(() => this.poll(), POLL_MS).unref();
   }
 
   private poll(): void {
     // The capacity may have grown, and the reserve may have room again.
-    this.admitInOrder();
-    this.endWaits(({ holding, item }) => this.tryAdd(holding, item, false), true);
-    if (this.waiters.length > 0) this.evictStalled();
+    this.admitWaiters();
+    for (const waiter of this.waiters) this.tryAdmit(waiter, false);
+    this.evictStalled();
     const nowMs = performance.now();
-    this.endWaits(
-      ({ holding, sinceMs }) =>
-        holding.holder.givesUp?.(nowMs - sinceMs, nowMs - Math.max(sinceMs, this.movedAtMs)) === true,
-    );
+    for (const waiter of this.waiters) {
+      const { holding, sinceMs } = waiter;
+      if (holding.holder.givesUp?.(nowMs - sinceMs, nowMs - Math.max(sinceMs, this.movedAtMs)) !== true)
+        continue;
+      this.counts.refusals += 1;
+      this.endWait(waiter, false);
+    }
     this.reconsider();
-    if (this.waiters.length > 0) return;
-    // The next waiter must not find the progress of all the time in between.
-    for (const holding of this.holdings) holding.lastProgress = undefined;
+    if (this.waiterCount > 0 || [...this.holdings].some(({ holder }) => holder.progress !== undefined))
+      return;
     clearInterval(this.timer);
     this.timer = undefined;
   }
 }
 
-function sizeOf(item: number | Piece): number {
+export function sizeOf(item: number | Piece): number {
   return typeof item === 'number' ? item : item.length;
 }
 
-function isLarge({ amount, isSmall }: Holding): boolean {
+export function isLarge({ amount, isSmall }: Holding): boolean {
   return amount > 0 && !isSmall;
 }

@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import type { BodyBudget } from '../util/bodyBudget.js';
 import type { Budget } from '../util/budget.js';
 
 /** Whether and how long a call waits. */
@@ -22,6 +23,15 @@ export interface RequestStart {
   readonly bodyStart: Buffer | undefined;
 }
 
+/** A stored value that only replies keep in memory. Equal ids stand for the same value. */
+export interface Replaced {
+  readonly id: unknown;
+  readonly bytes: number;
+}
+
+/** Finds such values among those of an answer, as of now. `undefined` ends a slice of the search. */
+export type FindReplaced = () => Iterable<Replaced | undefined>;
+
 /** The limits that all calls of one server share, whatever their API. They count bytes, unless stated otherwise. */
 export interface Budgets {
   /** Small bodies and gRPC messages that clients have begun to send. Nothing waits for it: the oldest is evicted. */
@@ -30,8 +40,8 @@ export interface Budgets {
   readonly arrivingFromPeers: Budget;
   /** What requests hold while they wait for another budget. Nothing waits for it: the newest is refused. */
   readonly queued: Budget;
-  /** Large bodies and lines until they are admitted, and blocks until they are stored. */
-  readonly bodies: Budget;
+  /** What has arrived of large bodies and lines until they are admitted, and blocks until they are stored. */
+  readonly bodies: BodyBudget;
   /** The heap that requests, and all that is made from them, take while they are served. */
   readonly work: Budget;
   /** The same for the renewals of leases. */
@@ -42,7 +52,11 @@ export interface Budgets {
   readonly jobs: Budget;
   /** The number of bodies that are being inflated. */
   readonly inflations: Budget;
-  /** Replies that are being built, or that clients have not read yet. */
+  /** The heap that the objects of large answers take, apart from the values that they share with the state. */
+  readonly answers: Budget;
+  /** The replaced values that replies keep on the heap. Nothing waits for it: the largest holder is evicted. */
+  readonly pinned: Budget & { watch(finders: readonly FindReplaced[], evict: () => void): () => void };
+  /** The blocks and the encoded pieces that clients have not read yet. */
   readonly replies: Budget;
   /** Encoded data that is kept for the next reader. */
   readonly caches: Budget;

@@ -1,16 +1,14 @@
 // How one call takes memory and time from a server. The design is in src/server/admission/DESIGN.md.
-import type { Budget, Holder, Piece, Share } from '../util/budget.js';
-import { errorOf } from '../util/errors.js';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Budget, Holder, Share } from '../util/budget.js';
 import { inSlices } from '../util/slices/inSlices.js';
 import { checkingEachSlice, type Sliced } from '../util/slices/sliced.js';
-import { sliceQueue } from '../util/slices/sliceQueue.js';
 import type { Budgets, Terms } from './budgets.js';
+import { ReplyMemory, type Wait } from './replyMemory.js';
 import { estimateHeapBytes, type RequestFormat } from './requestSize.js';
 
 /** A request up to this size is bounded by the limits on calls, and never waits. */
 export const FREE_REQUEST_BYTES = 2 * 1024;
-/** The same for a reply. */
-export const FREE_REPLY_BYTES = 16 * 1024;
 /** A call that names no timeout is refused once its queue has not moved for this long. */
 export const STUCK_MS_MAX = 10_000;
 
@@ -18,8 +16,8 @@ const TOO_MANY_REQUESTS =
   'other large requests came first, and the server is still busy with them; try again later';
 const HEAP_TOO_SMALL =
   "the server's heap has no room for a request of this size now; send it again, split it, or give the server a larger heap";
-const TOO_MUCH_UNREAD =
-  'the server holds too many replies that their clients have not read yet; try again later';
+const TOO_MANY_BODIES = 'the server holds too many large requests that are still arriving; try again later';
+const CLIENT_HAS_LEFT = 'the client has left while its write waited for memory';
 
 /** The transport's side of a call. */
 export interface Client {
@@ -28,26 +26,27 @@ export interface Client {
   progress(of: 'body' | 'reply'): number | undefined;
   /** Ends a call whose client has stalled. */
   evict(of: 'body' | 'reply'): void;
+  /** Whether the client is known to have given up, although the call may not have been told yet. */
+  hasLeft?(): boolean;
   /** Called before the reply first takes memory. The transport must then call {@link Ticket.release} at the end. */
   watchReply?(): void;
 }
-
-/** Nothing, or a wait that rejects with the refusal of the call. */
-type Wait = Promise<void> | undefined;
 
 /** Holds the shares of one call, which takes them in the order body, work, reply. */
 export class Ticket {
   /** How long the call has waited for its body and its work. */
   waitedMs = 0;
+  /** Whether the request has had to wait for memory, during which its client may have left unnoticed. */
+  hasWaited = false;
   /** Whether the call proposes many commands at once, which must not pass each other. */
   isBatch = false;
   private bodyShare: Share | undefined;
   private workShare: Share | undefined;
-  private replyShare: Share | undefined;
+  private replyMemory: ReplyMemory | undefined;
   /** The shares that are being waited for, or that last for one step of the call. */
   private otherShares: Set<Share> | undefined;
-  /** The part of the reply's share that was reserved, and that no piece has used yet. */
-  private prepaidBytes = 0;
+  /** Resolves when the connection has been read since the waits. */
+  private connectionRead: Promise<void> | undefined;
   private jobs = 0;
   private state: 'open' | 'answered' | 'released' = 'open';
 
@@ -65,19 +64,42 @@ export class Ticket {
     return this.client.terms().lane === 'peer';
   }
 
-  /**
-   * Reserves more memory for a body that has yet to be read or inflated.
-   * @param heldBytes what the call holds while it waits
-   */
-  reserveBody(bytes: number, heldBytes = 0): Wait {
-    if (this.state !== 'open') return Promise.reject(this.refusal(TOO_MANY_REQUESTS));
-    this.bodyShare ??= this.budgets.bodies.open(this.holder('body'));
-    return this.waitHolding(heldBytes, this.bodyShare, bytes);
+  get isReleased(): boolean {
+    return this.state === 'released';
   }
 
-  /** Gives back a part of what {@link reserveBody} has reserved, by default all of it. */
-  releaseBody(bytes = Infinity): void {
-    this.bodyShare?.force(-bytes);
+  get reply(): ReplyMemory {
+    return (this.replyMemory ??= new ReplyMemory(this.budgets, this));
+  }
+
+  /**
+   * Counts a further part of the body. The transport reads no more until the wait has ended.
+   * @param remainder the most that the body will need besides, including any copy
+   * @param heldBytes what the call holds meanwhile
+   */
+  receive(bytes: number, remainder: number, heldBytes = bytes): Wait {
+    if (this.state !== 'open') return Promise.reject(this.refusal(TOO_MANY_BODIES));
+    const share = (this.bodyShare ??= this.budgets.bodies.open(this.holder('body')));
+    return this.waitHolding(heldBytes, share, bytes, TOO_MANY_BODIES, remainder);
+  }
+
+  /** For a body that is used in parts: what has been received so far counts until the returned function is called. */
+  completePart(): () => void {
+    const share = this.bodyShare;
+    this.bodyShare = undefined;
+    share?.tryAdd(0);
+    return () => share?.release();
+  }
+
+  /**
+   * Precedes every proposal. A write that has waited must not land after its client has given up, because the client may
+   * have written a newer version since. The end of a connection shows only after the rest of its data has been read.
+   */
+  requireClient(): Wait {
+    if (!this.hasWaited) return undefined;
+    return (this.connectionRead ??= nextTurn().then(() => nextTurn())).then(() => {
+      if (this.isReleased || this.client.hasLeft?.() === true) throw this.refusal(CLIENT_HAS_LEFT);
+    });
   }
 
   /**
@@ -91,10 +113,13 @@ export class Ticket {
     if (lane === 'peer') return undefined;
     const { work, renewals, heapBytesMax } = this.budgets;
     const bodyBytes = this.bodyShare?.amount() ?? 0;
-    // A body of unknown length has reserved more than it needs.
-    this.releaseBody(Math.max(0, bodyBytes - request.length));
+    if (bodyBytes > 0) {
+      // The chunks have been joined or inflated, and nothing remains to be read.
+      this.bodyShare?.setTo(request.length);
+      this.bodyShare?.tryAdd(0);
+    }
     const heldBytes = isCounted || bodyBytes > 0 ? 0 : request.length;
-    if (format === 'block') return bodyBytes > 0 ? undefined : this.reserveBody(request.length, heldBytes);
+    if (format === 'block') return bodyBytes > 0 ? undefined : this.receive(request.length, 0, heldBytes);
     const bytes = estimateHeapBytes(request, format);
     const isTooLarge = (): boolean => bytes > heapBytesMax();
     if (isTooLarge()) return Promise.reject(this.refusal(HEAP_TOO_SMALL));
@@ -105,11 +130,16 @@ export class Ticket {
     });
     const begin = (): Wait => {
       // The estimate includes the request itself.
-      this.releaseBody();
+      this.bodyShare?.release();
       if (this.state !== 'open') this.endWork();
       return lane === 'renewal' ? undefined : this.takeTurn(request.length);
     };
-    const wait = this.waitHolding(lane === 'renewal' ? 0 : heldBytes, this.workShare, bytes);
+    const wait = this.waitHolding(
+      lane === 'renewal' ? 0 : heldBytes,
+      this.workShare,
+      bytes,
+      TOO_MANY_REQUESTS,
+    );
     return wait === undefined ? begin() : wait.then(begin);
   }
 
@@ -142,87 +172,13 @@ export class Ticket {
     const share = budget.open({ givesUp, isPreferred: this.client.terms().lane === 'forwarded' });
     const shares = (this.otherShares ??= new Set()).add(share);
     try {
-      if (!share.tryAdd(amount)) await this.wait(share, amount);
+      if (!share.tryAdd(amount)) await this.wait(share, amount, TOO_MANY_REQUESTS);
       if (this.state !== 'open') this.endWork();
       return await work();
     } finally {
       shares.delete(share);
       share.release();
     }
-  }
-
-  /** Reserves more memory for the objects that the reply is built from, if that needs no wait. */
-  tryReserve(bytes: number): boolean {
-    const isReserved = this.tryAdd(bytes);
-    if (isReserved) this.prepaidBytes += bytes;
-    return isReserved;
-  }
-
-  /** As {@link tryReserve}, but waits for the memory. */
-  reserve(bytes: number): Wait {
-    if (this.tryReserve(bytes)) return undefined;
-    return this.waitForReply(bytes).then(() => void (this.prepaidBytes += bytes));
-  }
-
-  /** Counts a piece of the reply, if that needs no wait. It uses the reserved memory first. */
-  tryKeep(piece: Piece): boolean {
-    if (this.prepaidBytes < piece.length) return this.tryAdd(piece);
-    this.openReply()?.force(piece);
-    this.unreserve(piece.length);
-    return true;
-  }
-
-  /** Releases the memory of the reply so far, for a call that sends its reply in parts. */
-  releaseReply(): void {
-    this.prepaidBytes = 0;
-    this.replyShare?.release();
-  }
-
-  /** Gives back reserved memory that the reply will not use, by default all of it. */
-  unreserve(bytes = Infinity): void {
-    const unusedBytes = Math.min(bytes, this.prepaidBytes);
-    this.prepaidBytes -= unusedBytes;
-    this.replyShare?.force(-unusedBytes);
-  }
-
-  /**
-   * Produces the pieces of a reply in slices, and only while there is memory for them. They count until the ticket is
-   * released, and use the reserved memory first.
-   * @param source `undefined` ends a slice without a piece. Bytes that several replies share count once.
-   */
-  collect<Part extends string | Uint8Array>(source: Iterable<Part | undefined>): Promise<Part[]> {
-    const iterator = source[Symbol.iterator]();
-    const parts: Part[] = [];
-    let freeBytes = FREE_REPLY_BYTES;
-    return new Promise((resolve, reject) => {
-      const fail = (error: unknown): false => {
-        iterator.return?.();
-        this.releaseReply();
-        reject(errorOf(error));
-        return false;
-      };
-      const slice = (): boolean => {
-        try {
-          if (this.state === 'released') throw this.refusal(TOO_MUCH_UNREAD);
-          const next = iterator.next();
-          if (next.done === true) {
-            this.unreserve();
-            resolve(parts);
-            return false;
-          }
-          const part = next.value;
-          if (part === undefined || part.length === 0) return true;
-          parts.push(part);
-          const piece = typeof part === 'string' ? { length: Buffer.byteLength(part) } : part;
-          if ((freeBytes -= piece.length) >= 0 || this.tryKeep(piece)) return true;
-          this.waitForReply(piece).then(() => sliceQueue.add(slice), fail);
-          return false;
-        } catch (error) {
-          return fail(error);
-        }
-      };
-      sliceQueue.begin(slice);
-    });
   }
 
   /** Releases the memory of a request, for a call that may receive another. */
@@ -254,28 +210,16 @@ export class Ticket {
   release(): void {
     this.state = 'released';
     this.endWork();
-    this.releaseReply();
+    this.replyMemory?.release();
   }
 
-  private tryAdd(item: number | Piece): boolean {
-    const share = this.openReply();
-    if (share === undefined) return false;
-    if (share.tryAdd(item)) return true;
-    if (this.isPeer) share.force(item);
-    return this.isPeer;
+  holdReply(): Holder {
+    this.client.watchReply?.();
+    return this.holder('reply');
   }
 
-  private async waitForReply(item: number | Piece): Promise<void> {
-    if ((await this.openReply()?.add(item)) !== true) throw this.refusal(TOO_MUCH_UNREAD);
-  }
-
-  /** Undefined if nothing would release the share. */
-  private openReply(): Share | undefined {
-    if (this.replyShare === undefined && this.state !== 'released') {
-      this.replyShare = this.budgets.replies.open(this.holder('reply'));
-      this.client.watchReply?.();
-    }
-    return this.state === 'released' ? undefined : this.replyShare;
+  refusal(reason: string): Error {
+    return this.client.terms().findObstacle?.() ?? this.budgets.overloaded(reason);
   }
 
   /** A burst of requests is spread over the iterations of the event loop, so that heartbeats are sent in between. */
@@ -288,20 +232,24 @@ export class Ticket {
   }
 
   /** Counts what the call holds while it waits, and refuses the call if too much is waiting already. */
-  private waitHolding(heldBytes: number, share: Share, amount: number): Wait {
-    if (share.tryAdd(amount)) return undefined;
+  private waitHolding(heldBytes: number, share: Share, amount: number, reason: string, remainder = 0): Wait {
+    if (share.tryAdd(amount, remainder)) return undefined;
     const queued = this.budgets.queued.open();
-    if (!queued.tryAdd(heldBytes)) return Promise.reject(this.refusal(TOO_MANY_REQUESTS));
+    if (!queued.tryAdd(heldBytes)) {
+      this.budgets.queued.counts.refusals += 1;
+      return Promise.reject(this.refusal(reason));
+    }
     const sinceMs = performance.now();
-    return this.wait(share, amount).finally(() => {
+    this.hasWaited = true;
+    return this.wait(share, amount, reason, remainder).finally(() => {
       queued.release();
       this.waitedMs += performance.now() - sinceMs;
     });
   }
 
   /** A call that is over still takes what is free, but does not wait. */
-  private async wait(share: Share, amount: number): Promise<void> {
-    if (this.state !== 'open' || !(await share.add(amount))) throw this.refusal(TOO_MANY_REQUESTS);
+  private async wait(share: Share, amount: number, reason: string, remainder = 0): Promise<void> {
+    if (this.state !== 'open' || !(await share.add(amount, remainder))) throw this.refusal(reason);
   }
 
   private holder(of: 'body' | 'reply'): Holder {
@@ -317,9 +265,5 @@ export class Ticket {
     const { timeoutMs, findObstacle } = this.client.terms();
     if (findObstacle?.() !== undefined) return true;
     return timeoutMs === undefined ? stuckMs >= STUCK_MS_MAX : this.waitedMs + waitedMs >= timeoutMs;
-  }
-
-  private refusal(reason: string): Error {
-    return this.client.terms().findObstacle?.() ?? this.budgets.overloaded(reason);
   }
 }

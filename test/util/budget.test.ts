@@ -63,7 +63,7 @@ describe('a budget', () => {
     const shares = Array.from({ length: 50 }, () => budget.open());
     for (const share of shares) expect(share.tryAdd(piece)).to.equal(true);
     for (const share of shares.slice(1)) share.release();
-    expect([budget.used, budget.plainUsed]).to.deep.equal([3_000, 0]);
+    expect(budget.used).to.equal(3_000);
     shares[0]?.release();
     expect(budget.used).to.equal(0);
   });
@@ -111,7 +111,7 @@ describe('a budget', () => {
     expect(order).to.equal('abXcYd');
   });
 
-  it('evicts stalled holders only as far as others wait, and gives their room to both ends of the queue', async () => {
+  it('evicts stalled holders only as far as others wait', async () => {
     mock.timers.enable({ apis: ['setInterval'] });
     let bytes = 0;
     ask('small', 50, { progress: () => 0 });
@@ -121,18 +121,35 @@ describe('a budget', () => {
     expect(await newEvents(100)).to.have.length(6);
     ask('older', 600);
     ask('newest', 600);
-    expect(await newEvents(79)).to.deep.equal([]);
-    expect(await newEvents(2)).to.deep.equal(['one evicted', 'two evicted', 'newest', 'older']);
+    expect(await newEvents(9)).to.deep.equal([]);
+    expect(await newEvents(1)).to.deep.equal(['one evicted', 'two evicted', 'older', 'newest']);
     ask('huge', 3_000);
     expect(await newEvents(100)).to.deep.equal(['three evicted']);
   });
 
-  it('waits longer for a reader whose progress comes in large steps', async () => {
+  it('evicts a silent holder after eight seconds, although no single waiter stays that long', async () => {
     mock.timers.enable({ apis: ['setInterval'] });
-    let polls = 0;
-    ask('reader', 3_200, { progress: () => 2_000_000 * Math.floor(((polls += 1) + 80) / 120) });
-    ask('next', 3_200);
-    expect(await newEvents(1_000)).to.deep.equal(['reader']);
+    ask('silent', 3_200, { progress: () => 0 });
+    for (let second = 0; second < 8; second += 1) {
+      const waiter = ask('impatient', 1_000);
+      await newEvents(3);
+      waiter.release();
+      await newEvents(7);
+    }
+    expect(budget.counts).to.deep.equal({ waits: 8, refusals: 0, evictions: 0 });
+    ask('last', 1_000);
+    expect(await newEvents(1)).to.deep.equal(['silent evicted', 'last']);
+  });
+
+  it('keeps the order of a long queue that many waiters leave', async () => {
+    const first = ask('first', 3_200);
+    const shares = Array.from({ length: 100_000 }, () => budget.open());
+    const waits = shares.map((share) => share.add(3_200));
+    for (const share of shares.slice(0, -2).reverse()) share.release();
+    expect(budget.waiting).to.equal(2);
+    first.release();
+    expect([await waits[0], await waits.at(-2), budget.waiting]).to.deep.equal([false, true, 1]);
+    shares.at(-1)?.release();
   });
 
   it('evicts the oldest of those that cannot wait, but never a sole holder', () => {

@@ -57,8 +57,8 @@ describe('the ticket of a call', () => {
     for (const lane of ['peer', 'renewal'] as const)
       expect(ticketOf(budgets, { lane }).admit(REQUEST, 'json')).to.equal(undefined);
     occupy(budgets.replies, -1);
-    expect(ticketOf(budgets).tryKeep(REQUEST)).to.equal(false);
-    expect(ticketOf(budgets, { lane: 'peer' }).tryKeep(REQUEST)).to.equal(true);
+    expect(ticketOf(budgets).reply.tryKeep(REQUEST)).to.equal(false);
+    expect(ticketOf(budgets, { lane: 'peer' }).reply.tryKeep(REQUEST)).to.equal(true);
   });
 
   it('refuses at once a request that could never fit, and one for which the queue has no room', async () => {

@@ -3,13 +3,16 @@ import { observeCollections } from '../../process/heap.js';
 import { votersOf } from '../../raft/membership/configuration.js';
 import { Budget } from '../../util/budget.js';
 import type { Members } from '../peers/members.js';
-import type { ClusterLevel } from '../stateMachine/level.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
 import { createBudgets, createEntriesBudget, type ServerBudgets } from './budgets.js';
 import type { MemoryLimit } from './memoryLimit.js';
+import { PinnedValues } from './pinnedValues.js';
 import { type Plan, planBudgets } from './plan.js';
 import { termsOf } from './terms.js';
 
 const CHECK_MS = 1_000;
+/** The replies are audited whenever this share of the heap may have been replaced. */
+const AUDITED_SHARE = 0.005;
 const MANY_REPLIES_BYTES = 2 * 1024 * 1024;
 
 /** The owner of a server's memory: its budgets, and the measurements that they follow. */
@@ -21,22 +24,30 @@ export class Admission {
     private readonly memory: MemoryLimit,
     private readonly node: RaftNode<unknown>,
     members: Pick<Members, 'configuration' | 'self'>,
-    level: Pick<ClusterLevel, 'has'>,
+    state: Pick<ServiceState, 'level' | 'changedBytes'>,
   ) {
-    this.plan = this.makePlan();
+    this.plan = planBudgets(memory.heapBytesMax, memory.lastingBytes);
     const work: Budget = new Budget(
       (bytes) => Math.min(this.plan.work + bytes, memory.computeRoom(work.used)),
       false,
     );
     const watchers: Budget = new Budget(() => memory.computeWatcherRoom(watchers.used), false);
+    const answers: Budget = new Budget(() => memory.computeAnswerRoom(answers.used));
+    const pinned: PinnedValues = new PinnedValues(() => memory.computePinnedRoom(pinned.used + work.used), {
+      changedBytes: () => state.changedBytes,
+      toleranceBytes: AUDITED_SHARE * memory.heapBytesMax,
+      isDropped: () => node.isLoadingSnapshot,
+    });
     const budgets = createBudgets(
       {
         work,
+        answers,
+        pinned,
         watchers,
         // Without a majority no renewal can succeed, and the log takes entries up to its own limit.
         entries: createEntriesBudget(() => (node.hasQuorum ? node.uncommittedBytes : 0)),
         heapBytesMax: () => memory.requestBytesMax,
-        valueFormat: () => (level.has('attachments') ? 'attachment' : 'value'),
+        valueFormat: () => (state.level.has('attachments') ? 'attachment' : 'value'),
         termsOf: (request) => termsOf(request, node, members.self),
       },
       () => this.plan,
@@ -47,8 +58,8 @@ export class Admission {
     memory.account.logBytes = () => node.heldLogBytes;
     memory.account.watcherBytes = () => watchers.used;
     // The pieces of replies are buffers, which are not on the heap.
-    memory.account.transientBytes = () => work.used + budgets.renewals.used + budgets.replies.plainUsed;
-    memory.account.isReplying = () => budgets.replies.used >= MANY_REPLIES_BYTES;
+    memory.account.transientBytes = () => work.used + budgets.renewals.used + answers.used + pinned.used;
+    memory.account.isReplying = () => budgets.replies.used + answers.used >= MANY_REPLIES_BYTES;
     memory.guard.dropCaches = () => budgets.caches.evictAll();
   }
 
@@ -72,10 +83,8 @@ export class Admission {
     memory.check();
     memory.limitLog();
     if (this.node.isLeader) memory.limitHistory();
-    this.plan = this.makePlan();
-  }
-
-  private makePlan(): Plan {
-    return planBudgets(this.memory.heapBytesMax, this.memory.lastingBytes);
+    // Unlike requests, replies can hold the heap for hours, so the other budgets cannot borrow what they take.
+    const { answers, pinned } = this.budgets;
+    this.plan = planBudgets(memory.heapBytesMax, memory.lastingBytes + answers.used + pinned.used);
   }
 }

@@ -1,10 +1,12 @@
 import { BODY_BYTES_LIMIT } from '../../config/flags.js';
 import { BLOCK_BYTES_MAX } from '../../protocol/blocks.js';
 import { ServiceError } from '../../protocol/errors.js';
+import { BodyBudget } from '../../util/bodyBudget.js';
 import { Budget } from '../../util/budget.js';
 import type { Budgets } from '../../wire/budgets.js';
 import type { BlockBudgets } from '../blocks/clusterBlocks.js';
 import { KEYS_IN_FLIGHT_MAX } from '../stateMachine/keysTouched.js';
+import { PinnedValues } from './pinnedValues.js';
 import { type Plan, planBudgets } from './plan.js';
 
 /** Waiting requests leave the rest of the buffers to those that are arriving. */
@@ -51,13 +53,15 @@ export function createBudgets(
     // Peers send no more than their own budgets admit, so this limit is only for callers that pose as peers.
     arrivingFromPeers: new Budget(BODY_BYTES_LIMIT),
     queued,
-    bodies: planned('bodies'),
+    bodies: new BodyBudget(() => plan().outside.bodies),
     work: new Budget(Infinity),
     renewals: new Budget(() => plan().renewals),
     turn: new Budget(TURN_BYTES),
     jobs: new Budget(JOBS_MAX),
     // Inflating shares its threads with the write-ahead log.
     inflations: new Budget(1),
+    answers: new Budget(Infinity),
+    pinned: new PinnedValues(Infinity),
     replies: planned('replies'),
     streams: planned('streams'),
     watchers: new Budget(Infinity),

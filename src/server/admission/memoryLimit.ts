@@ -29,6 +29,11 @@ const REQUESTS_SHARE_MIN = 0.04;
 /** The same for watchers. */
 const WATCHERS_UP_TO_SHARE = 0.8;
 const WATCHERS_SHARE_MIN = 0.04;
+/** The same for the objects of answers, and for the replaced values that replies keep. */
+const ANSWERS_UP_TO_SHARE = 0.8;
+const ANSWERS_SHARE_MIN = 0.04;
+const PINNED_UP_TO_SHARE = 0.75;
+const PINNED_SHARE_MIN = 0.03;
 /** The text and the decoded value, with two bytes per character and with padding. */
 const DECODED_BYTES_PER_CHAR = 6;
 
@@ -205,6 +210,30 @@ export class MemoryLimit {
   computeWatcherRoom(watcherBytes: number): number {
     const roomBytes = watcherBytes + this.freeBytesBelow(WATCHERS_UP_TO_SHARE, this.account.pinnedBytes);
     return Math.max(WATCHERS_SHARE_MIN * this.heapBytesMax, roomBytes);
+  }
+
+  /**
+   * The heap that the objects of all answers together may take now.
+   * @param answerBytes what they take so far
+   */
+  computeAnswerRoom(answerBytes: number): number {
+    const othersBytes = this.account.transientBytes() - answerBytes;
+    return Math.max(
+      ANSWERS_SHARE_MIN * this.heapBytesMax,
+      this.freeBytesBelow(ANSWERS_UP_TO_SHARE) - othersBytes,
+    );
+  }
+
+  /**
+   * The heap that replaced values may take for the sake of replies.
+   * @param ignoredBytes what they take so far, and what ends soon by itself
+   */
+  computePinnedRoom(ignoredBytes: number): number {
+    const othersBytes = this.account.transientBytes() - ignoredBytes;
+    return Math.max(
+      PINNED_SHARE_MIN * this.heapBytesMax,
+      this.freeBytesBelow(PINNED_UP_TO_SHARE) - othersBytes,
+    );
   }
 
   /** The heap that a request can get once the other calls have ended. */

@@ -2,6 +2,7 @@ import type { Principal } from '../../config/tokensFile.js';
 import type { GrpcServer } from '../../wire/grpc/server.js';
 import type { CallEvents, ClientCall } from '../../wire/http/clientCall.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
+import type { ReplyBody } from '../../wire/http/slicedWrite.js';
 import type { XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
 import type { Access, Needs } from './access.js';
 import type { Recipient } from '../peers/recipient.js';
@@ -83,7 +84,7 @@ export interface LineApi {
    * @returns the reply on one line, with its line feed, in pieces that other replies may share. A rejection is
    * reported as an internal error.
    */
-  answer(line: string, call: ClientCall): Promise<Iterable<string | Uint8Array>>;
+  answer(line: string, call: ClientCall): Promise<ReplyBody>;
 }
 
 /** The response to a GET. */

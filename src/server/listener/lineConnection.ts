@@ -6,7 +6,8 @@ import type { Budgets } from '../../wire/budgets.js';
 import { bytesOf } from '../../wire/http/body.js';
 import { type CallEvents, ClientCall, noCallEvents } from '../../wire/http/clientCall.js';
 import { lengthOf, type Piece, writeInSlices } from '../../wire/http/slicedWrite.js';
-import { FREE_REPLY_BYTES, STUCK_MS_MAX } from '../../wire/ticket.js';
+import { FREE_REPLY_BYTES } from '../../wire/replyMemory.js';
+import { STUCK_MS_MAX } from '../../wire/ticket.js';
 import type { LineApi } from '../api/apis.js';
 import { type Line, LineBuffer } from './lineBuffer.js';
 
@@ -52,6 +53,8 @@ export class LineConnection {
   private readonly smallShare: Share;
   private readonly largeShare: Share;
   private isAwaitingMemory = false;
+  /** Whether some of the input that is held has had to wait for memory. */
+  private hasWaited = false;
   /** The length of the line that waits to be admitted. */
   private waitingBytes = 0;
   private call: ClientCall | undefined;
@@ -118,13 +121,16 @@ export class LineConnection {
     this.smallShare.hold(bytes > FREE_BYTES ? Math.min(bytes, SMALL_BYTES) : 0);
     // The unused part of a large buffer takes no memory yet.
     const missingBytes = Math.max(0, length + this.waitingBytes - SMALL_BYTES) - this.largeShare.amount();
+    // The length of a line is unknown, and its buffer is copied as it grows. Input behind a message is not awaited.
+    const remainder = this.busy ? 0 : Math.max(1, 2 * this.surface.lineBytesMax - length);
     if (missingBytes < 0) this.largeShare.force(missingBytes);
-    else if (missingBytes > 0 && !this.isAwaitingMemory) this.awaitMemory(this.largeShare.add(missingBytes));
+    if (!this.isAwaitingMemory && (missingBytes > 0 || this.largeShare.amount() > 0))
+      this.awaitMemory(this.largeShare.add(Math.max(0, missingBytes), remainder));
   }
 
   private awaitMemory(wait: true | Promise<boolean>): void {
     if (wait === true) return;
-    this.isAwaitingMemory = true;
+    this.isAwaitingMemory = this.hasWaited = true;
     this.socket.pause();
     void wait.then((isAdmitted) => {
       this.isAwaitingMemory = false;
@@ -205,14 +211,14 @@ export class LineConnection {
     this.socket.setTimeout(this.noMore || this.socket.isPaused() ? this.timeouts.lineIdleMs : 0);
     const reply = 'bytes' in line ? await this.answer(line.bytes) : [this.refusal(line.fault)];
     if (this.socket.destroyed) return;
-    if (lengthOf(reply) > FREE_REPLY_BYTES) await this.writeLong(reply);
+    if (!isShort(reply)) await this.writeLong(reply);
     else if (!this.socket.write(Buffer.concat(reply.map(bytesOf)))) await this.drain();
     this.call?.ticket.release();
     this.socket.setTimeout(this.timeouts.lineIdleMs);
   }
 
   /** Writes a long reply in slices. Resolves like {@link drain}. */
-  private async writeLong(pieces: readonly Piece[]): Promise<void> {
+  private async writeLong(pieces: Iterable<Piece>): Promise<void> {
     const { socket } = this;
     socket.setTimeout(this.timeouts.unreadMs);
     socket.pause();
@@ -236,8 +242,10 @@ export class LineConnection {
     this.resume();
   }
 
-  private async answer(line: Buffer): Promise<readonly Piece[]> {
+  private async answer(line: Buffer): Promise<Iterable<Piece>> {
     const call = (this.call = new ClientCall(this.socket, this.events, this.budgets));
+    call.ticket.hasWaited = this.hasWaited;
+    this.hasWaited &&= this.lines.length > 0;
     try {
       try {
         const wait = call.ticket.admit(line, 'json', true);
@@ -247,8 +255,9 @@ export class LineConnection {
         this.account();
       }
       const reply = await this.surface.answer(line.toString(), call);
-      const isShort = Array.isArray(reply) && lengthOf(reply) <= FREE_REPLY_BYTES;
-      return isShort ? (reply as Piece[]) : await call.ticket.collect(reply);
+      if (typeof reply === 'function') return await call.ticket.reply.begin(reply());
+      if (!isShort(reply)) await call.ticket.reply.keep(reply);
+      return reply;
     } catch (error) {
       if (error instanceof ServiceError) return [failReply(error.message, 'overloaded', 'notDone')];
       call.internalError(error);
@@ -285,6 +294,10 @@ export class LineConnection {
     this.discarded += length;
     if (this.discarded > DISCARD_BYTES_MAX) this.socket.destroy();
   }
+}
+
+function isShort(reply: Iterable<Piece>): reply is readonly Piece[] {
+  return Array.isArray(reply) && lengthOf(reply) <= FREE_REPLY_BYTES;
 }
 
 function failReply(message: string, error: string, outcome: 'notDone' | 'unknown'): Buffer {

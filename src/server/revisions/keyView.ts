@@ -45,6 +45,8 @@ const KEYS_AT_ONCE = 32;
 const SORTED_KEYS_MAX = 100_000;
 /** The memory of the objects that carry a key to a client. */
 export const KEY_OBJECT_BYTES = 256;
+/** The part of that which lasts until the client has read the answer. */
+const KEY_VERSION_BYTES = 112;
 
 export function keyVersionOf({ revisions }: ServiceState, name: string, stored: StoredValue): KeyVersion {
   const revision = revisions.of(stored);
@@ -65,8 +67,11 @@ export function retainedHistory({ keys: { history } }: ServiceState, revision: n
   );
 }
 
-/** Counts memory for an answer. After a result of false, the reader keeps no keys, and only counts their size. */
-export type Reserve = (bytes: number) => boolean;
+/**
+ * Counts memory for an answer. After a result of false, the reader keeps no keys, and only counts their size.
+ * @param sharedBytes what the answer shares with the state, which counts only towards the limit of its size
+ */
+export type Reserve = (bytes: number, sharedBytes?: number) => boolean;
 
 /** The keys at one revision. Entries may be applied, and the revision compacted, between the slices of a read. */
 export class KeyView {
@@ -96,7 +101,10 @@ export class KeyView {
       if (matches < needed && filter?.(key) !== false) {
         matches += 1;
         const withValue = sortBy === undefined ? wants === 'values' : sortBy === 'value';
-        if (this.reserve(answerBytesOf(key, withValue))) found.push(key);
+        const bytes = answerBytesOf(key, withValue);
+        // Sorting by value copies the values.
+        const ownBytes = sortBy === 'value' ? bytes : KEY_VERSION_BYTES;
+        if (this.reserve(ownBytes, bytes - ownBytes)) found.push(key);
         else found.length = 0;
       }
       // Within a transaction that has written, only the scan can count the keys.
@@ -113,7 +121,8 @@ export class KeyView {
     }
     if (sortBy !== undefined && found.length > KEYS_AT_ONCE) yield;
     const keys = (sortBy === undefined ? found : sorted(found, sortBy, isDescending)).slice(0, limit);
-    if (sortBy !== undefined && wants === 'values') for (const key of keys) this.reserve(answerBytesOf(key));
+    if (sortBy !== undefined && wants === 'values')
+      for (const key of keys) this.reserve(0, answerBytesOf(key));
     return { keys, count, more: matches > limit };
   }
 

@@ -23,23 +23,24 @@ export function buildAnswer<Answer>(
   reserved = 0,
 ): Answer | Promise<Answer> {
   const { ticket } = caller;
-  const attempt = { bytes: 0, reserved, fits: true };
-  const reserve: Reserve = (bytes) => {
+  const attempt = { bytes: 0, sharedBytes: 0, reserved, fits: true };
+  const reserve: Reserve = (bytes, sharedBytes = 0) => {
     attempt.bytes += bytes;
-    if (attempt.bytes > ANSWER_BYTES_MAX)
+    attempt.sharedBytes += sharedBytes;
+    if (attempt.bytes + attempt.sharedBytes > ANSWER_BYTES_MAX)
       throw new TooLargeError(
         `an answer can take at most ${ANSWER_BYTES_MAX} bytes; read the range in pages, with a limit`,
       );
     if (attempt.bytes - attempt.reserved < RESERVED_STEP_BYTES) return attempt.fits;
-    if (attempt.fits && ticket?.tryReserve(attempt.bytes - attempt.reserved) === false) {
+    if (attempt.fits && ticket?.reply.tryReserve(attempt.bytes - attempt.reserved) === false) {
       attempt.fits = false;
-      ticket.unreserve(attempt.reserved);
+      ticket.reply.unreserve(attempt.reserved);
     }
     attempt.reserved = attempt.bytes;
     return attempt.fits;
   };
   const again = async (): Promise<Answer> => {
-    await ticket?.reserve(attempt.bytes);
+    await ticket?.reply.reserve(attempt.bytes);
     return buildAnswer(caller, build, attempt.bytes);
   };
   const work = checkingEachSlice(build(reserve), () => requireWaiting(caller));

@@ -2,7 +2,7 @@ import { keyOf } from '../../protocol/blocks.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { InputError } from '../../protocol/inputError.js';
 import type { Right } from '../../util/grants.js';
-import { FREE_REPLY_BYTES } from '../../wire/ticket.js';
+import { FREE_REPLY_BYTES } from '../../wire/replyMemory.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { CollectedStore } from '../blocks/collectedStore.js';
 import type { RequestContext } from './context.js';
@@ -60,13 +60,13 @@ export class BlockService {
   async get(hash: string, scope: BlockScope, context: RequestContext): Promise<Uint8Array | undefined> {
     const { ticket } = context.caller;
     const keep = (block: Uint8Array | undefined): Uint8Array | number | undefined =>
-      block !== undefined && block.length > FREE_REPLY_BYTES && ticket?.tryKeep(block) === false
+      block !== undefined && block.length > FREE_REPLY_BYTES && ticket?.reply.tryKeep(block) === false
         ? block.length
         : block;
     for (;;) {
       const blockOrSize = await this.read(hash, scope, context).then(keep);
       if (typeof blockOrSize !== 'number') return blockOrSize;
-      await ticket?.reserve(blockOrSize);
+      await ticket?.reply.awaitRoom(blockOrSize);
     }
   }
 

@@ -63,7 +63,7 @@ export class ContentService {
         at += 1;
         yield block;
       }
-      context.caller.ticket?.releaseReply();
+      context.caller.ticket?.reply.release();
     }
   }
 
@@ -82,7 +82,7 @@ export class ContentService {
             'a block of this file is on no server; run surfstore blocks verify',
           );
         if (at === 0) return block;
-        return at < windowOf(block.length) && context.caller.ticket?.tryKeep(block) !== false
+        return at < windowOf(block.length) && context.caller.ticket?.reply.tryKeep(block) !== false
           ? block
           : undefined;
       }),
@@ -122,7 +122,7 @@ export class ContentService {
     }
   }
 
-  /** Memory for each block is reserved before the block is read. */
+  /** Each block counts from its first chunk until it is stored. */
   private async store(
     { chunks, bytes }: Pick<Upload, 'chunks' | 'bytes'>,
     blockBytes: number,
@@ -130,26 +130,32 @@ export class ContentService {
     context: RequestContext,
   ): Promise<string[]> {
     const { ticket } = context.caller;
-    // A block is in memory twice while it is assembled from its chunks.
-    const heldBytes = 2 * Math.min(blockBytes, bytes || Infinity);
+    const length = Math.min(blockBytes, bytes || Infinity);
+    async function* counted(): AsyncGenerator<Buffer, void, undefined> {
+      let missingBytes = length;
+      for await (const chunk of chunks)
+        for (let at = 0; at < chunk.length;) {
+          const part = chunk.subarray(at, (at += Math.min(missingBytes, chunk.length - at)));
+          missingBytes -= part.length;
+          // The chunks of a block are joined in a copy.
+          await ticket?.receive(part.length, missingBytes + length, READ_AHEAD_BYTES);
+          missingBytes ||= length;
+          yield part;
+        }
+    }
     const hashes: string[] = [];
     const inFlight: Promise<unknown>[] = [];
-    await ticket?.reserveBody(heldBytes, READ_AHEAD_BYTES);
-    for await (const block of blocksOf(chunks, blockBytes)) {
+    for await (const block of blocksOf(counted(), blockBytes)) {
       if (hashes.push(keyOf(block)) > blocksMax)
         throw new TooLargeError(
           `without Content-Length, a file can have at most ${blocksMax * SYNC_BLOCK_BYTES} bytes`,
         );
-      const stored = this.blocks
-        .put(block, undefined, 'cluster', context)
-        .finally(() => ticket?.releaseBody(heldBytes));
+      const stored = this.blocks.put(block, undefined, 'cluster', context).finally(ticket?.completePart());
       // The failure is reported when its turn comes.
       stored.catch(() => undefined);
       if (inFlight.push(stored) >= windowOf(block.length)) await inFlight.shift();
-      if (bytes === 0 || hashes.length * blockBytes < bytes) await ticket?.reserveBody(heldBytes);
     }
     await Promise.all(inFlight);
-    ticket?.releaseBody();
     return hashes;
   }
 

@@ -4,8 +4,10 @@ import { waitFor } from '../../node/pendingRequests.js';
 import type { CommandResult, HashList } from '../../protocol/command.js';
 import { notTaken } from '../../protocol/errors.js';
 import { InputError } from '../../protocol/inputError.js';
+import type { Piece } from '../../util/budget.js';
 import { isGranted } from '../../util/grants.js';
 import { whenReady } from '../../util/slices/inSlices.js';
+import { FREE_REPLY_BYTES } from '../../wire/replyMemory.js';
 import type { Replica } from '../replica/replica.js';
 import type { ChangeWaiters } from '../revisions/changeWaiters.js';
 import type { KeyValueChange } from '../stateMachine/commandTable.js';
@@ -16,11 +18,23 @@ import type { RequestContext } from './context.js';
 import { forgetDeleted } from './forgetting.js';
 import { requireLevel, requireAnyPrefix, permits, requireName } from './permissions.js';
 import { NOT_FORWARDABLE } from './proposals.js';
+import { referToStored } from './referredValues.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';
 
 /** The time for a majority to confirm that nothing has changed, in addition to the timeout of a long poll. */
 const CONFIRM_MS = 2_000;
+
+/** What a file takes in a list of the file map, besides its name and its record. */
+const LISTED_FILE_BYTES = 72;
+/** Readers get the same list until a file changes, so its memory counts once. */
+const listMemories = new WeakMap<FileList, Piece>();
+
+function memoryOf(list: FileList): Piece {
+  const memory = listMemories.get(list) ?? { length: list.length * LISTED_FILE_BYTES };
+  listMemories.set(list, memory);
+  return memory;
+}
 
 /** The operations on the file map. Unless stated otherwise, a follower performs them only if the context says `forward`. */
 export class FileService {
@@ -41,10 +55,18 @@ export class FileService {
     requireAnyPrefix(context, 'read');
     const { files } = this.replica.state;
     return this.routedRead(context).then(() => {
-      const { principal } = context;
-      if (permits(principal, 'read', 'files', '')) return present(files.list(), files.bytes);
-      const permitted = files.list().filter(([name]) => isGranted(principal.grants, 'read', 'files', name));
-      return present(permitted, Math.ceil((files.bytes * permitted.length) / (files.size || 1)), principal);
+      const { principal, caller } = context;
+      const isFiltered = !permits(principal, 'read', 'files', '');
+      const list = isFiltered
+        ? files.list().filter(([name]) => isGranted(principal.grants, 'read', 'files', name))
+        : files.list();
+      const bytes = Math.ceil((files.bytes * list.length) / (files.size || 1));
+      referToStored(caller, files, () => list);
+      const memory = memoryOf(list);
+      return whenReady(
+        memory.length > FREE_REPLY_BYTES ? caller.ticket?.reply.reserve(memory) : undefined,
+        () => present(list, bytes, isFiltered ? principal : undefined),
+      );
     });
   }
 

@@ -10,10 +10,12 @@ import {
   type KeyComparison,
 } from '../stateMachine/etcdTxn.js';
 import { obstacleToRead } from '../stateMachine/etcdTxnCommand.js';
+import type { StoredValue } from '../stateMachine/storedValue.js';
 import { buildAnswer } from './answerMemory.js';
 import { readRange, readTxn } from './rangeReads.js';
 import { type RequestContext, detached } from './context.js';
 import { requireAnyPrefix, requireRange, permits, requireName, requireLease } from './permissions.js';
+import { referToStored } from './referredValues.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import type { RecordService } from './recordService.js';
 import type { Replica } from '../replica/replica.js';
@@ -109,7 +111,8 @@ export class KeyRangeService {
     requireRange(context, 'read', query);
     await (serializable ? this.readOwnWrites(context) : this.services.log.linearizableRead(context));
     const { state } = this.replica;
-    return unlessObstacle(
+    return this.referTo(
+      context,
       await buildAnswer(context.caller, (reserve) => state.reading(readRange(state, query, reserve))),
     );
   }
@@ -126,7 +129,8 @@ export class KeyRangeService {
     if (!permits(context.principal, 'write', 'keys', '')) await this.authorize(parts, context);
     if (!parts.some((part) => 'put' in part || 'delete' in part)) {
       await (serializable ? this.readOwnWrites(context) : log.linearizableRead(context));
-      return unlessObstacle(
+      return this.referTo(
+        context,
         await buildAnswer(context.caller, (reserve) => state.reading(readTxn(state, txn, reserve))),
       );
     }
@@ -140,7 +144,7 @@ export class KeyRangeService {
       const answer = buildAnswer(context.caller, (reserve) =>
         state.reading(new TxnAnswers(state, outcome, reserve).to(txn)),
       );
-      return answer instanceof Promise ? await answer : answer;
+      return this.referTo(context, answer instanceof Promise ? await answer : answer);
     } catch (error) {
       // Any other error would tell the client that nothing was done.
       if (!outcome.hasChanged || !(error instanceof ServiceError || error instanceof InputError)) throw error;
@@ -181,6 +185,15 @@ export class KeyRangeService {
     }
   }
 
+  private referTo<Answer extends ActionAnswer | TxnAnswer>(
+    { caller }: RequestContext,
+    result: Answer | TxnObstacle,
+  ): Answer {
+    const answer = unlessObstacle(result);
+    referToStored(caller, this.replica.state.keys, () => versionsIn(answer));
+    return answer;
+  }
+
   private async authorize(
     parts: readonly (KeyComparison | RangeAction)[],
     context: RequestContext,
@@ -196,6 +209,11 @@ export class KeyRangeService {
     if (leases.size > 0) await this.services.log.linearizableRead(context);
     for (const id of leases) requireLease(context, 'write', this.replica.state.keys.leasedTo(id));
   }
+}
+
+function* versionsIn(answer: ActionAnswer | TxnAnswer): Generator<[string, StoredValue], void, undefined> {
+  if ('answers' in answer) for (const each of answer.answers) yield* versionsIn(each);
+  else for (const { name, stored } of answer.keys) yield [name, stored];
 }
 
 function unlessObstacle<Result extends object>(result: Result | TxnObstacle): Result {

@@ -14,6 +14,8 @@ import type { KeyQuery } from '../stateMachine/sortedKeys.js';
 import { leaseNotFound } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { requireName, readablePrefixes, requireAnyPrefix, needsForSync } from './permissions.js';
+import { referToStored } from './referredValues.js';
+import { valueOf } from '../stateMachine/storedValue.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 
 /** Reads, writes and transactions on any server of the cluster, with a deadline. Callers validate the arguments. */
@@ -101,7 +103,7 @@ export class KeyValueService {
       ? this.log.linearizableRead(context)
       : this.linearizeRead(key, context));
     const { keys } = this;
-    const value = keys.get(key);
+    const value = this.valueFor(context, key);
     const encoding = keys.hasBinaryValues ? keys.recordOf(key)?.encoding : undefined;
     return value === undefined ? value : encoding === undefined ? { value } : { value, encoding };
   }
@@ -135,7 +137,7 @@ export class KeyValueService {
   getLocal(key: string, context: RequestContext): JsonValue | undefined {
     requireName(context, 'read', 'keys', key);
     this.node.requireRunning();
-    return this.keys.get(key);
+    return this.valueFor(context, key);
   }
 
   /** A page of the keys that this server has applied, which may be stale. @throws ServiceError when it is down */
@@ -143,6 +145,13 @@ export class KeyValueService {
     const prefixes = readablePrefixes(context, 'keys', query.prefix);
     this.node.requireRunning();
     return this.keys.page(query, prefixes);
+  }
+
+  private valueFor({ caller }: RequestContext, key: string): JsonValue | undefined {
+    const stored = this.keys.recordOf(key);
+    if (stored === undefined) return undefined;
+    referToStored(caller, this.keys, () => [[key, stored]]);
+    return valueOf(stored);
   }
 
   /**

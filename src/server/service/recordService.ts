@@ -9,7 +9,7 @@ import { type Moment, REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { TooLargeError } from '../../protocol/inputError.js';
 import type { ChangePage, Records, Step, TransactionOutcome, NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
-import { FREE_REPLY_BYTES } from '../../wire/ticket.js';
+import { FREE_REPLY_BYTES } from '../../wire/replyMemory.js';
 import type { Replica } from '../replica/replica.js';
 import { ChangeReader } from '../revisions/changeReader.js';
 import { ChangeWaiters } from '../revisions/changeWaiters.js';
@@ -23,6 +23,7 @@ import { removedCountIn } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { type KeyValueService, leasesIn } from './keyValueService.js';
 import { requireAnyPrefix, requireName, permits, requireLease } from './permissions.js';
+import { referToRecords } from './referredValues.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import { warnOfDoubtfulTime } from './timeWarnings.js';
 
@@ -55,28 +56,27 @@ export class RecordService {
     for (const name of keys) requireName(context, 'read', 'keys', name);
     const objectBytes = (files.length + keys.length) * RECORD_OBJECT_BYTES;
     await this.reader.readWithRevisions(context);
-    if (objectBytes > FREE_REPLY_BYTES) await context.caller.ticket?.reserve(objectBytes);
+    if (objectBytes > FREE_REPLY_BYTES) await context.caller.ticket?.reply.reserve(objectBytes);
     const state = this.state.requireContents();
-    if (at !== undefined) return this.pastRecords({ files, keys }, at, context);
-    const bytes =
-      files.reduce((sum, name) => sum + state.files.bytesAt(name), 0) +
-      keys.reduce((sum, name) => sum + state.keys.bytesAt(name), 0);
-    checkSize(files.length + keys.length, bytes);
-    return {
-      revision: state.revisions.current,
-      files: files.map((name) => recordOf(state, 'files', name)) as Records['files'],
-      keys: keys.map((name) => recordOf(state, 'keys', name)) as Records['keys'],
-    };
+    const records =
+      at === undefined
+        ? presentRecords(state, { files, keys })
+        : await this.pastRecords({ files, keys }, at, context);
+    referToRecords(context.caller, state.files, records.files);
+    referToRecords(context.caller, state.keys, records.keys);
+    return records;
   }
 
   /** The next page of a listing or change feed. With nothing to report, waits up to `waitMs` for a change. */
   getChanges(query: ChangeQuery, waitMs: number, context: RequestContext): Promise<ChangePage> {
     requireName(context, 'read', query.of, query.prefix);
-    const page = this.reader.page(query, waitMs, context);
-    if (query.at === undefined || query.cursor !== undefined) return page;
-    return page.then(async (first) => {
-      await warnOfDoubtfulTime(this.state, query.of, selectorOf(query), query.at, context);
-      return first;
+    return this.reader.page(query, waitMs, context).then(async (page) => {
+      const { state } = this;
+      if (query.of === 'files') referToRecords(context.caller, state.files, page.records);
+      else referToRecords(context.caller, state.keys, page.records);
+      if (query.at !== undefined && query.cursor === undefined)
+        await warnOfDoubtfulTime(state, query.of, selectorOf(query), query.at, context);
+      return page;
     });
   }
 
@@ -215,6 +215,21 @@ export function buildRecordService(
     expiry.reconsider();
   });
   return { records: new RecordService(state, reader, log, keys, expiry), waiters, expiry };
+}
+
+function presentRecords(
+  state: ServiceState,
+  { files, keys }: Readonly<Record<NameSpace, readonly string[]>>,
+): Records {
+  const bytes =
+    files.reduce((sum, name) => sum + state.files.bytesAt(name), 0) +
+    keys.reduce((sum, name) => sum + state.keys.bytesAt(name), 0);
+  checkSize(files.length + keys.length, bytes);
+  return {
+    revision: state.revisions.current,
+    files: files.map((name) => recordOf(state, 'files', name)) as Records['files'],
+    keys: keys.map((name) => recordOf(state, 'keys', name)) as Records['keys'],
+  };
 }
 
 function checkSize(records: number, bytes: number): void {

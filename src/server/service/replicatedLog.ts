@@ -66,7 +66,10 @@ export class ReplicatedLog {
   propose(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
     const { deadline = new Deadline(TIMEOUT_MS), caller } = context;
     const propose = (): Promise<CommandResult> => this.proposeOnce(change, context, deadline);
-    return this.parts.admission?.byKeys(change, caller, () => deadline.leftMs === 0, propose) ?? propose();
+    return unlessAbandoned(
+      caller,
+      () => this.parts.admission?.byKeys(change, caller, () => deadline.leftMs === 0, propose) ?? propose(),
+    );
   }
 
   private async proposeOnce(
@@ -158,7 +161,7 @@ export class ReplicatedLog {
   ): Promise<CommandResult> {
     const { node, proposals, admission } = this.parts;
     const { caller } = context;
-    return Promise.resolve(
+    return unlessAbandoned(caller, () =>
       whenReady(proposals.textOf(command, authorOf(context), { caller }), (text) => {
         const propose = (): Promise<CommandResult> => waitFor(node.propose(text, replyAfter), caller);
         return admission?.byLength(text, caller, () => !node.isLeader, propose) ?? propose();
@@ -178,11 +181,13 @@ export class ReplicatedLog {
     deliver: (propose: () => Promise<CommandResult>) => Promise<CommandResult>,
   ): Promise<CommandResult> | CommandResult {
     const { node, proposals, isFenced, admission } = this.parts;
-    return whenReady(proposals.forwarded(text, isFenced?.(from), caller), (checked) => {
-      const propose = (): Promise<CommandResult> => waitFor(node.propose(checked, 'commit'), caller);
-      // The follower ends the wait, by hanging up.
-      return deliver(() => admission?.byLength(checked, caller, () => false, propose) ?? propose());
-    });
+    return unlessAbandoned(caller, () =>
+      whenReady(proposals.forwarded(text, isFenced?.(from), caller), (checked) => {
+        const propose = (): Promise<CommandResult> => waitFor(node.propose(checked, 'commit'), caller);
+        // The follower ends the wait, by hanging up.
+        return deliver(() => admission?.byLength(checked, caller, () => false, propose) ?? propose());
+      }),
+    );
   }
 
   /** For the leader's own short entries, such as expiries and timestamps, for which no client waits. */
@@ -196,6 +201,14 @@ export class ReplicatedLog {
     const { ownDigits, lastApplied } = this.parts;
     return this.sessions.beginIn(`0${ownDigits}${(this.ownSessions += 1)}`, lastApplied());
   }
+}
+
+/** See `Ticket.requireClient`. */
+function unlessAbandoned<Result>(
+  { ticket }: Caller,
+  propose: () => Result | Promise<Result>,
+): Promise<Result> {
+  return ticket?.requireClient()?.then(propose) ?? Promise.resolve(propose());
 }
 
 /** @throws ServiceError when the command was refused for its request id */

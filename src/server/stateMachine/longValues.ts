@@ -9,6 +9,8 @@ import {
   decodeUtf8,
   encodeUtf8,
 } from '../../util/bytes/byteStrings.js';
+import { partsOfText } from '../../util/slices/sliced.js';
+import { jsonPieces } from '../../util/slices/writeJson.js';
 
 /** The length of the text, or of the Base64, from which a value is long. Fingerprints depend on it, so it is fixed. */
 export const LONG_VALUE_CHARS = 1_024;
@@ -39,6 +41,16 @@ export function unwrapValue(value: JsonValue): JsonValue {
 /** The bytes that clients read of any value, as the arguments of `Buffer.from` and `Buffer.byteLength`. */
 export function spellBytes(value: JsonValue, encoding?: 'base64'): [string, BufferEncoding] {
   return value instanceof BinaryValue ? [value.bytes, 'latin1'] : [plainTextOf(value), encoding ?? 'utf8'];
+}
+
+/** The bytes of {@link spellBytes} in parts, of which only one is copied at a time. */
+export function* bytePartsOf(value: JsonValue, encoding?: 'base64'): Generator<Buffer, void, undefined> {
+  if (value instanceof BinaryValue)
+    for (const part of partsOfText(value.bytes)) yield Buffer.from(part, 'latin1');
+  else if (encoding !== undefined) yield Buffer.from(...spellBytes(value, encoding));
+  else
+    for (const part of typeof value === 'string' ? partsOfText(value) : jsonPieces(value))
+      yield Buffer.from(part);
 }
 
 export function isLongValue(value: unknown): value is string | BinaryValue {

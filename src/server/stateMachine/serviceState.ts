@@ -62,6 +62,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   private decodedCharsMax = Infinity;
   private decoded = new DecodedCommands();
   private applied = 0;
+  private changed = 0;
   private filesAt = 0;
 
   /** @param sessionsMax sessions that are remembered; the same on all servers */
@@ -109,6 +110,11 @@ export class ServiceState implements StateMachine<CommandResult> {
     return this.bytes + this.historyBytes;
   }
 
+  /** A local, rough measure of all that has entered or left the state and the histories so far. */
+  get changedBytes(): number {
+    return this.changed;
+  }
+
   get recordsAuthors(): boolean {
     return this.level.has('authors') && (this.files.history.isKept || this.keys.history.isKept);
   }
@@ -152,6 +158,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   apply(entry: Entry): CommandResult {
     this.applied = entry.index;
     this.revisions.enterTerm(entry.term);
+    const bytesBefore = this.bytesWithHistory;
     const result = this.effectOf(entry);
     if (this.recordsAuthors) {
       const author = authorOfEntry(entry.command);
@@ -165,6 +172,7 @@ export class ServiceState implements StateMachine<CommandResult> {
       this.changes.keys.catchUp();
     }
     this.results.add(entry.index, result);
+    this.changed += entry.command.length + Math.abs(this.bytesWithHistory - bytesBefore);
     return result;
   }
 
@@ -273,6 +281,7 @@ export class ServiceState implements StateMachine<CommandResult> {
       addRecord,
       install: (lastApplied) => {
         this.isDropped = false;
+        this.changed += this.bytesWithHistory;
         files.install();
         keys.install();
         leases.install();

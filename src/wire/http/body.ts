@@ -7,14 +7,14 @@ const PIECE_BYTES = 128;
 /**
  * Reads the body of a request or response, and calls `done` once, with the body or with `'too large'`. It never buffers
  * more than the limit. Nothing is called if the connection closes first.
- * @param held called with the number of bytes held so far, and the latest chunk
+ * @param held called with the memory held so far, the latest chunk, and the length received
  * @returns a function that stops reading; nothing is called afterwards
  */
 export function readBody(
   message: ServerRequest,
   bytesMax: number,
   done: (body: Buffer | 'too large') => void,
-  held?: (bytes: number, chunk: Buffer) => void,
+  held?: (bytes: number, chunk: Buffer, received: number) => void,
 ): () => void {
   const { wholeBody } = message;
   if (wholeBody !== undefined) {
@@ -31,7 +31,7 @@ export function readBody(
     length += chunk.length;
     if (length <= bytesMax) {
       chunks.push(chunk);
-      held?.(length + chunks.length * PIECE_BYTES, chunk);
+      held?.(length + chunks.length * PIECE_BYTES, chunk, length);
       return;
     }
     stop();

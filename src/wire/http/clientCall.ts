@@ -93,6 +93,10 @@ export class ClientCall implements Caller, Client {
     return of === 'reply' && writableLength > 0 ? bytesWritten - writableLength : undefined;
   }
 
+  hasLeft(): boolean {
+    return this.connection.destroyed;
+  }
+
   evict(): void {
     this.connection.destroy();
   }

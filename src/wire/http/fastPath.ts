@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { sliceQueue } from '../../util/slices/sliceQueue.js';
 import { NO_HEADERS, type ServerReply, type ServerRequest, readHead, type RequestHead } from './message.js';
 import { closeLingering } from './pace.js';
+import { finishing } from './slicedWrite.js';
 import { UnusualRequests, type UnusualOptions, type UnusualRequest } from './unusualRequest.js';
 
 /** A larger request is left to node:http, which reads it within the limits for bodies. */
@@ -204,7 +205,7 @@ class FastConnection {
    */
   private readonly onEnd = (): void => {
     // Requests that came before the end are served first.
-    if (this.isNextQueued) return;
+    if (this.isNextQueued || finishing.has(this.socket)) return;
     if (this.isWaiting || this.reply !== null) this.socket.end();
     else (this.unusual ?? this.handOver()).ended();
   };

@@ -3,7 +3,7 @@ import { messageOf } from '../../util/errors.js';
 import type { Budgets, Terms } from '../budgets.js';
 import { ignore } from '../net/connections.js';
 import type { RequestFormat } from '../requestSize.js';
-import { FREE_REPLY_BYTES } from '../ticket.js';
+import { FREE_REPLY_BYTES } from '../replyMemory.js';
 import { bytesOf, codingOf, gzipped } from './body.js';
 import { type CallEvents, ClientCall } from './clientCall.js';
 import {
@@ -19,7 +19,7 @@ import {
 } from './message.js';
 import { failedPrecondition } from './preconditions.js';
 import { inflateBody, receiveBody } from './requestBody.js';
-import { lengthOf, type Piece, writeInSlices } from './slicedWrite.js';
+import { finishing, lengthOf, type Piece, type ReplyBody, writeInSlices } from './slicedWrite.js';
 
 const TEXT = 'text/plain; charset=utf-8';
 const READ_HEADERS = { 'Cache-Control': 'no-store', ...NO_EMBEDDING };
@@ -73,6 +73,11 @@ export class HttpCall extends ClientCall {
     if (of === 'reply') return super.progress(of);
     const isAwaited = this.request.complete === false && !this.connection.isPaused();
     return isAwaited ? this.connection.bytesRead : undefined;
+  }
+
+  /** A client that half-closes counts as gone. */
+  override hasLeft(): boolean {
+    return this.isGone || this.connection.readableEnded;
   }
 
   override evict(of?: 'body' | 'reply'): void {
@@ -166,38 +171,43 @@ export class HttpCall extends ClientCall {
   }
 
   /**
-   * Responds with the concatenated pieces. They are produced in slices, no faster than there is memory for them, and
-   * written no faster than the client reads them.
-   * @param source its pieces must not change. Text that is sent only once is best left as text: V8 runs a full garbage
-   *   collection for every 64 MiB of new buffers
-   * @param isShared whether other replies hold the same pieces, once all are produced: then it is worth compressing them
-   * @returns rejects with the refusal of the call or with the error of `source`; nothing has been sent then
+   * Responds with the concatenated pieces, no faster than the client reads them.
+   * @param body text that is sent only once is best left as text: V8 runs a full garbage collection for every 64 MiB of
+   *   new buffers
+   * @param sharing for a body whose pieces other replies may hold too: then it is worth holding and compressing them
+   * @returns rejects with the refusal of the call or with the error of `body`; nothing has been sent then
    */
   async sendPieces(
     status: number,
     contentType: string,
-    source: Iterable<Piece>,
+    body: ReplyBody,
     headers = NO_HEADERS,
-    isShared = (): boolean => false,
+    sharing?: { readonly wholeBytesMax: number | undefined; isShared(): boolean },
   ): Promise<void> {
     if (status < 300 && this.answersPrecondition(headers)) return;
-    const isShort = Array.isArray(source) && lengthOf(source) <= FREE_REPLY_BYTES;
-    const pieces = isShort ? (source as Piece[]) : await this.ticket.collect(source);
+    const { pieces, length } =
+      typeof body === 'function'
+        ? await this.ticket.reply.measure(body, sharing?.wholeBytesMax)
+        : { pieces: body, length: lengthOf(body) };
+    if (typeof body !== 'function' && length > FREE_REPLY_BYTES) await this.ticket.reply.keep(body);
     if (this.isGone) return;
+    const whole = Array.isArray(pieces) ? (pieces as readonly Piece[]) : undefined;
+    const write = (): void => this.writePieces(status, contentType, pieces, length, headers);
     // One copy costs less than several writes.
-    if (isShort || lengthOf(pieces) <= FREE_REPLY_BYTES)
+    if (whole !== undefined && length <= FREE_REPLY_BYTES)
       this.send(
         status,
         contentType,
-        pieces.length === 1 ? (pieces[0] ?? '') : Buffer.concat(pieces.map(bytesOf)),
+        whole.length === 1 ? (whole[0] ?? '') : Buffer.concat(whole.map(bytesOf)),
         headers,
       );
-    else if (isShared() && this.acceptsGzip())
-      gzipped(pieces.map(bytesOf)).then(
-        (stream) => this.writePieces(status, contentType, stream, { 'Content-Encoding': 'gzip' }),
-        () => this.writePieces(status, contentType, pieces),
+    else if (whole !== undefined && sharing?.isShared() === true && this.acceptsGzip())
+      gzipped(whole.map(bytesOf)).then(
+        (stream) =>
+          this.writePieces(status, contentType, stream, lengthOf(stream), { 'Content-Encoding': 'gzip' }),
+        write,
       );
-    else this.writePieces(status, contentType, pieces, headers);
+    else write();
   }
 
   /** Answers with the reason as plain text and closes the connection, however much of the body has arrived. */
@@ -219,21 +229,18 @@ export class HttpCall extends ClientCall {
   private writePieces(
     status: number,
     contentType: string,
-    pieces: readonly Piece[],
-    headers = NO_HEADERS,
+    pieces: Iterable<Piece>,
+    length: number,
+    headers: OutgoingHttpHeaders,
   ): void {
     if (this.isGone) return;
-    this.writeHead(status, contentType, lengthOf(pieces), headers);
+    this.writeHead(status, contentType, length, headers);
     const { connection, reply } = this;
-    let flush = ignore;
-    const flushRest = (): void => flush();
-    // The server ends a connection that its client has half-closed, so the rest of the reply must be written before that.
-    connection.prependOnceListener('end', flushRest);
-    flush = writeInSlices(reply, pieces, () => {
-      connection.off('end', flushRest);
+    finishing.add(connection);
+    writeInSlices(reply, this.request.method === 'HEAD' ? [] : pieces, () => {
+      finishing.delete(connection);
       reply.end();
     });
-    if (connection.readableEnded) flush();
   }
 
   private writeHead(status: number, contentType: string, length: number, headers = NO_HEADERS): void {

@@ -5,7 +5,7 @@ import { codeOf } from '../../util/errors.js';
 import type { Budgets } from '../budgets.js';
 import type { Ticket } from '../ticket.js';
 import { readBody } from './body.js';
-import type { ServerRequest } from './message.js';
+import type { ServerReply, ServerRequest } from './message.js';
 
 /** A body up to this size is always read, and is inflated synchronously. It is also about one read from a socket. */
 const SMALL_BODY_BYTES = 64 * 1024;
@@ -14,6 +14,7 @@ const INFLATION_STEP = 4;
 /** The part of a call that reads its body. */
 interface Receiver {
   readonly request: ServerRequest;
+  readonly reply: ServerReply;
   readonly ticket: Ticket;
   readonly budgets: Budgets;
   bodyStart: Buffer | undefined;
@@ -22,18 +23,20 @@ interface Receiver {
 }
 
 /**
- * Reads a body that has not arrived yet. Once the client has sent more than a small body, the rest stays unread until
- * all of it is reserved, so a length that is only announced takes no memory.
+ * Reads a body that has not arrived yet. Beyond a small body, each chunk needs memory before the next is read, so a
+ * length that is only announced takes none.
  * @returns `no room` if the body was evicted. Rejects with the refusal of the call. Never settles if the client leaves.
  */
 export function receiveBody(call: Receiver, bytesMax: number): Promise<Buffer | 'too large' | 'no room'> {
-  const { request, ticket, budgets } = call;
+  const { request, reply, ticket, budgets } = call;
+  const length = Number(request.headers['content-length'] ?? bytesMax);
   return new Promise((resolve, reject) => {
-    let reservedBytes = 0;
-    let hasPaused = false;
+    let countedBytes = 0;
+    let wait: Promise<void> | undefined;
     const end = (): void => {
       call.evictBody = undefined;
       request.off('close', end);
+      reply.off('close', end);
       arriving.release();
       stop();
     };
@@ -41,24 +44,22 @@ export function receiveBody(call: Receiver, bytesMax: number): Promise<Buffer | 
       end();
       resolve('no room');
     };
-    const count = (bytes: number, chunk: Buffer): void => {
+    const count = (bytes: number, chunk: Buffer, received: number): void => {
       call.bodyStart ??= chunk;
       if (bytes <= SMALL_BODY_BYTES || isPeer) {
         arriving.hold(bytes);
         return;
       }
-      // A body of unknown length reserves its memory in steps.
-      const length = Number(request.headers['content-length'] ?? (bytes > reservedBytes ? 2 * bytes : 0));
-      if (length <= reservedBytes) return;
       arriving.release();
-      // A paused socket still reads one more chunk.
-      const wait = ticket.reserveBody(
-        length - reservedBytes,
-        Math.min(length, bytes - reservedBytes + SMALL_BODY_BYTES),
+      const added = bytes - countedBytes;
+      countedBytes = bytes;
+      // The chunks are joined in a copy, and a paused socket still reads one more chunk.
+      wait = ticket.receive(
+        added,
+        2 * length - received,
+        added + Math.min(length - received, SMALL_BODY_BYTES),
       );
-      reservedBytes = length;
       if (wait === undefined) return;
-      hasPaused = true;
       request.pause();
       wait.then(() => request.resume(), reject);
       wait.catch(end);
@@ -67,13 +68,13 @@ export function receiveBody(call: Receiver, bytesMax: number): Promise<Buffer | 
     const arriving = (isPeer ? budgets.arrivingFromPeers : budgets.arriving).open({ evict });
     const finish = (body: Buffer | 'too large'): void => {
       end();
-      // A paused socket has not shown that its client has left. A write that nobody waits for must not land late.
-      if (hasPaused) setImmediate(() => setImmediate(() => request.socket.readableEnded || resolve(body)));
-      else resolve(body);
+      resolve(wait?.then(() => body) ?? body);
     };
     const stop = readBody(request, bytesMax, finish, count);
     call.evictBody = evict;
     request.once('close', end);
+    // A request that was answered before its end never closes.
+    reply.once('close', end);
   });
 }
 
@@ -96,7 +97,12 @@ export async function inflateBody(
       bytesMax,
       INFLATION_STEP * Math.max(reservedBytes, body.length, SMALL_BODY_BYTES),
     );
-    await ticket.reserveBody(maxOutputLength - reservedBytes, Math.min(body.length, SMALL_BODY_BYTES));
+    // The inflated chunks are joined in a copy too.
+    await ticket.receive(
+      maxOutputLength - reservedBytes,
+      2 * bytesMax - maxOutputLength,
+      Math.min(body.length, SMALL_BODY_BYTES),
+    );
     reservedBytes = maxOutputLength;
     const inflated = await ticket.during(budgets.inflations, 1, () =>
       promisify(unzip)(body, { maxOutputLength }).catch(failureOf),

@@ -8,6 +8,12 @@ const WRITE_BYTES_MAX = 128 * 1024;
 
 export type Piece = string | Uint8Array;
 
+/** Pieces that exist already, or a function that produces the same pieces each time. Pieces must not change. */
+export type ReplyBody = readonly Piece[] | (() => Iterable<Piece>);
+
+/** The connections on which a body of a known length is being written. A client that half-closes one still gets the rest. */
+export const finishing = new WeakSet<object>();
+
 /** The part of a reply, or of a socket, that {@link writeInSlices} uses. */
 type Output = Pick<ServerReply, 'destroyed' | 'write' | 'cork' | 'uncork' | 'on' | 'off'>;
 
@@ -15,35 +21,31 @@ type Output = Pick<ServerReply, 'destroyed' | 'write' | 'cork' | 'uncork' | 'on'
  * Writes the pieces as fast as the client reads them. A slice is one system call, which copies it, and on a loopback
  * connection also delivers it.
  *
- * @param body unless it is an array, its pieces are produced only when they are written; it must not throw
+ * @param body unless it is an array, its pieces are produced only when they are written; it must not throw. An empty
+ *   piece ends a slice
  * @param finish called after the last piece, unless the client is gone by then
- * @returns a function that writes the rest at once
  */
-export function writeInSlices(output: Output, body: Iterable<Piece>, finish: () => void): () => void {
+export function writeInSlices(output: Output, body: Iterable<Piece>, finish: () => void): void {
   const pieces = splitEach(body);
   let next = pieces.next();
-  let isFinished = false;
-  const slice = (bytesMax = SLICE_BYTES): boolean => {
-    if (output.destroyed || isFinished) return false;
+  const slice = (): boolean => {
+    if (output.destroyed) return false;
     let bytes = 0;
     let hasRoom = true;
     output.cork();
-    for (; next.done !== true && bytes < bytesMax; next = pieces.next()) {
-      bytes += next.value.length;
-      hasRoom = output.write(next.value);
+    for (; next.done !== true && bytes < SLICE_BYTES; next = pieces.next()) {
+      bytes += next.value.length || SLICE_BYTES;
+      if (next.value.length > 0) hasRoom = output.write(next.value);
     }
-    isFinished = next.done === true;
-    if (isFinished) finish();
+    if (next.done === true) finish();
     output.uncork();
-    if (isFinished) return false;
+    if (next.done === true) return false;
     if (hasRoom) return true;
     awaitDrain(output, () => sliceQueue.add(slice));
     return false;
   };
   // Producing the pieces may have used up the time budget of this event-loop iteration.
-  if (Array.isArray(body) && lengthOf(body) <= SLICE_BYTES) slice();
-  else sliceQueue.add(slice);
-  return () => void slice(Infinity);
+  if (!Array.isArray(body) || lengthOf(body) > SLICE_BYTES || slice()) sliceQueue.add(slice);
 }
 
 function* splitEach(pieces: Iterable<Piece>): Generator<Piece, void, undefined> {

@@ -1,14 +1,9 @@
 // Bodies that are too large to be held in memory.
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { PassThrough } from 'node:stream';
-import { inSlices } from '../../util/slices/inSlices.js';
-import type { Sliced } from '../../util/slices/sliced.js';
 import { ignore } from '../net/connections.js';
 import type { HttpCall } from './httpCall.js';
-import { type Piece, splitForWriting, writeInSlices } from './slicedWrite.js';
-
-/** What a reply of {@link sendInTwoPasses} reserves of the budget for replies, for its source and its unread pieces. */
-const TWO_PASS_SHARE = 1 / 16;
+import { splitForWriting } from './slicedWrite.js';
 
 /** The body as it arrives, no faster than it is consumed. The iteration throws if the connection ends first. */
 export function bodyStream(call: HttpCall): AsyncIterable<Buffer> {
@@ -52,30 +47,4 @@ export async function sendStream(
   begin();
   call.answered('200');
   reply.end();
-}
-
-/**
- * Answers 200 to a client that needs `Content-Length`. The body is produced once to measure it, and again as the client
- * reads it.
- * @param produce must give the same bytes both times
- */
-export async function sendInTwoPasses(
-  call: HttpCall,
-  contentType: string,
-  produce: () => Iterable<Piece>,
-): Promise<void> {
-  function* measure(): Sliced<number> {
-    let length = 0;
-    for (const piece of produce()) {
-      if (call.isGone) break;
-      length += Buffer.byteLength(piece);
-      yield;
-    }
-    return length;
-  }
-  await call.ticket.reserve(Math.floor(TWO_PASS_SHARE * call.budgets.replies.capacity));
-  const length = await inSlices(measure());
-  if (call.isGone) return;
-  call.beginReply(200, { 'Content-Type': contentType, 'Content-Length': length });
-  writeInSlices(call.reply, produce(), () => call.reply.end());
 }

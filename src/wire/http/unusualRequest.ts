@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream';
 import { ignore } from '../net/connections.js';
 import { NO_EMBEDDING, type Refusal, type ServerReply, type ServerRequest } from './message.js';
 import { BYTES_PER_SECOND_MIN, Pace } from './pace.js';
+import { finishing } from './slicedWrite.js';
 
 /** The timeouts for receiving a request, in milliseconds. They do not apply while a call waits for its response. */
 export interface RequestTimeouts {
@@ -158,7 +159,8 @@ export class UnusualRequest {
   ended(): void {
     if (this.isArriving) this.giveUp(this.call === null ? NOT_HTTP : ENDED_EARLY);
     setImmediate(() => {
-      if (!this.isAnswered && this.call?.response.writableEnded !== true) this.socket.end();
+      const isAnswering = this.call?.response.writableEnded === true || finishing.has(this.socket);
+      if (!this.isAnswered && !isAnswering) this.socket.end();
     });
   }
 

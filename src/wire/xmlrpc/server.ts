@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { bytesOf } from '../http/body.js';
 import type { ClientCall } from '../http/clientCall.js';
 import type { HttpCall } from '../http/httpCall.js';
-import { sendInTwoPasses } from '../http/streams.js';
+import { WHOLE_REPLIES_SHARE } from '../replyMemory.js';
 import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { readBase64Call } from './base64Call.js';
 import { decodeLongBody, readStringCall } from './encoding.js';
@@ -136,8 +136,9 @@ function answer(call: HttpCall, methodCall: MethodCall, options: XmlRpcServerOpt
 }
 
 function replyInPieces(call: HttpCall, value: XmlRpcValue): Promise<void> {
-  if (value instanceof PrebuiltXml && value.bytes > call.budgets.replies.capacity)
-    return sendInTwoPasses(call, CONTENT_TYPE, () => methodResponsePieces(value));
+  // The pieces of a file map are cached, so holding them all costs little, unless the map is too large for that.
+  const sharedBytesMax = WHOLE_REPLIES_SHARE * call.budgets.replies.capacity;
+  const isCached = value instanceof PrebuiltXml && value.bytes > 0 && value.bytes <= sharedBytesMax;
   let isShared = false;
   function* pieces(): Generator<Uint8Array, void, undefined> {
     for (const piece of methodResponsePieces(value)) {
@@ -146,7 +147,10 @@ function replyInPieces(call: HttpCall, value: XmlRpcValue): Promise<void> {
       yield bytesOf(piece);
     }
   }
-  return call.sendPieces(200, CONTENT_TYPE, pieces(), undefined, () => isShared);
+  return call.sendPieces(200, CONTENT_TYPE, pieces, undefined, {
+    wholeBytesMax: isCached ? sharedBytesMax : undefined,
+    isShared: () => isShared,
+  });
 }
 
 function replyFault(call: HttpCall, faultCode: number, faultString: string): void {

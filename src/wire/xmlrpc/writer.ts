@@ -105,6 +105,8 @@ function joined(pieces: Iterable<string | Uint8Array>): string {
 
 /** The length at which a piece is emitted, in UTF-16 code units. */
 const PIECE_LENGTH = 16 * 1024;
+/** A multiple of three, so that the Base64 of the parts can be concatenated. */
+const BASE64_PART_BYTES = 48 * 1024;
 /** How deep arrays and structs are written; a deeper one is replaced by a string that says so. */
 const WRITE_DEPTH_MAX = 512;
 
@@ -188,7 +190,9 @@ class Output {
   }
 
   private addObject(value: XmlRpcValue): void {
-    if (value instanceof Uint8Array) this.piece += base64Xml(value);
+    if (value instanceof Uint8Array && value.length > BASE64_PART_BYTES)
+      this.frames.push(new PrebuiltFrame(new PrebuiltXml(() => base64Parts(value))));
+    else if (value instanceof Uint8Array) this.piece += `<value><base64>${base64Of(value)}</base64></value>`;
     else if (value instanceof XmlRpcDouble)
       this.piece += `<value><double>${escapeText(value.text)}</double></value>`;
     else if (this.frames.length >= WRITE_DEPTH_MAX) this.add('[nested too deeply]');
@@ -299,7 +303,13 @@ function bigintXml(value: bigint): string {
   return `<value><${type}>${value}</${type}></value>`;
 }
 
-function base64Xml(bytes: Uint8Array): string {
-  const { buffer, byteOffset, byteLength } = bytes;
-  return `<value><base64>${Buffer.from(buffer, byteOffset, byteLength).toString('base64')}</base64></value>`;
+function* base64Parts(bytes: Uint8Array): Generator<string, void, undefined> {
+  yield '<value><base64>';
+  for (let at = 0; at < bytes.length; at += BASE64_PART_BYTES)
+    yield base64Of(bytes.subarray(at, at + BASE64_PART_BYTES));
+  yield '</base64></value>';
+}
+
+function base64Of({ buffer, byteOffset, byteLength }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, byteLength).toString('base64');
 }

@@ -7,6 +7,7 @@ import {
   type ServerBudgets,
 } from '../../../src/server/admission/budgets.js';
 import { termsOf } from '../../../src/server/admission/terms.js';
+import { BodyBudget } from '../../../src/util/bodyBudget.js';
 import { Budget } from '../../../src/util/budget.js';
 import { serializeMethodCall, XmlRpcClient, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { occupy } from '../../support/tickets.js';
@@ -24,7 +25,7 @@ describe('calls that wait for memory', () => {
   async function start(timeouts = {}, given = {}): Promise<void> {
     service = await Service.leading({ bodyBytesMax: 8_000_000, stateBytesMax: 100_000_000 });
     budgets = createBudgets({
-      bodies: new Budget(1_000_000),
+      bodies: new BodyBudget(1_000_000),
       work: new Budget(100_000_000, false),
       termsOf: (request) => termsOf(request, service.node, 0),
       ...given,
@@ -114,28 +115,32 @@ describe('calls that wait for memory', () => {
     expect(entries.open().tryAdd(500_000)).to.equal(false);
   });
 
-  it('reserve a body of unknown length in steps', async () => {
+  it('count a body of unknown length as it arrives', async () => {
     await start();
     const head = 'POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n';
     connectRaw(port, `${head}186a0\r\n${'a'.repeat(100_000)}\r\n`);
     await until(() => budgets.bodies.used > 0);
-    expect(budgets.bodies.used).to.be.below(250_000);
+    expect(budgets.bodies.used).to.be.below(101_000);
   });
 
-  it('pass clients that have announced a large body, or have stalled in one', async () => {
+  it('pass clients that have announced a large body, and later those that have stalled in one', async () => {
     await start();
     mock.timers.enable({ apis: ['setInterval'] });
     const request = post(serializeMethodCall('updatefile', ['b', 1, hashes(9_000)]));
     const idle = Array.from({ length: 20 }, () => connectRaw(port, request.slice(0, 1_000)));
-    const stalled = Array.from({ length: 20 }, () => connectRaw(port, request.slice(0, 200_000)));
-    await until(() => budgets.bodies.waiting === 19);
-    const update = call('updatefile', 'a', 1, hashes(9_000));
-    await until(() => budgets.bodies.waiting === 20);
-    mock.timers.tick(9_000);
-    expect(await update).to.equal(true);
-    expect(stalled.map(({ received }) => received().slice(0, 12)).filter(Boolean)).to.deep.equal([
-      'HTTP/1.1 503',
+    expect([await call('updatefile', 'a', 1, hashes(1_000)), budgets.bodies.counts.waits]).to.deep.equal([
+      true,
+      0,
     ]);
+    const stalled = connectRaw(port, request.slice(0, 800_000));
+    await until(() => budgets.bodies.used > 750_000);
+    const update = call('updatefile', 'a', 2, hashes(9_000));
+    await until(() => budgets.bodies.waiting === 1);
+    await until(() => {
+      mock.timers.tick(1_000);
+      return stalled.received() !== '';
+    });
+    expect([await update, stalled.received().slice(0, 12)]).to.deep.equal([true, 'HTTP/1.1 503']);
     expect(idle.filter(({ received }) => received() !== '')).to.deep.equal([]);
   });
 

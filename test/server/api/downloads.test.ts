@@ -19,10 +19,10 @@ describe('downloads and the limit on unread replies', function () {
   const large = Buffer.alloc(BLOCK_BYTES_MAX, 'x');
   const small = Buffer.from('small');
 
-  /** Serves a file of these blocks and a large value under every name. Resolves to the URL of the server. */
+  /** Serves a file of these blocks under every name. Resolves to the URL of the server. */
   async function serve(content: readonly Buffer[]): Promise<string> {
     const hashlist = content.map(keyOf);
-    const records = { files: [{ hashlist, revision: 1 }], keys: [{ value: large.toString(), revision: 1 }] };
+    const records = { files: [{ hashlist, revision: 1 }] };
     const revisions = { getRecords: () => Promise.resolve(records) } as unknown as RecordService;
     // Like a disk, the store returns a new object for every read.
     const store = { get: (hash: string) => Promise.resolve(content[hashlist.indexOf(hash)]?.subarray()) };
@@ -48,23 +48,22 @@ describe('downloads and the limit on unread replies', function () {
   afterEach(closeListeners);
   afterEach(() => mock.reset());
 
-  for (const path of ['/files/a', '/values/a'])
-    it(`serve ${path} after clients that have stopped reading, and disconnect those`, async () => {
-      const url = (await serve([large])) + path;
-      const stalled = await Promise.all(Array.from({ length: DOWNLOADS_MAX }, () => fetch(url)));
-      mock.timers.enable({ apis: ['setInterval'] });
-      const waiting = fetch(url);
-      await until(() => budgets.replies.waiting === 1);
-      expect(budgets.replies.used).to.be.at.most((DOWNLOADS_MAX + 0.5) * BLOCK_BYTES_MAX);
-      await until(() => {
-        mock.timers.tick(9_000);
-        return budgets.replies.waiting === 0;
-      });
-      expect((await (await waiting).arrayBuffer()).byteLength).to.equal(large.length);
-      const ends = await Promise.allSettled(stalled.map((response) => response.arrayBuffer()));
-      expect(ends.map(({ status }) => status)).to.include('rejected');
-      await until(() => budgets.replies.used === 0);
+  it('serve a file after clients that have stopped reading, and disconnect those', async () => {
+    const url = `${await serve([large])}/files/a`;
+    mock.timers.enable({ apis: ['setInterval'] });
+    const stalled = await Promise.all(Array.from({ length: DOWNLOADS_MAX }, () => fetch(url)));
+    const waiting = fetch(url);
+    await until(() => budgets.replies.waiting === 1);
+    expect(budgets.replies.used).to.be.at.most((DOWNLOADS_MAX + 0.5) * BLOCK_BYTES_MAX);
+    await until(() => {
+      mock.timers.tick(9_000);
+      return budgets.replies.waiting === 0;
     });
+    expect((await (await waiting).arrayBuffer()).byteLength).to.equal(large.length);
+    const ends = await Promise.allSettled(stalled.map((response) => response.arrayBuffer()));
+    expect(ends.map(({ status }) => status)).to.include('rejected');
+    await until(() => budgets.replies.used === 0);
+  });
 
   it('hold a single large block after a small first block', async () => {
     const response = await fetch(`${await serve([small, ...Array<Buffer>(16).fill(large)])}/files/a`);

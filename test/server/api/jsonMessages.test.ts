@@ -253,7 +253,7 @@ describe('api: JSON messages', () => {
 
   it('an error that nobody foresaw is a fail reply, and is reported', async () => {
     const messages = await Messages.leading();
-    messages.service.state.keys.get = () => {
+    messages.service.state.keys.recordOf = () => {
       throw new TypeError('unforeseen');
     };
     expect(await messages.send(get('k'))).to.deep.nested.include({

@@ -8,8 +8,17 @@ import { Budget } from '../../../src/util/budget.js';
 
 const caches = new Budget(Infinity);
 
+function piecesOf(shared: SharedJson, value: JsonValue): Iterable<string | Uint8Array> {
+  const body = shared.of(value, caches);
+  return typeof body === 'function' ? body() : body;
+}
+
 function textOf(shared: SharedJson, value: JsonValue): string {
-  return Buffer.concat(Array.from(shared.of(value, caches), bytesOf)).toString();
+  return Buffer.concat(Array.from(piecesOf(shared, value), bytesOf)).toString();
+}
+
+async function collect(shared: SharedJson, value: JsonValue) {
+  return [...(await ticketOf().reply.measure(() => piecesOf(shared, value))).pieces];
 }
 
 const words = (count: number, word = 'item'): string[] =>
@@ -45,7 +54,7 @@ describe('api: the JSON of values', () => {
     const shared = new SharedJson();
     const one = words(50_000);
     const other = words(50_000, 'other');
-    const read = (value: JsonValue) => ticketOf().collect(shared.of(value, caches));
+    const read = (value: JsonValue) => collect(shared, value);
     const readers = await Promise.all([one, other, one, other, one].map(read));
     expect(readers[2]).to.have.ordered.members(readers[0] ?? []);
     expect(readers[4]).to.have.ordered.members(readers[0] ?? []);
@@ -54,6 +63,14 @@ describe('api: the JSON of values', () => {
     expect((await read(other))[0]).to.equal(again[0]);
     caches.evictAll();
     expect((await read(other))[0], 'after the caches were dropped').not.to.equal(again[0]);
+  });
+
+  it('is complete for a reader that outlasts the cache', () => {
+    const value = words(50_000);
+    const pieces = [];
+    for (const piece of piecesOf(new SharedJson(), value)) if (pieces.push(piece) === 4) caches.evictAll();
+    expect(pieces.length).to.be.above(5);
+    expect(Buffer.concat(pieces.map(bytesOf)).toString()).to.equal(JSON.stringify(value));
   });
 
   it('leaves the event loop to others while many long values are read at once', async () => {
@@ -65,7 +82,7 @@ describe('api: the JSON of values', () => {
       turning = setImmediate(count);
     };
     let turning = setImmediate(count);
-    await Promise.all(values.map((value) => ticketOf().collect(shared.of(value, caches))));
+    await Promise.all(values.map((value) => collect(shared, value)));
     clearImmediate(turning);
     expect(turns).to.be.greaterThan(5);
   });

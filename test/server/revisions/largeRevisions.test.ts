@@ -214,13 +214,13 @@ describe('the building of an answer', () => {
 describe('concurrent reads that do not fit into memory together', () => {
   it('are all answered, one after another', async () => {
     const state = filled(5_000);
-    const replies = new Budget(3 * MIB);
+    const answers = new Budget(2 * MIB);
     const read = async (): Promise<number> => {
-      const ticket = ticketOf(createBudgets({ replies }));
+      const ticket = ticketOf(createBudgets({ answers }));
       const { keys } = await buildAnswer({ ...NEVER_HANGS_UP, ticket }, (reserve) =>
         new KeyView(state, state.revisions.current, reserve).read({ ...ALL, revision: 0 }),
       );
-      expect(replies.used).to.be.within(MIB, (3 * MIB * 9) / 8);
+      expect(answers.used).to.be.within(MIB / 2, (2 * MIB * 9) / 8);
       ticket.release();
       return keys.length;
     };

@@ -22,7 +22,11 @@ const routes: readonly Route[] = [
   {
     needs: {},
     matches: (path) => path === '/pieces',
-    handle: (call) => void call.sendPieces(200, 'text/plain', pieces, undefined, () => true),
+    handle: (call) =>
+      void call.sendPieces(200, 'text/plain', pieces, undefined, {
+        wholeBytesMax: undefined,
+        isShared: () => true,
+      }),
   },
   {
     needs: {},

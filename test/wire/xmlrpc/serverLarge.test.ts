@@ -118,7 +118,7 @@ describe('XML-RPC server: large answers', () => {
     });
   });
 
-  it('a response stops growing at the limit on unread responses, and is abandoned at its timeout', async () => {
+  it('a response needs only the memory of a slice, and is abandoned at its timeout without that', async () => {
     let made = 0;
     const pieces = function* (): Generator<Buffer, void, undefined> {
       for (let piece = 0; piece < 40; piece += 1) {
@@ -129,11 +129,12 @@ describe('XML-RPC server: large answers', () => {
     const budgets = impatient({ replies: new Budget(2_000_000) });
     const waitFault = () => new XmlRpcFault(17, 'no room');
     const { port } = await startServer(() => new PrebuiltXml(pieces), { waitFault }, budgets);
-    const others = occupy(budgets.replies, 1_000_000);
+    const others = occupy(budgets.replies, -1);
     expect((await exchangeRaw(port, closingCall)).text).to.include('<int>17</int>');
-    expect([made, budgets.replies.used]).to.deep.equal([11, 1_000_000]);
+    expect(made).to.equal(1);
     others.release();
+    occupy(budgets.replies, 300_000);
     expect((await exchangeRaw(port, closingCall)).text.length).to.be.greaterThan(4_000_000);
-    await until(() => budgets.replies.used === 0);
+    await until(() => budgets.replies.used === 1_700_000);
   });
 });

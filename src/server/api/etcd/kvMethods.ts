@@ -2,6 +2,7 @@ import { inSlices } from '../../../util/slices/inSlices.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import { answerBytesOf, type KeyVersion } from '../../revisions/keyView.js';
 import { ObstacleError } from '../../service/keyRangeService.js';
+import { valueOf } from '../../stateMachine/storedValue.js';
 import type { RangeAction, ActionAnswer, TxnAnswer } from '../../service/txnAnswers.js';
 import {
   type RangeRequest,
@@ -24,8 +25,9 @@ import {
   LongList,
 } from './method.js';
 
+/** A longer value is a batch of its own, and is copied in parts. */
 const BATCH_BYTES = 128 * 1024;
-/** The messages of a short answer are built at once. */
+/** This much of the messages of an answer is built at once, and the rest while it is encoded. */
 const SHORT_BYTES = 16 * 1024;
 const BATCHES_PER_SLICE = 16;
 const OPERATIONS_PER_SLICE = 8;
@@ -91,36 +93,63 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
   ];
 }
 
-function* responseTo({ action, keys, count, more }: ActionAnswer, header: object): Sliced<object> {
-  if ('put' in action) return { header, prev_kv: keys[0] && keyValueMessage(keys[0]) };
+/** What is left of {@link SHORT_BYTES} in one response. */
+interface Allowance {
+  bytes: number;
+}
+
+function* responseTo(
+  { action, keys, count, more }: ActionAnswer,
+  header: object,
+  allowance: Allowance = { bytes: SHORT_BYTES },
+): Sliced<object> {
+  if ('put' in action) {
+    const [previous] = keys;
+    if (previous === undefined) return { header };
+    // The encodings leave out an empty value, so they must see it.
+    const isCopied = valueOf(previous.stored) === '' || (allowance.bytes -= answerBytesOf(previous)) >= 0;
+    return { header, prev_kv: keyValueMessage(previous, isCopied ? 'copied' : 'inParts') };
+  }
   const withValues = !('read' in action) || action.read.wants === 'values';
-  const kvs = yield* listOf(keys, withValues);
+  const kvs = yield* listOf(keys, withValues, allowance);
   if ('read' in action) return { header, kvs, more, count };
   return { header, deleted: count, prev_kvs: kvs };
 }
 
-function* listOf(keys: readonly KeyVersion[], withValues: boolean): Sliced<readonly object[] | LongList> {
+function* listOf(
+  keys: readonly KeyVersion[],
+  withValues: boolean,
+  allowance: Allowance,
+): Sliced<readonly object[] | LongList> {
   const batches: Batch[] = [];
   for (let next = 0; next < keys.length;) {
     const first = next;
     let bytes = 0;
-    for (let key; bytes < BATCH_BYTES && (key = keys[next]) !== undefined; next += 1)
-      bytes += answerBytesOf(key, withValues);
+    for (let key; (key = keys[next]) !== undefined; next += 1) {
+      const keyBytes = answerBytesOf(key, withValues);
+      if (next > first && bytes + keyBytes > BATCH_BYTES) break;
+      bytes += keyBytes;
+    }
     const end = next;
-    const batch: Batch = () => keys.slice(first, end).map((key) => keyValueMessage(key, withValues));
-    if (first === 0 && bytes <= SHORT_BYTES) return batch();
+    const value = withValues ? (bytes > BATCH_BYTES ? 'inParts' : 'copied') : 'none';
+    const batch: Batch = () => keys.slice(first, end).map((key) => keyValueMessage(key, value));
+    if (first === 0 && end === keys.length && (allowance.bytes -= bytes) >= 0) return batch();
     if (batches.push(batch) % BATCHES_PER_SLICE === 1) yield;
   }
   return batches.length === 0 ? [] : new LongList(batches);
 }
 
 /** As in etcd, the header of an operation has only a revision, and that of a nested transaction is empty. */
-function* txnResponse({ succeeded, answers }: TxnAnswer, header: object): Sliced<object> {
+function* txnResponse(
+  { succeeded, answers }: TxnAnswer,
+  header: object,
+  allowance: Allowance = { bytes: SHORT_BYTES },
+): Sliced<object> {
   const responses: object[] = [];
   for (const answer of answers)
-    if ('answers' in answer) responses.push({ response_txn: yield* txnResponse(answer, {}) });
+    if ('answers' in answer) responses.push({ response_txn: yield* txnResponse(answer, {}, allowance) });
     else {
-      const response = yield* responseTo(answer, { revision: answer.revision });
+      const response = yield* responseTo(answer, { revision: answer.revision }, allowance);
       if ('read' in answer.action) responses.push({ response_range: response });
       else
         responses.push(

@@ -5,6 +5,8 @@ import type { KeyVersion } from '../../revisions/keyView.js';
 import { KEY_BYTES_MAX } from '../../../protocol/keyInput.js';
 import type { RequestContext } from '../../service/context.js';
 import { plainValueOf } from '../../stateMachine/etcdTxnCommand.js';
+import { bytePartsOf } from '../../stateMachine/longValues.js';
+import { type StoredValue, valueOf } from '../../stateMachine/storedValue.js';
 import type { Needs } from '../access.js';
 import type { Services } from '../../service/services.js';
 import type { WaitingContenders } from './waitingContenders.js';
@@ -39,6 +41,15 @@ export type Batch = () => readonly object[];
  */
 export class LongList {
   constructor(readonly batches: readonly Batch[]) {}
+}
+
+/** Stands for the bytes of a value in a response. They are copied only in parts, while they are encoded. */
+export class LongBytes {
+  constructor(private readonly stored: StoredValue) {}
+
+  parts(): Iterable<Buffer> {
+    return bytePartsOf(valueOf(this.stored), this.stored.encoding);
+  }
 }
 
 /** The responses of a stream. After its end, all calls are ignored. */
@@ -99,14 +110,14 @@ export function keyField(name: string): Buffer {
 
 export function keyValueMessage(
   { name, revision, created, version, stored }: KeyVersion,
-  withValue = true,
+  value: 'none' | 'copied' | 'inParts' = 'copied',
 ): object {
   return {
     key: keyField(name),
     create_revision: created,
     mod_revision: revision,
     version,
-    value: withValue ? plainValueOf(stored) : undefined,
+    value: value === 'none' ? undefined : value === 'copied' ? plainValueOf(stored) : new LongBytes(stored),
     lease: stored.lease,
   };
 }

@@ -11,10 +11,10 @@ import {
   TTL_MS_MAX,
   type TransactionOutcome,
 } from '../../../protocol/records.js';
+import { isShort } from '../../../util/slices/values.js';
 import { codingOf } from '../../../wire/http/body.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { bodyStream, sendStream } from '../../../wire/http/streams.js';
-import { FREE_REPLY_BYTES } from '../../../wire/ticket.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
 import { checkKey } from '../../../protocol/keyInput.js';
 import { checkRange } from '../../service/argumentChecks.js';
@@ -22,7 +22,7 @@ import { type RequestContext, untimed } from '../../service/context.js';
 import { requireMembers, optional, checkMoment, checkLeaseId } from '../../service/revisionInput.js';
 import { receiveValue } from '../../service/receivedValue.js';
 import type { Services } from '../../service/services.js';
-import { spellBytes } from '../../stateMachine/longValues.js';
+import { bytePartsOf } from '../../stateMachine/longValues.js';
 import { addHeaders } from '../addedHeaders.js';
 import type { Route } from '../apis.js';
 import { noteOf } from '../notes.js';
@@ -140,17 +140,9 @@ export class ContentHttp implements Route {
     if (typeof value !== 'string' && encoding === undefined)
       sendJsonPieces(call, 200, this.shared.of(value, call.budgets.caches), headers);
     else {
-      if (call.answersPrecondition(headers)) return;
-      const spelled = spellBytes(value, encoding);
-      const bytes = Buffer.byteLength(...spelled);
-      const wait = bytes > FREE_REPLY_BYTES ? call.ticket.reserve(bytes) : undefined;
-      if (wait !== undefined) await wait;
-      await call.sendPieces(
-        200,
-        encoding === undefined ? 'text/plain; charset=utf-8' : BYTES,
-        [Buffer.from(...spelled)],
-        headers,
-      );
+      const type = encoding === undefined ? 'text/plain; charset=utf-8' : BYTES;
+      const parts = (): Iterable<Buffer> => bytePartsOf(value, encoding);
+      await call.sendPieces(200, type, isShort(value) ? [...parts()] : parts, headers);
     }
   }
 

@@ -3,6 +3,7 @@ import type { OutgoingHttpHeaders } from 'node:http';
 import { InputError, TooLargeError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { mediaTypeOf } from '../../../wire/http/message.js';
+import type { ReplyBody } from '../../../wire/http/slicedWrite.js';
 import { textOfUtf8 } from '../../../wire/http/utf8.js';
 import { type RequestId, TIMEOUT_MS } from '../../../protocol/command.js';
 import { ServiceError, type ErrorKind, errorTable } from '../../../protocol/errors.js';
@@ -98,8 +99,8 @@ export function sendLongJson(call: HttpCall, value: unknown): void {
 }
 
 /** The JSON of a value, and a line feed. The pieces of a long value are produced on demand. */
-export function jsonLine(value: unknown): Iterable<string | Uint8Array> {
-  return isShort(value) ? [`${JSON.stringify(value)}\n`] : linePieces(value);
+export function jsonLine(value: unknown): ReplyBody {
+  return isShort(value) ? [`${JSON.stringify(value)}\n`] : () => linePieces(value);
 }
 
 function* linePieces(value: unknown): Generator<Buffer, void, undefined> {
@@ -111,7 +112,7 @@ function* linePieces(value: unknown): Generator<Buffer, void, undefined> {
 export function sendJsonPieces(
   call: HttpCall,
   status: number,
-  pieces: Iterable<string | Uint8Array>,
+  pieces: ReplyBody,
   headers?: OutgoingHttpHeaders,
 ): void {
   if (isShortText(pieces)) call.send(status, JSON_TYPE, pieces.join(''), headers);
@@ -122,7 +123,7 @@ export function sendJsonPieces(
 /** Text up to this length is sent as a single string. */
 const SENT_CHARS = 4 * 1024;
 
-function isShortText(pieces: Iterable<string | Uint8Array>): pieces is string[] {
+function isShortText(pieces: ReplyBody): pieces is string[] {
   let chars = 0;
   return (
     Array.isArray(pieces) &&

@@ -1,29 +1,33 @@
 import type { JsonValue } from '../../../protocol/command.js';
-import type { Budget } from '../../../util/budget.js';
+import type { Budget, Share } from '../../../util/budget.js';
 import { isShort } from '../../../util/slices/values.js';
 import { jsonPieces } from '../../../util/slices/writeJson.js';
+import type { ReplyBody } from '../../../wire/http/slicedWrite.js';
 
 /** The JSON of a long value, as far as its fastest reader has needed it. */
 interface Rendering {
   readonly value: JsonValue;
   readonly made: Buffer[];
   readonly rest: Iterator<string, void>;
-  readers: number;
+  readonly share: Share;
 }
+
+/** A cached value stays in memory after it was replaced, so only a few are kept. */
+const RENDERINGS_MAX = 4;
 
 /**
  * Serializes values for readers. A long value is the same object until it changes, and many clients may read long
- * values at once. So each is serialized once for all its readers, and the last one stays cached.
+ * values at once. So the latest ones are serialized once for all their readers, as far as the cache has room.
  */
 export class SharedJson {
-  private readonly inFlight = new Map<JsonValue, Rendering>();
-  private last: { readonly rendering: Rendering; release(): void } | undefined;
+  /** Oldest first. */
+  private readonly renderings = new Set<Rendering>();
 
   /** The JSON of the value between two texts. The pieces of a long value are produced on demand. */
-  of(value: JsonValue, caches: Budget, before = '', after = ''): Iterable<string | Buffer> {
+  of(value: JsonValue, caches: Budget, before = '', after = ''): ReplyBody {
     return isShort(value)
       ? [before + JSON.stringify(value) + after]
-      : this.longPieces(value, caches, before, after);
+      : () => this.longPieces(value, caches, before, after);
   }
 
   private *longPieces(
@@ -32,33 +36,46 @@ export class SharedJson {
     before: string,
     after: string,
   ): Generator<string | Buffer, void, undefined> {
-    const known = this.last?.rendering.value === value ? this.last.rendering : this.inFlight.get(value);
-    const rendering = known ?? { value, made: [], rest: jsonPieces(value), readers: 0 };
-    const { made, rest } = rendering;
-    rendering.readers += 1;
-    if (known === undefined) this.inFlight.set(value, rendering);
-    try {
-      yield before;
-      for (let at = 0; ; at += 1) {
-        const next = at < made.length ? undefined : rest.next();
-        if (next?.done === true) break;
-        if (next !== undefined) made.push(Buffer.from(next.value));
-        yield made[at] ?? '';
+    yield before;
+    const rendering = this.renderingOf(value, caches);
+    let sent = 0;
+    for (; this.renderings.has(rendering); sent += 1) {
+      const piece = rendering.made[sent] ?? this.renderNext(rendering, caches);
+      if (piece === undefined) {
+        yield after;
+        return;
       }
-      this.keep(rendering, caches);
-      yield after;
-    } finally {
-      if ((rendering.readers -= 1) === 0) this.inFlight.delete(value);
+      yield piece;
     }
+    // A slow reader outlasts the cache, and continues on its own.
+    for (const text of jsonPieces(value)) yield (sent -= 1) >= 0 ? '' : text;
+    yield after;
   }
 
-  private keep(rendering: Rendering, caches: Budget): void {
-    const bytes = rendering.made.reduce((sum, { length }) => sum + length, 0);
-    if (this.last?.rendering === rendering || bytes > caches.capacity) return;
-    this.last?.release();
-    const share = caches.open({ evict: () => (this.last = undefined) });
-    this.last = { rendering, release: () => share.release() };
-    share.hold(bytes);
+  private renderingOf(value: JsonValue, caches: Budget): Rendering {
+    const { renderings } = this;
+    for (const known of renderings) if (known.value === value) return known;
+    const share = caches.open({ evict: () => this.drop(rendering) });
+    const rendering: Rendering = { value, made: [], rest: jsonPieces(value), share };
+    for (const oldest of renderings.add(rendering)) if (renderings.size > RENDERINGS_MAX) this.drop(oldest);
+    return rendering;
+  }
+
+  private renderNext(rendering: Rendering, caches: Budget): Buffer | undefined {
+    const { made, rest, share } = rendering;
+    const next = rest.next();
+    if (next.done === true) return undefined;
+    const piece = Buffer.from(next.value);
+    made.push(piece);
+    if (share.amount() + piece.length > caches.capacity) this.drop(rendering);
+    else share.hold(share.amount() + piece.length);
+    return piece;
+  }
+
+  private drop(rendering: Rendering): void {
+    this.renderings.delete(rendering);
+    rendering.made.length = 0;
+    rendering.share.release();
   }
 }
 

@@ -4,6 +4,7 @@ import { InputError } from '../../../protocol/inputError.js';
 import { addressOf } from '../../../wire/net/connections.js';
 import type { ClientCall } from '../../../wire/http/clientCall.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
+import type { ReplyBody } from '../../../wire/http/slicedWrite.js';
 import { errorTable, ServiceError, type LeaderAddress } from '../../../protocol/errors.js';
 import { parseJson } from '../../../util/slices/parseJson.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
@@ -106,13 +107,13 @@ export class JsonMessages implements Route {
   }
 
   /** Answers one line. */
-  async answer(line: string, call: ClientCall): Promise<Iterable<string | Uint8Array>> {
+  async answer(line: string, call: ClientCall): Promise<ReplyBody> {
     const { reply } = await this.reply(messageOf(line), call, 'lines');
     return this.lineOf(reply, call);
   }
 
   /** The reply as a line of JSON. A long value is serialized once for all its readers. */
-  private lineOf(reply: JsonReply, { budgets }: ClientCall): Iterable<string | Uint8Array> {
+  private lineOf(reply: JsonReply, { budgets }: ClientCall): ReplyBody {
     if (reply.code !== 'success' || reply.payload === undefined || !('value' in reply.payload))
       return jsonLine(reply);
     const { key, value, encoding } = reply.payload;

@@ -1,7 +1,7 @@
 import { isAtLeast, UNRESTRICTED } from '../../../config/tokensFile.js';
 import { errorOf } from '../../../util/errors.js';
 import { inSlices } from '../../../util/slices/inSlices.js';
-import { FREE_REPLY_BYTES } from '../../../wire/ticket.js';
+import { FREE_REPLY_BYTES } from '../../../wire/replyMemory.js';
 import { errorKindOf, errorTable, ServiceError } from '../../../protocol/errors.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import {
@@ -262,7 +262,7 @@ async function multicall(
       if (found.name === GET_BLOCK && result instanceof Uint8Array && result.length > FREE_REPLY_BYTES)
         reservedBytes += result.length;
       if (bytes - reservedBytes > FREE_REPLY_BYTES) {
-        refusal = await context.ticket.reserve(bytes - reservedBytes)?.then(
+        refusal = await context.ticket.reply.keepResults(bytes - reservedBytes)?.then(
           () => undefined,
           (error: unknown) => error,
         );

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import protobuf, { type Service, type Type } from 'protobufjs';
 import { root } from '../../../../lab/cluster/program.js';
-import { LongList } from '../../../../src/server/api/etcd/method.js';
+import { LongBytes, LongList } from '../../../../src/server/api/etcd/method.js';
 import { createBudgets } from '../../../../src/server/admission/budgets.js';
 import { encoded, encodeFrame } from '../../../../src/server/api/etcd/transport/binaryMessages.js';
 import { requestsIn } from '../../../../src/server/api/etcd/transport/jsonRequests.js';
@@ -10,6 +10,8 @@ import { encodeJson } from '../../../../src/server/api/etcd/transport/jsonRespon
 import type { Encode } from '../../../../src/server/api/etcd/transport/pieces.js';
 import { schema, signatureOf } from '../../../../src/server/api/etcd/transport/schema.js';
 import { framed } from '../../../../lab/cluster/rawGrpc.js';
+import { stateWithHistory } from '../../stateMachine/revisedStates.js';
+import { apply, put } from '../../stateMachine/serviceStates.js';
 
 const { eventBatches } = createBudgets();
 
@@ -118,10 +120,33 @@ describe('the messages of the etcd API', () => {
     const event = { kv: { value: Buffer.alloc(2 ** 20) } };
     let built = 0;
     const batches = Array.from({ length: 50 }, () => () => ((built += 1) > 0 ? [event] : []));
-    const [prefix, ...rest] = piecesOf(encodeFrame, type, { events: new LongList(batches) });
-    expect(prefix?.readUInt32BE(1)).to.equal(rest.reduce((sum, { length }) => sum + length, 0));
+    const frame = Buffer.concat(piecesOf(encodeFrame, type, { events: new LongList(batches) }));
+    expect(frame.readUInt32BE(1)).to.equal(frame.length - 5);
     expect(built).to.be.above(batches.length);
   });
+
+  for (const [transport, encode] of Object.entries({ gRPC: encodeFrame, JSON: encodeJson }))
+    it(`are the same whether long values are cached or encoded again, in ${transport}`, () => {
+      const type = signatureOf('KV/Range').response;
+      const text = 'ab€😀'.repeat(30_001);
+      const state = stateWithHistory(0);
+      apply(state, put('long', text));
+      const stored = state.keys.recordOf('long') ?? expect.fail();
+      const kvs = (value: unknown) => [
+        [{ key: Buffer.from('long'), value, lease: 7 }],
+        ['a', 'b'].map((key) => ({ key: Buffer.from(key), value: Buffer.alloc(9_000, key) })),
+      ];
+      const whole = Buffer.concat(piecesOf(encode, type, { kvs: kvs(Buffer.from(text)).flat(), count: 3 }));
+      const response = {
+        kvs: new LongList(kvs(new LongBytes(stored)).map((batch) => () => batch)),
+        count: 3,
+      };
+      for (let cached = 0; cached < 5; cached += 1) {
+        let left = cached;
+        const pieces = [...encode(type, response, eventBatches, () => (left -= 1) >= 0)];
+        expect(Buffer.concat(pieces.filter((piece) => piece !== undefined)).equals(whole)).to.equal(true);
+      }
+    });
 
   describe('in JSON', () => {
     const type = signatureOf('KV/Range').request;

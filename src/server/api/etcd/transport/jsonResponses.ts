@@ -1,7 +1,7 @@
 // Responses as etcd's gateway writes them: no zero values, 64-bit numbers as strings, bytes in Base64, enums by name.
 import protobuf, { type Field, type Type } from 'protobufjs';
 import type { Budget } from '../../../../util/budget.js';
-import { LongList } from '../method.js';
+import { LongBytes, LongList } from '../method.js';
 import {
   type Encode,
   type Fields,
@@ -79,12 +79,19 @@ function* partsOf(type: Type, message: object, recent: Budget): Generator<string
       for (const [at, batch] of value.batches.entries()) {
         if (at > 0) yield ',';
         if (name === 'events') yield eventBatches.bytesOf(resolvedType as Type, batch, recent);
-        else yield listText(field, batch());
+        else {
+          const items = batch();
+          const [first = {}] = items;
+          if ((first as Fields)['value'] instanceof LongBytes)
+            yield* partsOf(resolvedType as Type, first, recent);
+          else yield listText(field, items);
+        }
       }
     else
       for (const [at, item] of ((repeated ? value : [value]) as object[]).entries()) {
         if (at > 0) yield ',';
         if (name === 'events') yield encodedEvent(resolvedType as Type, item);
+        else if (item instanceof LongBytes) yield* base64Parts(item);
         else if (resolvedType instanceof protobuf.Type && !isShort(item))
           yield* partsOf(resolvedType, item, recent);
         else yield valueText(field, item);
@@ -92,4 +99,16 @@ function* partsOf(type: Type, message: object, recent: Budget): Generator<string
     if (repeated) yield ']';
   }
   yield '}';
+}
+
+function* base64Parts(bytes: LongBytes): Generator<string> {
+  yield '"';
+  let rest: Buffer = Buffer.alloc(0);
+  for (const part of bytes.parts()) {
+    const joined = rest.length === 0 ? part : Buffer.concat([rest, part]);
+    const end = joined.length - (joined.length % 3);
+    rest = Buffer.from(joined.subarray(end));
+    yield joined.toString('base64', 0, end);
+  }
+  yield `${rest.toString('base64')}"`;
 }

@@ -1,7 +1,7 @@
 // What the two encodings of long responses have in common.
 import type { Type } from 'protobufjs';
 import type { Budget } from '../../../../util/budget.js';
-import { type Batch, LongList } from '../method.js';
+import { type Batch, LongBytes, LongList } from '../method.js';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -11,13 +11,19 @@ export type PieceStream = Generator<Buffer | undefined, void, undefined>;
 /**
  * Encodes and frames a response. Long responses may share pieces.
  * @param recent holds the encodings of the latest batches of events. A watcher that is further behind encodes them again.
+ * @param tryCache counts bytes that were encoded to measure them, and returns false if they must be encoded again instead
  */
-export type Encode = (type: Type, response: object, recent: Budget) => Buffer[] | PieceStream;
+export type Encode = (
+  type: Type,
+  response: object,
+  recent: Budget,
+  tryCache?: (bytes: Buffer) => boolean,
+) => Buffer[] | PieceStream;
 
 const SHORT_BYTES = 8 * 1024;
 const FIELD_BYTES = 16;
 /** The objects around a piece, and the pool of buffers that a short piece keeps in memory. */
-const PIECE_OVERHEAD_BYTES = 8 * 1024;
+const PIECE_OVERHEAD_BYTES = Buffer.poolSize;
 const PIECE_BYTES = 64 * 1024;
 
 /** Whether a message is encoded in one step. */
@@ -28,16 +34,12 @@ export function isShort(message: object): boolean {
 function roomAfter(value: unknown, room: number): number {
   let left = room - FIELD_BYTES;
   if (typeof value !== 'object') return left;
-  if (value instanceof LongList) return -1;
+  if (value instanceof LongList || value instanceof LongBytes) return -1;
   if (value instanceof Uint8Array) return left - value.length;
   if (Array.isArray(value))
     for (let at = 0; at < value.length && left >= 0; at += 1) left = roomAfter(value[at], left);
   else for (const name in value) left = roomAfter((value as Fields)[name], left);
   return left;
-}
-
-export function lengthOf(pieces: readonly Buffer[]): number {
-  return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** Remembers the encoding of each event, which all watchers of that event then share. */

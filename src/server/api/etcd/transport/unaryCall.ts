@@ -10,7 +10,8 @@ const REQUEST_MS_MAX = 300_000;
 /** A call with one request and one response. Its caller never hangs up after the response. */
 export class UnaryCall extends EtcdCall {
   private hasRequest = false;
-  private unsent: Buffer[] | undefined;
+  /** A long response is encoded only as fast as the client reads it. */
+  private unsent: Buffer[] | Iterator<Buffer | undefined> | undefined;
 
   readable(): void {
     const { method } = this.endpoint;
@@ -58,10 +59,12 @@ export class UnaryCall extends EtcdCall {
     if (this.isSettled) return;
     const { encode, response: type, budgets } = this.endpoint;
     try {
-      const encoding = encode(type, response, budgets.eventBatches);
+      const encoding = encode(type, response, budgets.eventBatches, (bytes) =>
+        this.ticket.reply.tryCache(bytes),
+      );
       if (Array.isArray(encoding)) this.send(encoding);
       else
-        this.ticket.collect(encoding).then(
+        this.ticket.reply.begin(encoding).then(
           (pieces) => this.send(pieces),
           // "Too many requests" tells a client that nothing was done, which is certain only for a read.
           (error: unknown) =>
@@ -74,20 +77,23 @@ export class UnaryCall extends EtcdCall {
     }
   }
 
-  private send(pieces: Buffer[]): void {
+  private send(pieces: Buffer[] | Iterable<Buffer | undefined>): void {
     if (this.isSettled) return;
     this.settle();
     this.dropListeners();
-    this.unsent = pieces;
+    this.unsent = Array.isArray(pieces) ? (pieces as Buffer[]) : pieces[Symbol.iterator]();
     if (this.writePiece()) sliceQueue.begin(() => this.writePiece());
   }
 
   /** @returns whether another piece can be written now */
   private writePiece(): boolean {
-    const piece = this.unsent?.shift();
-    if (piece === undefined) return false;
-    if (this.unsent?.length !== 0) return this.exchange.write(piece);
-    this.exchange.end(piece);
+    const { unsent, exchange } = this;
+    if (unsent === undefined) return false;
+    const next = Array.isArray(unsent) ? { value: unsent.shift(), done: unsent.length === 0 } : unsent.next();
+    const piece = next.value as Buffer | undefined;
+    if (next.done !== true) return piece === undefined || exchange.write(piece);
+    this.unsent = undefined;
+    exchange.end(piece);
     return false;
   }
 

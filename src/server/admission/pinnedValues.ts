@@ -1,0 +1,145 @@
+// A reply is encoded from the stored values as its client reads, so it can keep values alive that the state has dropped.
+import { Budget } from '../../util/budget.js';
+import { inSlices } from '../../util/slices/inSlices.js';
+import type { Sliced } from '../../util/slices/sliced.js';
+import type { FindReplaced } from '../../wire/budgets.js';
+
+const POLL_MS = 100;
+/** Unless much has changed, audits are apart by this time, and by this multiple of their duration. */
+const PAUSE_MS_MIN = 1_000;
+const PAUSE_FACTOR = 10;
+/** Shorter values count once for each reply. Recognizing them would take about as much memory as they do. */
+const SHARED_BYTES_MIN = 2 * 1024;
+
+/** What the audits follow. */
+export interface PinnedSource {
+  /** Grows by the bytes that are written to the state or leave it. */
+  changedBytes(): number;
+  /** A change of this size is audited at once. */
+  readonly toleranceBytes: number;
+  /** Whether the state was dropped to make room for a snapshot. */
+  isDropped(): boolean;
+}
+
+const UNCHANGING: PinnedSource = { changedBytes: () => 0, toleranceBytes: Infinity, isDropped: () => false };
+
+interface Reply {
+  readonly finders: readonly FindReplaced[];
+  readonly evict: () => void;
+  /** As of the last audit. */
+  values: SharedValue[];
+  ownBytes: number;
+}
+
+interface SharedValue {
+  readonly bytes: number;
+  replies: number;
+}
+
+/**
+ * The budget for such values. Applying an entry never waits for it, and does no work for it: an audit finds out
+ * afterwards what the replies hold, and ends those that hold most until the rest fits.
+ */
+export class PinnedValues extends Budget {
+  private readonly replies = new Set<Reply>();
+  private readonly share = this.open();
+  private auditTimer: NodeJS.Timeout | undefined;
+  private isAuditing = false;
+  private hasNewReply = false;
+  private audited = { changedBytes: 0, nextAtMs: 0 };
+
+  constructor(
+    limit: number | (() => number),
+    private readonly source = UNCHANGING,
+  ) {
+    super(limit);
+  }
+
+  /** @returns a function to call when the reply no longer refers to the values */
+  watch(finders: readonly FindReplaced[], evict: () => void): () => void {
+    const reply: Reply = { finders, evict, values: [], ownBytes: 0 };
+    this.replies.add(reply);
+    this.hasNewReply = true;
+    this.auditTimer ??= setInterval(() => this.check(), POLL_MS).unref();
+    return () => this.forget(reply);
+  }
+
+  private check(): void {
+    const { source, replies, audited } = this;
+    if (source.isDropped()) for (const reply of replies) this.end(reply);
+    this.endLargest();
+    if (replies.size === 0) {
+      clearInterval(this.auditTimer);
+      this.auditTimer = undefined;
+      return;
+    }
+    const changedBytes = source.changedBytes();
+    const news = changedBytes - audited.changedBytes;
+    const startedAtMs = performance.now();
+    const isRoutine = (news > 0 || this.hasNewReply) && startedAtMs >= audited.nextAtMs;
+    if (this.isAuditing || (news < source.toleranceBytes && !isRoutine)) return;
+    this.isAuditing = true;
+    this.hasNewReply = false;
+    void Promise.resolve(inSlices(this.audit())).then(() => {
+      const nowMs = performance.now();
+      const pauseMs = Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * (nowMs - startedAtMs));
+      this.audited = { changedBytes, nextAtMs: nowMs + pauseMs };
+      this.isAuditing = false;
+      this.endLargest();
+    });
+  }
+
+  private *audit(): Sliced<void> {
+    const shared = new Map<unknown, SharedValue>();
+    const results: { readonly reply: Reply; readonly values: SharedValue[]; readonly ownBytes: number }[] =
+      [];
+    for (const reply of [...this.replies]) {
+      const values: SharedValue[] = [];
+      let ownBytes = 0;
+      for (const find of reply.finders)
+        for (const found of find()) {
+          if (!this.replies.has(reply)) break;
+          if (found === undefined) yield;
+          else if (found.bytes < SHARED_BYTES_MIN) ownBytes += found.bytes;
+          else {
+            const value = shared.get(found.id) ?? { bytes: found.bytes, replies: 0 };
+            shared.set(found.id, value);
+            values.push(value);
+          }
+        }
+      results.push({ reply, values, ownBytes });
+      yield;
+    }
+    let bytes = 0;
+    for (const { reply, values, ownBytes } of results) {
+      if (!this.replies.has(reply)) continue;
+      Object.assign(reply, { values, ownBytes });
+      bytes += ownBytes;
+      for (const value of values) if ((value.replies += 1) === 1) bytes += value.bytes;
+    }
+    this.share.setTo(bytes);
+  }
+
+  private endLargest(): void {
+    if (this.used === 0 || this.used <= this.capacity) return;
+    const sizes = [...this.replies].map((reply) => ({
+      reply,
+      bytes: reply.values.reduce((sum, { bytes }) => sum + bytes, reply.ownBytes),
+    }));
+    for (const { reply } of sizes.sort((one, other) => other.bytes - one.bytes))
+      if (this.used > this.capacity) this.end(reply);
+  }
+
+  private end(reply: Reply): void {
+    this.counts.evictions += 1;
+    this.forget(reply);
+    reply.evict();
+  }
+
+  private forget(reply: Reply): void {
+    if (!this.replies.delete(reply)) return;
+    let bytes = reply.ownBytes;
+    for (const value of reply.values) if ((value.replies -= 1) === 0) bytes += value.bytes;
+    if (bytes > 0) this.share.force(-bytes);
+  }
+}

@@ -1,0 +1,70 @@
+import {
+  Budget,
+  type Holding,
+  isLarge,
+  type Piece,
+  RESERVE_SHARE,
+  sizeOf,
+  SMALL_SHARE,
+  type Verdict,
+} from './budget.js';
+
+/** The large holders of a budget. */
+interface Survey {
+  /** Among those that still have to grow. */
+  readonly least: Holding | undefined;
+  /** Whether any has all that it needs, and will therefore give its memory back without a client's help. */
+  readonly hasComplete: boolean;
+}
+
+/**
+ * A budget for bodies, which grow chunk by chunk at the pace of their clients. A holder takes only what has arrived, and
+ * names its remainder. There is no order of arrival, and nothing is set aside for anybody:
+ *
+ * 1. A chunk is granted if the body with the least remainder can still finish afterwards. A remainder counts with at
+ *    most half the capacity, so that bodies of unknown length do not exclude each other.
+ * 2. Unless a complete body is about to make room, the body with the least remainder also goes on beyond the capacity.
+ *    So bodies cannot deadlock, and the excess is at most that of one body.
+ * 3. Small bodies have their reserve, and do not count for the first two rules.
+ */
+export class BodyBudget extends Budget {
+  private survey: Survey | undefined;
+
+  protected override decide(holding: Holding, item: number | Piece, remainder: number): Verdict {
+    const { capacity } = this;
+    const size = sizeOf(item);
+    const isSmall = !isLarge(holding) && holding.amount + size + remainder <= SMALL_SHARE * capacity;
+    if (isSmall && this.smallTotal + this.waitingSmallTotal + size <= RESERVE_SHARE * capacity)
+      return 'small';
+    const freeBytes = capacity - this.used - size;
+    if (size === 0 || freeBytes >= Math.min(remainder, capacity / 2)) return 'large';
+    const { least, hasComplete } = (this.survey ??= this.surveyHoldings());
+    if (freeBytes >= (least?.remainder ?? Infinity)) return 'large';
+    if (hasComplete) return 'waits';
+    if (least === undefined || least === holding) return 'large';
+    // A stream of shorter newcomers would otherwise keep a body from ever finishing.
+    const givesWay = !isLarge(holding) && least.waiters.length > 0;
+    return size + remainder < least.remainder && !givesWay ? 'large' : 'waits';
+  }
+
+  protected override admitWaiters(): void {
+    for (const waiter of this.waiters.sort((one, other) => one.holding.remainder - other.holding.remainder))
+      this.tryAdmit(waiter, true);
+  }
+
+  protected override update(holding: Holding, change: () => unknown): void {
+    super.update(holding, change);
+    this.survey = undefined;
+  }
+
+  private surveyHoldings(): Survey {
+    let least: Holding | undefined;
+    let hasComplete = false;
+    for (const holding of this.holdings) {
+      if (!isLarge(holding)) continue;
+      if (holding.remainder === 0) hasComplete = true;
+      else if (holding.remainder < (least?.remainder ?? Infinity)) least = holding;
+    }
+    return { least, hasComplete };
+  }
+}
