@@ -22,12 +22,28 @@ export interface Operation {
   readonly kind: 'read' | 'write' | 'refused';
   /** A request that is about this large, or that asks for about this much. */
   request(bytes: number): Request;
+  /** What the reply to that request may hold in the server's memory while its client reads it. */
+  replyHeldBytes(bytes: number): number;
+  /** How many such calls a server serves at a time. */
+  readonly callsMax: number;
+  /** The largest size to ask for, if the request must be valid. */
+  readonly bytesMax: number;
 }
 
 type Builder = readonly [Operation['kind'], (bytes: number, sample: Sample) => Request];
 
 const NO_BODY = Buffer.alloc(0);
 const KEY = 'overload';
+/** A reply holds one slice, however large it is, and its blocks. */
+const SLICE_BYTES = 256 * 1024;
+const BLOCKS_HELD: Readonly<Record<string, number>> = {
+  'GET /files/{name}': 1,
+  'GET /blocks/{hash}': 1,
+  'surfstore.getblock': 1,
+  'system.multicall': 3,
+};
+const BYTES_MAX: Readonly<Record<string, number>> = { 'POST /v3/kv/put': 1_500_000, 'gRPC KV/Put': 1_500_000 };
+const CALLS_MAX: Readonly<Record<string, number>> = { 'GET /admin/backup': 2 };
 
 /** One character beyond Latin-1 makes V8 store every character in two bytes. */
 const text = (bytes: number): string => '€'.padEnd(Math.max(1, bytes - 2), 'x');
@@ -152,7 +168,18 @@ export function operationNamed(name: string): Operation {
   const [kind, build] = BUILDERS[name] ?? [];
   if (kind === undefined || build === undefined)
     throw new Error(`the operation ${name} has no request of its own`);
-  return { name, kind, request: (bytes) => build(bytes, sampleOf(bytes)) };
+  return createOperation(name, kind, (bytes) => build(bytes, sampleOf(bytes)));
+}
+
+function createOperation(name: string, kind: Operation['kind'], request: Operation['request']): Operation {
+  return {
+    name,
+    kind,
+    request,
+    replyHeldBytes: (bytes) => SLICE_BYTES + (BLOCKS_HELD[name] ?? 0) * sampleOf(bytes).block.length,
+    bytesMax: BYTES_MAX[name] ?? Infinity,
+    callsMax: CALLS_MAX[name] ?? Infinity,
+  };
 }
 
 /** @param methods the answer of `system.listMethods` */
@@ -187,6 +214,6 @@ export function listOperations(methods: readonly string[]): Operation[] {
   const others = [...refused].filter(([name]) => !(name in BUILDERS));
   return [
     ...Object.keys(BUILDERS).map(operationNamed),
-    ...others.map(([name, request]) => ({ name, kind: 'refused' as const, request })),
+    ...others.map(([name, request]) => createOperation(name, 'refused', request)),
   ];
 }

@@ -4,8 +4,8 @@ import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { Program, surfstore } from '../cluster/program.js';
 import { memoryMib } from '../cluster/usage.js';
-import { listOperations, type Operation } from './operations.js';
-import { type Manner, type Outcome, Sender } from './requests.js';
+import { listOperations, type Operation, operationNamed } from './operations.js';
+import { countOutcomes, type Manner, type Outcome, type Outcomes, sendAlone, Sender } from './requests.js';
 import { Store } from './store.js';
 
 /** Longer than a server lets a stalled client hold memory for which others wait. */
@@ -14,6 +14,8 @@ const STALL_MS = 9_000;
 const ROUND_MS_MAX = 15_000;
 const LOCK_TTL_MS = 15_000;
 const BUSY_LOOPS = 12;
+const SMALL_CALL_MS_MAX = 5_000;
+const SMALL_CALL_PAUSE_MS = 250;
 
 interface OverloadOptions {
   readonly heap: number;
@@ -29,8 +31,6 @@ export interface Round {
   readonly manner: Manner;
   readonly at: 'leader' | 'follower' | 'all';
 }
-
-type Outcomes = Partial<Record<Outcome, number>>;
 
 /** Three durable servers, the overload on them, and the guarantees that must hold under it. */
 export class Overload {
@@ -120,13 +120,42 @@ export class Overload {
     );
     await Promise.race([Promise.all(ends), sleep(ROUND_MS_MAX, undefined, { ref: false })]);
     for (const sender of senders.values()) sender.close();
-    const outcomes: Outcomes = {};
-    for (const outcome of await Promise.all(sent.flat())) outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
+    const outcomes = countOutcomes(await Promise.all(sent.flat()));
     const names = rounds.map(({ operation }) => operation.name).join(' and ');
     if (outcomes['internal error'] !== undefined) this.problems.add(`${names} had an internal error`);
     if (!this.hasAborted && isRead && (await this.countVersions()) < before)
       this.problems.add(`${names} discarded versions`);
     return outcomes;
+  }
+
+  /** Notes a violation for {@link finish}. */
+  report(problem: string): void {
+    this.problems.add(problem);
+  }
+
+  /** Runs the work, during which a small write and a small read must keep passing at every server. */
+  async withSmallCalls<Result>(work: () => Promise<Result>): Promise<Result> {
+    const done = new AbortController();
+    const keepCalling = async (id: number): Promise<void> => {
+      while (!done.signal.aborted) {
+        for (const name of ['PUT /values/{key}', 'GET /values/{key}']) {
+          const outcome = await sendAlone(
+            this.cluster.port(id),
+            operationNamed(name).request(100),
+            SMALL_CALL_MS_MAX,
+          );
+          if (outcome !== 'answered') this.report(`a small ${name} at server ${id} was ${outcome}`);
+        }
+        await sleep(SMALL_CALL_PAUSE_MS);
+      }
+    };
+    const callers = this.cluster.ids.filter((id) => id !== this.pausedServer).map(keepCalling);
+    try {
+      return await work();
+    } finally {
+      done.abort();
+      await Promise.all(callers);
+    }
   }
 
   /** Ends the faults, and returns the violations. @param memory the limit of resident memory in MiB */

@@ -10,11 +10,13 @@ export type Request = { readonly body: Buffer } & (
   | { readonly api: 'lines' }
 );
 
-/** A stalled sender stops in the middle of its request, and a stalled reader reads nothing. */
-export type Manner = 'burst' | 'stalled readers' | 'stalled senders';
+/** A stalled sender stops in the middle of its request or before its last byte, and a stalled reader reads nothing. */
+export type Manner = 'burst' | 'stalled readers' | 'stalled senders' | 'stalled before the end';
 
 /** `answered` includes the errors that blame the request, and `lost` is a connection that ended without an answer. */
 export type Outcome = 'answered' | 'overloaded' | 'unavailable' | 'lost' | 'internal error';
+
+export type Outcomes = Partial<Record<Outcome, number>>;
 
 const OF_GRPC: Readonly<Record<string, Outcome>> = { 4: 'unavailable', 8: 'overloaded', 14: 'unavailable' };
 
@@ -26,7 +28,7 @@ export class Sender {
   constructor(private readonly port: number) {}
 
   /** Settles when the answer has been read, or at {@link close}. */
-  send(request: Request, manner: Manner = 'burst'): Promise<Outcome> {
+  send(request: Request, manner: Manner = 'burst', onData?: (chunk: Buffer) => void): Promise<Outcome> {
     return new Promise((resolve) => {
       let start = '';
       let status = '';
@@ -34,6 +36,7 @@ export class Sender {
       const read = (stream: Readable): void => {
         if (manner === 'stalled readers') return;
         stream.on('data', (chunk: Buffer) => {
+          onData?.(chunk);
           if (start.length < 500) start += chunk.toString('latin1', 0, 500);
           if (request.api !== 'lines' || chunk.at(-1) !== 0x0a) return;
           isComplete = true;
@@ -49,6 +52,7 @@ export class Sender {
         .on('error', () => undefined)
         .on('close', () => resolve(isComplete ? outcomeOf(request, status, start) : 'lost'));
       if (manner === 'stalled senders') stream.write(request.body.subarray(0, request.body.length >> 1));
+      else if (manner === 'stalled before the end') stream.write(request.body.subarray(0, -1));
       else if (request.api === 'lines') stream.write(request.body);
       else stream.end(request.body);
     });
@@ -86,6 +90,27 @@ export class Sender {
       read(response.on('error', () => undefined).on('end', () => end(String(response.statusCode)))),
     );
   }
+}
+
+/** One call on a connection of its own. It is lost if it has no answer by the deadline. */
+export async function sendAlone(
+  port: number,
+  request: Request,
+  deadlineMs: number,
+  onData?: (chunk: Buffer) => void,
+): Promise<Outcome> {
+  const sender = new Sender(port);
+  const timer = setTimeout(() => sender.close(), deadlineMs);
+  const outcome = await sender.send(request, 'burst', onData);
+  clearTimeout(timer);
+  sender.close();
+  return outcome;
+}
+
+export function countOutcomes(outcomes: readonly Outcome[]): Outcomes {
+  const counts: Outcomes = {};
+  for (const outcome of outcomes) counts[outcome] = (counts[outcome] ?? 0) + 1;
+  return counts;
 }
 
 function outcomeOf({ api }: Request, status: string, start: string): Outcome {

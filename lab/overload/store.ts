@@ -31,6 +31,10 @@ export function sampleOf(bytes: number): Sample {
   return SAMPLES.findLast(({ block }, at) => at === 0 || block.length <= bytes) ?? assert.fail();
 }
 
+function namesOf(step: number, count: number): string[] {
+  return Array.from({ length: count }, (_name, at) => `${BALLAST}${step * FILES_PER_STEP + at}`);
+}
+
 /** Writes to a cluster through one server. */
 export class Store {
   /** The number of steps that have added ballast. */
@@ -63,9 +67,24 @@ export class Store {
   }
 
   /** Overwrites this share of the ballast, which moves the old values into the history. */
-  async overwrite(share: number, kinds: readonly ('keys' | 'files')[] = ['keys', 'files']): Promise<void> {
+  async overwrite(
+    share: number,
+    kinds: readonly ('keys' | 'files')[] = ['keys', 'files'],
+    stamp = 'later',
+  ): Promise<void> {
     const steps = Array.from({ length: Math.floor(share * this.steps) }, (_step, at) => at);
-    await forEachOf(steps, 4, (step) => this.write(step, kinds[step % kinds.length] ?? 'keys', 'later'));
+    await forEachOf(steps, 4, (step) => this.write(step, kinds[step % kinds.length] ?? 'keys', stamp));
+  }
+
+  /** Deletes the ballast that {@link fill} has added with both kinds. The servers need `--etcd`. */
+  async deleteBallast(): Promise<void> {
+    const [key, end] = [BALLAST, `${BALLAST}~`].map((name) => Buffer.from(name).toString('base64'));
+    await this.send('POST', '/v3/kv/deleterange', JSON.stringify({ key, range_end: end }));
+    const fileSteps = Array.from({ length: this.steps >> 1 }, (_step, at) => 2 * at + 1);
+    await forEachOf(fileSteps, 4, (step) => {
+      const steps = namesOf(step, FILES_PER_STEP).map((file) => ({ file, hashlist: ['0'] }));
+      return this.send('POST', '/transactions', JSON.stringify({ steps }));
+    });
   }
 
   private write(step: number, kind: 'keys' | 'files', stamp = 'first'): Promise<void> {
@@ -73,12 +92,10 @@ export class Store {
       createHash('shake128', { outputLength: chars / 2 })
         .update(`${name} ${stamp}`)
         .digest('hex');
-    const names = (count: number): string[] =>
-      Array.from({ length: count }, (_name, at) => `${BALLAST}${step * FILES_PER_STEP + at}`);
     const steps =
       kind === 'keys'
-        ? names(4).map((key) => ({ key, value: digits(key, VALUE_CHARS) }))
-        : names(FILES_PER_STEP).map((file) => ({
+        ? namesOf(step, 4).map((key) => ({ key, value: digits(key, VALUE_CHARS) }))
+        : namesOf(step, FILES_PER_STEP).map((file) => ({
             file,
             hashlist: digits(file, 64 * HASHES_PER_FILE).match(/.{64}/g),
           }));
