@@ -42,7 +42,10 @@ const BLOCKS_HELD: Readonly<Record<string, number>> = {
   'surfstore.getblock': 1,
   'system.multicall': 3,
 };
-const BYTES_MAX: Readonly<Record<string, number>> = { 'POST /v3/kv/put': 1_500_000, 'gRPC KV/Put': 1_500_000 };
+const BYTES_MAX: Readonly<Record<string, number>> = {
+  'POST /v3/kv/put': 1_500_000,
+  'gRPC KV/Put': 1_500_000,
+};
 const CALLS_MAX: Readonly<Record<string, number>> = { 'GET /admin/backup': 2 };
 
 /** One character beyond Latin-1 makes V8 store every character in two bytes. */

@@ -46,56 +46,53 @@ interface SlowList {
   readonly name: string;
   readonly line: SlowLine;
   readonly hash: ListHash;
+  /** The digest of the same list, read fast at the same revision. */
+  readonly expected: string;
 }
 
 /** The server may end any of the lists, but one that completes must be that of its revision. Returns a line for the log. */
 export async function runSlowLists(overload: Overload, revisions: number): Promise<string> {
-  const port = overload.cluster.port(overload.leader);
-  const lists: (SlowList & { readonly expected: string })[] = [];
+  const lists: SlowList[] = [];
   for (let revision = 1; revision <= revisions; revision += 1) {
-    // The references come first, because the slow lists might leave no memory for them.
-    const digests: (string | undefined)[] = [];
-    for (const list of LISTS) digests.push(await readFast(port, list));
-    for (const [at, list] of LISTS.entries()) {
-      const expected = digests[at];
-      if (expected === undefined) continue;
-      const started = await startSlow(port, list);
-      if (started !== undefined) lists.push({ ...started, expected });
-    }
+    const haveBegun = await startLists(overload, lists);
     await overload.store.overwrite(1, undefined, `revision ${revision}`);
+    if (!haveBegun) break;
   }
   await overload.store.deleteBallast();
-
-  const outcomes: Outcome[] = [];
-  const finish = async ({ name, line, hash, expected }: (typeof lists)[number]): Promise<void> => {
-    const [outcome = 'lost'] = await line.finish(LONG_TIMEOUT_MS);
-    await line.close();
-    outcomes.push(outcome);
-    if (outcome === 'answered' && hash.digest !== expected)
-      overload.report(`a slow reply of ${name} is not that of its revision`);
-  };
-  await Promise.all(lists.map(finish));
-  const wanted = revisions * LISTS.length;
-  if (lists.length < wanted) overload.report(`only ${lists.length} of ${wanted} slow lists began`);
+  const outcomes = await Promise.all(lists.map((list) => finishList(overload, list)));
   return `${lists.length} slow lists of ${revisions} revisions: ${JSON.stringify(countOutcomes(outcomes))}`;
 }
 
-async function readFast(port: number, { name, marker }: (typeof LISTS)[number]): Promise<string | undefined> {
-  const hash = new ListHash(marker);
-  const outcome = await sendAlone(port, operationNamed(name).request(ALL_BYTES), FAST_MS_MAX, hash.add);
-  return outcome === 'answered' ? hash.digest : undefined;
+/** Adds one slow list of each kind. Stops at one that does not begin, because its revision would be unknown. */
+async function startLists(overload: Overload, lists: SlowList[]): Promise<boolean> {
+  const port = overload.cluster.port(overload.leader);
+  for (const { name, marker } of LISTS) {
+    const request = operationNamed(name).request(ALL_BYTES);
+    const reference = new ListHash(marker);
+    const outcome = await sendAlone(port, request, FAST_MS_MAX, reference.add);
+    const expected = reference.digest;
+    if (outcome !== 'answered' || expected === undefined) {
+      overload.report(`${name} listed nothing beside ${lists.length} slow lists: ${outcome}`);
+      return false;
+    }
+    const line = await SlowLine.start(port, { bytesPerSecond: BYTES_PER_SECOND });
+    const hash = new ListHash(marker);
+    line.send(request, 1, 'burst', hash.add);
+    await line.waitForCalls(FAST_MS_MAX);
+    if (line.underWay === 0) {
+      await line.close();
+      overload.report(`a slow ${name} did not begin beside ${lists.length} slow lists`);
+      return false;
+    }
+    lists.push({ name, line, hash, expected });
+  }
+  return true;
 }
 
-/** Undefined if the reply does not begin, because its revision would then be unknown. */
-async function startSlow(
-  port: number,
-  { name, marker }: (typeof LISTS)[number],
-): Promise<SlowList | undefined> {
-  const line = await SlowLine.start(port, { bytesPerSecond: BYTES_PER_SECOND });
-  const hash = new ListHash(marker);
-  line.send(operationNamed(name).request(ALL_BYTES), 1, 'burst', hash.add);
-  await line.waitForCalls(FAST_MS_MAX);
-  if (line.underWay > 0) return { name, line, hash };
+async function finishList(overload: Overload, { name, line, hash, expected }: SlowList): Promise<Outcome> {
+  const [outcome = 'lost'] = await line.finish(LONG_TIMEOUT_MS);
   await line.close();
-  return undefined;
+  if (outcome === 'answered' && hash.digest !== expected)
+    overload.report(`a slow reply of ${name} is not that of its revision`);
+  return outcome;
 }

@@ -12,6 +12,7 @@ import { Overload } from '../../lab/overload/overload.js';
 import { type Request, sendAlone } from '../../lab/overload/requests.js';
 import { SlowLine } from '../../lab/overload/slowLine.js';
 import { Store } from '../../lab/overload/store.js';
+import { MetadataClient } from '../../src/client/index.js';
 import { packBlocks } from '../../src/protocol/blockBatches.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 
@@ -34,9 +35,11 @@ async function startServer(heap: number): Promise<Server> {
   return { cluster, port: cluster.port(0) };
 }
 
-async function addKeys({ cluster }: Server, bytes: number): Promise<void> {
+async function addKeys({ cluster }: Server, bytes: number): Promise<Store> {
   const { stateBytesMax } = await cluster.status(0);
-  await new Store(cluster, 0).fill(bytes / Number(stateBytesMax), ['keys']);
+  const store = new Store(cluster, 0);
+  await store.fill(bytes / Number(stateBytesMax), ['keys']);
+  return store;
 }
 
 function put(path: string, bytes: number): Request {
@@ -53,9 +56,9 @@ function putBatch(bytes: number): Request {
   };
 }
 
-/** A Range with a reply of this size. The operation asks for a value of 50 KB for every 20,000 bytes. */
-function list(bytes: number): Request {
-  return operationNamed('gRPC KV/Range').request(0.4 * bytes);
+/** A Range of values of this size together. The operation asks for a value of 50 KB for every 20,000 bytes. */
+function list(bytes: number, name = 'gRPC KV/Range'): Request {
+  return operationNamed(name).request(0.4 * bytes);
 }
 
 async function startSlowly(
@@ -216,9 +219,19 @@ describe('a server with the heap of the manifests', function () {
 
   it('stays within 1 GiB under repeated lists of 240 MB', async () => {
     const server = await startServer(750);
-    await addKeys(server, 310 * MB);
-    for (let time = 0; time < 10; time += 1)
-      expect(await sendAlone(server.port, list(240 * MB), LONG_TIMEOUT_MS)).to.equal('answered');
+    const store = await addKeys(server, 310 * MB);
+    // A store in use has a history, and garbage has made its whole heap resident.
+    await server.cluster.connect(MetadataClient).keepHistory({ keys_bytes: 128 * MIB });
+    await store.overwrite(1, ['keys']);
+    for (const name of ['gRPC KV/Range', 'POST /v3/kv/range'])
+      for (let time = 0; time < 6; time += 1) {
+        let bytes = 0;
+        const count = ({ length }: Buffer): void => void (bytes += length);
+        expect(await sendAlone(server.port, list(240 * MB, name), LONG_TIMEOUT_MS, count)).to.equal(
+          'answered',
+        );
+        expect(bytes, `the reply to ${name}`).to.be.at.least(240 * MB);
+      }
     const peakMib = Math.round(memoryMib(server.cluster.process(0).pid, 'VmHWM'));
     console.log(`      peak resident memory: ${peakMib} MiB`);
     expect(peakMib).to.be.at.most(1024);
