@@ -132,7 +132,7 @@ describe('a slow client', function () {
     let mostBytes = 0;
     // With the buffers of loopback, the server sees a reader's progress only in steps of a megabyte or more.
     const proxy = await TcpProxy.start(port, {
-      throttle: async (bytes) => void (isSlow && (await sleep(bytes / 100))),
+      throttle: (bytes) => (isSlow ? sleep(bytes / 100) : Promise.resolve()),
     });
     atEnd(() => proxy.close());
     const get: Request = { api: 'http', method: 'GET', path: '/values/large', body: Buffer.alloc(0) };
@@ -221,9 +221,9 @@ describe('a server with the heap of the manifests', function () {
     const server = await startServer(750);
     const store = await addKeys(server, 310 * MB);
     // A store in use has a history, and garbage has made its whole heap resident.
-    await server.cluster.connect(MetadataClient).keepHistory({ keys_bytes: 128 * MIB });
+    await server.cluster.connect(MetadataClient).keepHistory({ keys_bytes: 174 * MIB });
     await store.overwrite(1, ['keys']);
-    for (const name of ['gRPC KV/Range', 'POST /v3/kv/range'])
+    const listRepeatedly = async (name: string): Promise<void> => {
       for (let time = 0; time < 6; time += 1) {
         let bytes = 0;
         const count = ({ length }: Buffer): void => void (bytes += length);
@@ -232,6 +232,8 @@ describe('a server with the heap of the manifests', function () {
         );
         expect(bytes, `the reply to ${name}`).to.be.at.least(240 * MB);
       }
+    };
+    await Promise.all(['gRPC KV/Range', 'gRPC KV/Range', 'POST /v3/kv/range'].map(listRepeatedly));
     const peakMib = Math.round(memoryMib(server.cluster.process(0).pid, 'VmHWM'));
     console.log(`      peak resident memory: ${peakMib} MiB`);
     expect(peakMib).to.be.at.most(1024);
