@@ -170,6 +170,7 @@ export class MixedClients {
         await Promise.all(this.lines.splice(0).map((line) => line.close()));
       }
     }
+    if (operation.kind === 'refused') return 'takes no long request';
     this.overload.report(`${operation.name} is not answered even alone`);
     return 'not answered alone';
   }

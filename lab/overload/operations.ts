@@ -42,10 +42,8 @@ const BLOCKS_HELD: Readonly<Record<string, number>> = {
   'surfstore.getblock': 1,
   'system.multicall': 3,
 };
-const BYTES_MAX: Readonly<Record<string, number>> = {
-  'POST /v3/kv/put': 1_500_000,
-  'gRPC KV/Put': 1_500_000,
-};
+/** Within etcd's limit for a request. */
+const ETCD_BYTES_MAX = 1_500_000;
 const CALLS_MAX: Readonly<Record<string, number>> = { 'GET /admin/backup': 2 };
 
 /** One character beyond Latin-1 makes V8 store every character in two bytes. */
@@ -180,7 +178,7 @@ function createOperation(name: string, kind: Operation['kind'], request: Operati
     kind,
     request,
     replyHeldBytes: (bytes) => SLICE_BYTES + (BLOCKS_HELD[name] ?? 0) * sampleOf(bytes).block.length,
-    bytesMax: BYTES_MAX[name] ?? Infinity,
+    bytesMax: kind !== 'read' && /^gRPC |\/v3\//.test(name) ? ETCD_BYTES_MAX : Infinity,
     callsMax: CALLS_MAX[name] ?? Infinity,
   };
 }
