@@ -7,6 +7,7 @@ import hashlib
 import io
 import itertools
 import re
+import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
@@ -24,6 +25,9 @@ BLOCK_BYTES = 64 * 1024
 BLOCK_BYTES_MAX = 8 * 1024 * 1024
 #: The number of blocks that are held in memory and transferred together.
 _AT_ONCE = 16
+#: Fewer blocks are uploaded together, unless the last ones took less than ``_QUICK_SECONDS``.
+_SLOWLY_AT_ONCE = 4
+_QUICK_SECONDS = 1
 _HASHES_PER_QUESTION = 1_000
 _MARKS_OF_EMPTY: tuple[list[Any], ...] = ([], ["-1"], [-1], [hashlib.sha256().hexdigest()])
 
@@ -67,6 +71,7 @@ def hashes_in(name: str, hashlist: Any) -> list[str]:
 class Blocks:
     def __init__(self, connection: Connection, timeout: float | None) -> None:
         self._connection, self._timeout = connection, timeout
+        self._uploads_at_once = _SLOWLY_AT_ONCE
 
     def write(self, blocks: Iterable[bytes], commit: Callable[[list[str], int | None], T]) -> T:
         """Stores the blocks before ``commit`` writes the entry, so a failed upload leaves the old version."""
@@ -76,9 +81,7 @@ class Blocks:
             keys = [hash_of(block) for block in group]
             stored, seen = self._stored(keys)
             epoch = seen if epoch is None else epoch
-            _in_parallel(
-                self._put, [pair for pair in dict(zip(keys, group)).items() if pair[0] not in stored]
-            )
+            self._put_all([pair for pair in dict(zip(keys, group)).items() if pair[0] not in stored])
             hashes += keys
         while True:
             try:
@@ -114,6 +117,15 @@ class Blocks:
         parts = _groups(hashes, _HASHES_PER_QUESTION)
         answers = [self._connection.call("/blocks/stored", {"hashes": part}, self._timeout) for part in parts]
         return {key for answer in answers for key in answer["stored"]}, answers[0].get("epoch")
+
+    def _put_all(self, pairs: list[tuple[str, bytes]]) -> None:
+        """Many uploads would fill the queue of a slow link, and make the server look silent."""
+        while pairs:
+            began, count = time.monotonic(), self._uploads_at_once
+            _in_parallel(self._put, pairs[:count])
+            pairs = pairs[count:]
+            is_quick = time.monotonic() - began < _QUICK_SECONDS
+            self._uploads_at_once = _AT_ONCE if is_quick else _SLOWLY_AT_ONCE
 
     def _put(self, pair: tuple[str, bytes]) -> None:
         self._request(f"PUT /blocks/{pair[0]}", pair[1])

@@ -24,7 +24,7 @@ def connect(
     token: Token | None = None,
     ca: str | os.PathLike[str] | None = None,
     note: str = "",
-    timeout: float | None = 30,
+    timeout: float | None = None,
 ) -> Client:
     """Returns a client, which connects at its first call and may be shared by threads.
 
@@ -33,12 +33,12 @@ def connect(
     :param token: text, or a function that is called before each request; by default SURFSTORE_TOKEN.
     :param ca: the cluster's ``ca.crt``, as a path or as PEM text; by default SURFSTORE_CA. It turns TLS on.
     :param note: a text that the history keeps with each change of this client.
-    :param timeout: the seconds that a request may take, including its retries. None selects the default.
+    :param timeout: the seconds that a request may take, including its retries. The default is 30, and
+        is extended while a transfer keeps moving.
     """
-    timeout = 30 if timeout is None else timeout
-    if not isinstance(timeout, numbers.Real):
+    if timeout is not None and not isinstance(timeout, numbers.Real):
         raise TypeError(f"timeout must be a number of seconds, not {type(timeout).__name__}")
-    if math.isnan(timeout):
+    if timeout is not None and math.isnan(timeout):
         raise ValueError("timeout must be a number of seconds, or math.inf for no limit")
     servers, is_tls = resolve(cluster)
     return Client(Connection(servers, Transport(token, ca, is_tls), timeout, note or ""))

@@ -31,11 +31,16 @@ from ._errors import (
 )
 from ._exchange import Answer, Limits
 from ._probe import Probe
+from ._progress import Deadline, Line, Transfer
 from ._runtime import log, raise_if_from_signal, start, warn
 from ._transport import NotSentError, Transport
 
 #: How long the first attempts wait for a server. Later rounds wait longer, because the cluster may be slow.
 PATIENCE = 3.0
+#: The default timeout, which follows progress.
+_TIMEOUT_SECONDS = 30
+#: On a saturated link, the question whether a server is ready waits behind the uploads.
+_READY_SECONDS = 15
 _LAST_MOMENT_SECONDS = 0.05
 _SECONDS_PER_BYTE = 4 / 2**20
 _WITHOUT_EFFECT = {"notLeader", "noLeader", "overloaded", "superseded"}
@@ -52,7 +57,9 @@ _WARNING_SECONDS = 30
 class Connection:
     """Safe in threads, and after a fork."""
 
-    def __init__(self, servers: list[Address], transport: Transport, timeout: float, note: str) -> None:
+    def __init__(
+        self, servers: list[Address], transport: Transport, timeout: float | None, note: str
+    ) -> None:
         self.transport, self.timeout, self._note = transport, timeout, note
         #: What ends with the client: the functions that stop the renewals of leases and locks.
         self.on_close: set[Callable[[], None]] = set()
@@ -63,6 +70,7 @@ class Connection:
         self._next_discovery = self._next_warning = time.monotonic()
         #: The idle sessions, each with its last sequence number. A session has one write in flight.
         self._sessions: list[tuple[str, int]] = []
+        self._lines: dict[Address, Line] = {}
         self._pid = os.getpid()
 
     def __reduce__(self) -> tuple[object, ...]:
@@ -78,13 +86,16 @@ class Connection:
         with contextlib.closing(other.transport):
             yield other
 
-    def deadline(self, timeout: float | None) -> float:
-        return time.monotonic() + (self.timeout if timeout is None else timeout)
+    def deadline(self, timeout: float | None) -> Deadline:
+        seconds = self.timeout if timeout is None else timeout
+        if seconds is None:
+            return Deadline(time.monotonic() + _TIMEOUT_SECONDS, grace=_TIMEOUT_SECONDS)
+        return Deadline(time.monotonic() + seconds)
 
-    def pause(self, attempt: int, deadline: float, canceled: Event | None = None) -> None:
+    def pause(self, attempt: int, deadline: Deadline, canceled: Event | None = None) -> None:
         """An exponential backoff with jitter, from 50 ms to 1 s."""
         seconds = min(1.0, 0.05 * 2 ** min(attempt, 5)) * (0.5 + random.random() / 2)
-        self.transport.closed.wait(max(0, min(seconds, deadline - time.monotonic())), canceled)
+        self.transport.closed.wait(max(0, min(seconds, deadline.end - time.monotonic())), canceled)
 
     def call(
         self,
@@ -120,7 +131,7 @@ class Connection:
                 if session:
                     self._sessions.append((session, sequence + 1))
 
-    def _take_session(self, deadline: float) -> tuple[str, int]:
+    def _take_session(self, deadline: Deadline) -> tuple[str, int]:
         with contextlib.suppress(IndexError):
             return self._sessions.pop()
         return parse_json(self.request("POST /sessions", None, deadline))["clientId"], 0
@@ -129,7 +140,7 @@ class Connection:
         self,
         request: str,
         content: Json | bytes | None,
-        deadline: float,
+        deadline: Deadline,
         headers: Mapping[str, str] | None = None,
         patience: float = PATIENCE,
         canceled: Event | None = None,
@@ -146,7 +157,7 @@ class Connection:
                 first = servers.index(self._current) if self._current in servers else 0
                 for server in servers[first:] + servers[:first]:
                     self.transport.raise_if_ended(canceled)
-                    if time.monotonic() >= deadline:
+                    if time.monotonic() >= deadline.end:
                         raise _deadline_error(list(failures.values()))
                     seconds = patience * (1 + min(attempt, 3))
                     outcome = self._attempt(
@@ -155,6 +166,7 @@ class Connection:
                     if isinstance(outcome, bytes):
                         self._current = server
                         return outcome
+                    deadline.note_failure()
                     denials += isinstance(outcome, DeniedError)
                     # While tokens or certificates are rotated, the other servers may accept this client.
                     if not isinstance(outcome, (DeadlineError, DeniedError)) or 2 * denials > len(servers):
@@ -162,9 +174,9 @@ class Connection:
                     is_in_doubt |= outcome.may_have_applied
                     self.transport.raise_if_ended(canceled)
                     # An attempt that the deadline has cut off says less than the server's earlier answer.
-                    if server not in failures or deadline - time.monotonic() > _LAST_MOMENT_SECONDS:
+                    if server not in failures or deadline.end - time.monotonic() > _LAST_MOMENT_SECONDS:
                         failures[server] = outcome
-                    self._log_retry(request, outcome, began, deadline)
+                    self._log_retry(request, outcome, began, deadline.end)
                     self._current = servers[(servers.index(server) + 1) % len(servers)]
                 self.pause(attempt, deadline, canceled)
         except Error as error:
@@ -187,11 +199,11 @@ class Connection:
         content: Any,
         headers: Mapping[str, str],
         patience: float,
-        deadline: float,
+        deadline: Deadline,
         canceled: Event,
     ) -> bytes | Error:
         """A failure that another server, or a later attempt, may not have is a DeadlineError."""
-        servers, left = self._servers, max(deadline - time.monotonic(), 0.001)
+        servers, left = self._servers, max(deadline.end - time.monotonic(), 0.001)
         seconds, wait = min(patience, left), 0
         if isinstance(content, dict):
             members = {**content, "timeout_ms": max(1, int(seconds * 700))}
@@ -200,13 +212,16 @@ class Connection:
             # This error handler writes the lone surrogates of a binary name as escapes of JSON.
             content = text.encode("utf-8", "backslashreplace")
             headers = {**headers, "Content-Type": "application/json"}
+        end, line = deadline.end, None
         if request.startswith(("GET /blocks/", "PUT /blocks/")):
             # A block may take any time while it makes progress.
-            deadline = math.inf
+            end, line = math.inf, self._lines.setdefault(server, Line())
         elif wait:
             # The answer to a poll that lasts until the deadline needs a moment to arrive.
-            deadline = max(deadline, time.monotonic() + wait + 1)
-        limits = Limits(seconds + wait + len(content or b"") * _SECONDS_PER_BYTE, deadline)
+            end = max(end, time.monotonic() + wait + 1)
+        size = len(content or b"")
+        transfer = Transfer(deadline, size, lambda: self._is_ready(server), line)
+        limits = Limits(seconds + wait + size * _SECONDS_PER_BYTE, end, transfer=transfer)
         if len(servers) > 1 and left < patience * len(servers):
             probe = Probe(self.transport, server, servers, wait + seconds / 4)
             limits = limits._replace(is_frozen=probe.is_frozen)
@@ -221,6 +236,8 @@ class Connection:
             error = DeadlineError(f"{server}: {str(cause) or type(cause).__name__}{advice}")
             error.may_have_applied = not isinstance(cause, NotSentError)
             return error
+        finally:
+            transfer.end_upload()
         if answer.status >= 300:
             return _error_of(server, answer)
         if request.startswith("PUT ") and answer.status not in (201, 204):
@@ -233,7 +250,7 @@ class Connection:
         if is_new and time.monotonic() >= self._next_discovery:
             self._next_discovery = time.monotonic() + _DISCOVERY_SECONDS
             join = start("discovery", self._discover, server, configuration)
-            join(max(0, min(seconds / 4, 0.5, deadline - time.monotonic())))
+            join(max(0, min(seconds / 4, 0.5, max(end, deadline.end) - time.monotonic())))
         return answer.body
 
     def _discover(self, server: Address, configuration: str) -> None:
@@ -256,6 +273,11 @@ class Connection:
             answer = self.transport.send(server, "GET /admin/status", None, {}, Limits(2))
             return parse_json(answer.body) if answer.status == 200 and answer.body[:1] == b"{" else {}
         return None
+
+    def _is_ready(self, server: Address) -> bool:
+        with contextlib.suppress(OSError, http.client.HTTPException, Error):
+            return self.transport.send(server, "GET /readyz", None, {}, Limits(_READY_SECONDS)).status == 200
+        return False
 
     def notice_fork(self) -> None:
         if self._pid != os.getpid():

@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, TypeVar
 
 from ._addresses import Address
+from ._progress import Transfer
 from ._runtime import ignoring, raise_if_from_signal
 
 T = TypeVar("T")
@@ -34,6 +35,8 @@ class Limits(NamedTuple):
     end: float = math.inf
     #: Gets the seconds of the current silence, and says whether to give up early.
     is_frozen: Callable[[float], bool] | None = None
+    #: Extends the other limits while bytes move.
+    transfer: Transfer | None = None
 
 
 class Exchange(io.RawIOBase):
@@ -97,18 +100,30 @@ class Exchange(io.RawIOBase):
         return True
 
     def readinto(self, buffer: Any) -> int:
-        return int(self._wait_for(self.sock.recv_into, buffer))
+        count = int(self._wait_for(self.sock.recv_into, buffer))
+        if self._limits.transfer:
+            self._limits.transfer.received(count)
+        return count
 
     def close(self) -> None:
         """After ``Connection: close``, http.client calls this before it reads the body."""
 
     def _wait_for(self, operation: Callable[..., T], *args: object) -> T:
-        silence, end, is_frozen = self._limits
+        _, _, is_frozen, transfer = self._limits
         began = time.monotonic()
-        while (left := min(began + silence, end) - time.monotonic()) > 0:
-            self.sock.settimeout(min(left, _POLL_SECONDS) if is_frozen else left)
+        while (left := self._end_of_wait(began) - time.monotonic()) > 0:
+            if transfer:
+                transfer.ask_if_due(left)
+            is_polling = is_frozen or (transfer and transfer.is_uploading)
+            self.sock.settimeout(min(left, _POLL_SECONDS) if is_polling else left)
             with ignoring(socket.timeout):
                 return operation(*args)
-            if is_frozen is None or is_frozen(time.monotonic() - began):
+            if is_frozen and is_frozen(time.monotonic() - began):
                 break
         raise socket.timeout("timed out")
+
+    def _end_of_wait(self, began: float) -> float:
+        silence, end, _, transfer = self._limits
+        if transfer is None:
+            return min(began + silence, end)
+        return min(max(began, transfer.moved_at) + silence, max(end, transfer.deadline.end))

@@ -94,7 +94,7 @@ class Keys(Collection[KeyEntry]):
             except LockLostError:
                 raise
             except ConflictError:
-                if time.monotonic() >= deadline:
+                if time.monotonic() >= deadline.end:
                     raise ConflictError(f"other clients keep changing the key {key!r}") from None
             self._connection.pause(attempt, deadline)
             attempt += 1

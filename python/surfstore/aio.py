@@ -35,7 +35,7 @@ def connect(
     token: Token | None = None,
     ca: str | os.PathLike[str] | None = None,
     note: str = "",
-    timeout: float | None = 30,
+    timeout: float | None = None,
 ) -> Client:
     """Like ``surfstore.connect``. It needs no ``await``, because the client connects at its first call."""
     return Client(_client.connect(cluster, token=token, ca=ca, note=note, timeout=timeout))

@@ -42,6 +42,7 @@ import { syncCommand } from './data/syncCommand.js';
 import { chaosCommand, gradeCommand, learnCommand, simCommand } from './run/toolCommands.js';
 import { transferCommand } from './operate/transferCommand.js';
 import { rememberCluster, startAdvice, withCluster } from './shared/advice.js';
+import { rememberTimeout } from './shared/defaultTimeout.js';
 import { clustersRead } from './shared/clusterArgument.js';
 
 export { embedServer } from './run/serverCommand.js';
@@ -60,6 +61,7 @@ export function createProgram(): Command {
     })
     .enablePositionalOptions()
     .hook('preAction', (_program, command) => rememberCluster(command))
+    .hook('preAction', (_program, command) => rememberTimeout(command))
     .exitOverride();
   serverCommand(program);
   clusterCommand(program);

@@ -53,6 +53,12 @@ def test_the_timeout_ends_a_slow_answer():
     raises(surfstore.DeadlineError, client.keys.get, "k")
 
 
+def test_the_default_timeout_ends_a_trickle():
+    with mock.patch("surfstore._connection._TIMEOUT_SECONDS", 0.5):
+        client = surfstore.connect(server("/records", functools.partial(trickle, RESULT)))
+        raises(surfstore.DeadlineError, client.keys.get, "k")
+
+
 def test_a_block_that_makes_progress_outlasts_the_timeout():
     client = surfstore.connect(server("/blocks/", functools.partial(trickle, BLOCK)), timeout=2)
     assert client.files.read("f") == BLOCK

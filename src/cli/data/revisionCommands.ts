@@ -72,10 +72,11 @@ export function revisionCommands(program: Command): void {
     .action(async (config: string, flags: ClientFlags & { file: string }) => {
       const {
         steps,
-        timeout_ms: timeout = flags.timeout,
+        timeout_ms: timeout,
         ...options
       } = transactionIn(await givenJsonOrLines(flags.file, config));
-      await withMetadataClient(config, { ...flags, timeout }, async (client) => {
+      const limited = timeout === undefined ? flags : { ...flags, timeout, isTimeoutDefault: false };
+      await withMetadataClient(config, limited, async (client) => {
         const outcome = await client.transact(steps, options);
         print(JSON.stringify(outcome));
         if (!outcome.applied)

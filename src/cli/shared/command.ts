@@ -8,6 +8,7 @@ import { escapedName } from '../../protocol/binaryNames.js';
 import { TTL_MS_MAX, TTL_MS_MIN } from '../../protocol/records.js';
 import { CLUSTER_HELP, findCluster, findMembers } from './clusterArgument.js';
 import { withCluster } from './advice.js';
+import { hasDefaultTimeout } from './defaultTimeout.js';
 
 /** The exit codes of commands. */
 export const EXIT = { ok: 0, failure: 1, usage: 2, noLeader: 3 } as const;
@@ -50,6 +51,8 @@ export function clientCommand(program: Command, name: string, description: strin
 /** The flags that {@link clientCommand} and {@link writeCommand} declare. */
 export interface ClientFlags {
   readonly timeout: number;
+  /** Whether `timeout` is the default, which follows progress. @default true unless `--timeout` is given */
+  readonly isTimeoutDefault?: boolean;
   readonly note?: string | undefined;
 }
 
@@ -83,12 +86,15 @@ export function addOutputFlags(command: Command, plain: 'table' | 'text' = 'tabl
 export async function withClientOf<Client>(
   kind: new (connection: Connection) => Client,
   config: string,
-  { timeout: deadlineMs, note }: ClientFlags,
+  { timeout: deadlineMs, isTimeoutDefault = hasDefaultTimeout(), note }: ClientFlags,
   action: (session: Session<Client>) => Promise<void>,
   needs?: { readonly requiresAll: boolean },
 ): Promise<void> {
   const cluster = await (needs === undefined ? findCluster : findMembers)(config, deadlineMs, needs);
-  const connection = new Connection({ servers: cluster.servers, deadlineMs, note, forwarding: true });
+  const connection = new Connection(
+    { servers: cluster.servers, deadlineMs, note, forwarding: true },
+    { followsProgress: isTimeoutDefault },
+  );
   try {
     await action({ cluster, connection, client: new kind(connection) });
   } finally {

@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { type RemoteBlocks, ContentError, readContent, writeContent } from '../../client/api/contents.js';
+import { CallDeadline, type Deadline } from '../../client/cluster/deadline.js';
 import { StoreRefusal } from '../../client/cluster/httpBlocks.js';
+import { expiryOf } from '../../client/cluster/operation.js';
 import type { Moment, SurfStoreClient } from '../../client/index.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import { Limiter } from '../../sync/remote/blockTransport.js';
@@ -18,9 +20,9 @@ import { getFile } from './fileListing.js';
 export class FileContents {
   /** The block store, with the timeout. */
   readonly blocks: RemoteBlocks = {
-    storedBlocks: (hashes) => this.limited(this.store.storedBlocks(hashes)),
-    putBlock: (hash, block) => this.limited(this.store.putBlock(hash, block)),
-    getBlock: (hash) => this.limited(this.store.getBlock(hash)),
+    storedBlocks: (hashes) => this.limited((deadline) => this.store.storedBlocks(hashes, deadline)),
+    putBlock: (hash, block) => this.limited((deadline) => this.store.putBlock(hash, block, deadline)),
+    getBlock: (hash) => this.limited((deadline) => this.store.getBlock(hash, deadline)),
   };
   private readonly store: ClusterStore;
   private readonly timedOut = new AbortController();
@@ -88,24 +90,32 @@ export class FileContents {
     content: Content | null,
     epoch: number | undefined,
   ): Promise<Extract<UpdateResult, string>> {
-    const update = this.store.update({ name, version, content, request: randomUUID(), epoch });
-    const result = await this.limited(update, '; the change may still take effect');
+    const update = { name, version, content, request: randomUUID(), epoch };
+    const result = await this.limited(
+      (deadline) => this.store.update(update, deadline),
+      '; the change may still take effect',
+    );
     if (typeof result === 'string') return result;
     throw new CommandError(result.reason);
   }
 
   /** Ends a request of the store, which would otherwise retry forever, after the timeout. */
-  private async limited<Result>(request: Promise<Result>, consequence = ''): Promise<Result> {
-    const timer = setTimeout(() => this.timedOut.abort(), Math.min(this.timeoutMs, 2 ** 31 - 1));
+  private async limited<Result>(
+    request: (deadline: Deadline) => Promise<Result>,
+    consequence = '',
+  ): Promise<Result> {
+    const deadline = new CallDeadline(this.timeoutMs, this.session.connection.operations.followsProgress());
+    const ended = new AbortController();
+    void expiryOf(deadline, ended.signal).then(() => ended.signal.aborted || this.timedOut.abort());
     try {
-      return await request;
+      return await request(deadline);
     } catch (error) {
       if (error instanceof StoreRefusal) throw new ContentError(error.message);
       if (!this.timedOut.signal.aborted) throw error;
       const reason = this.waitReason ?? 'on a slow link, raise --timeout';
       throw new CommandError(`the cluster did not answer in time: ${reason}${consequence}`, EXIT.noLeader);
     } finally {
-      clearTimeout(timer);
+      ended.abort();
     }
   }
 }

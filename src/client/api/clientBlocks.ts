@@ -1,5 +1,6 @@
 import { type RemoteBlocks, ContentError } from './contents.js';
 import type { Connection } from '../cluster/connection.js';
+import type { Deadline } from '../cluster/deadline.js';
 import { ClientError } from '../cluster/errors.js';
 import { HttpBlocks, StoreRefusal } from '../cluster/httpBlocks.js';
 import { type OperationOptions, Semaphore } from '../cluster/operation.js';
@@ -21,17 +22,22 @@ export class ClientBlocks {
   with(limits: OperationOptions): RemoteBlocks {
     const { http } = this;
     return {
-      storedBlocks: (hashes) => this.request(limits, (signal) => http.stored(hashes, signal)),
-      putBlock: (hash, block) => this.request(limits, (signal) => http.put(hash, block, signal)),
-      getBlock: (hash) => this.request(limits, (signal) => http.get(hash, signal)),
+      storedBlocks: (hashes) =>
+        this.request(limits, (signal, deadline) => http.stored(hashes, signal, deadline)),
+      putBlock: (hash, block) =>
+        this.request(limits, (signal, deadline) => http.put(hash, block, signal, deadline)),
+      getBlock: (hash) => this.request(limits, (signal, deadline) => http.get(hash, signal, deadline)),
     };
   }
 
-  private request<T>(limits: OperationOptions, send: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  private request<T>(
+    limits: OperationOptions,
+    send: (signal: AbortSignal, deadline: Deadline) => Promise<T>,
+  ): Promise<T> {
     return this.connection.operations.run('read', limits, async (operation) => {
       const transfer = this.semaphore.pass(operation, async () => {
         await this.http.preferReady();
-        return { value: await send(operation.signal) };
+        return { value: await send(operation.signal, operation.deadline) };
       });
       const done = await operation.within(transfer).catch((error: unknown) => {
         operation.checkAborted();

@@ -4,6 +4,7 @@ import type { JsonValue } from '../../protocol/command.js';
 import { type KeyRecord, type KeyStep, plainTextOf } from '../../protocol/records.js';
 import { Collection, type ReadOptions, transactUnder, type WriteOptions, writeStep } from './collection.js';
 import { ClientError, conflict } from '../cluster/errors.js';
+import { withDeadline } from '../cluster/operation.js';
 import type { Lease } from './lease.js';
 import { isTimeout, requireTimeToLive } from './lock.js';
 import type * as Node from './nodeTypes.js';
@@ -80,7 +81,8 @@ export class Keys extends Collection<KeyEntry> {
   ): Promise<Value> {
     const { client } = this;
     return client.connection.operations.run('read', requireOptions(options, ['lock']), async (operation) => {
-      const limits = (): WriteOptions => ({ signal: operation.signal, deadlineMs: operation.remainingMs() });
+      const limits = (): WriteOptions =>
+        withDeadline({ signal: operation.signal, deadlineMs: operation.remainingMs() }, operation.deadline);
       const reserve = new WriteReserve(operation.remainingMs());
       const isLate = (): boolean => operation.remainingMs() <= reserve.ms;
       for (let lateError = noTimeToWrite; ; lateError = keepsChanging) {
@@ -91,6 +93,7 @@ export class Keys extends Collection<KeyEntry> {
         const step = { ...stepOf(key, changed.value, old ?? {}), ifRevision: old?.revision ?? 0 };
         const { applied } = await reserve.measure('write', transactUnder(client, options, [step], limits()));
         if (applied) return changed.value;
+        operation.deadline.noteFailure();
         await operation.pause().catch((error: unknown) => {
           throw isTimeout(error) ? keepsChanging(key) : error;
         });

@@ -1,7 +1,7 @@
 import { AUTHOR_KINDS, cleanNote } from '../../protocol/authors.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { LIMITS } from '../cluster/ignoredArguments.js';
-import type { OperationOptions } from '../cluster/operation.js';
+import { deadlineIn, type OperationOptions, withDeadline } from '../cluster/operation.js';
 import { described, isPlainObject } from '../cluster/values.js';
 
 interface OptionType {
@@ -67,7 +67,8 @@ export function requireOptions(
       throw new TypeError(`${name} must be ${type.expected}, not ${described(value)}`);
   }
   const { deadlineMs, signal } = options as OperationOptions;
-  return { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
+  const given = { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
+  return withDeadline(given, deadlineIn(options));
 }
 
 /** @throws TypeError */

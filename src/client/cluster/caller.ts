@@ -3,15 +3,23 @@ import { addressOf } from '../../wire/net/connections.js';
 import type { ClientSessions, NumberedCall } from '../../protocol/clientSessions.js';
 import type { FailureOutcome } from '../../protocol/errors.js';
 import type { RequestId } from '../../protocol/command.js';
+import { CallDeadline } from './deadline.js';
 import { ClientError } from './errors.js';
 import { type Attempt, type AttemptLimits, type Failure, serviceFailure } from './failures.js';
 import { LeaderFinder, type ServerInfo } from './leaderFinder.js';
 import { LeaderWatch } from './leaderWatch.js';
-import { type ClientOperation, DEFAULT_ATTEMPT_MS, type OperationOptions, Semaphore } from './operation.js';
+import {
+  type ClientOperation,
+  DEFAULT_ATTEMPT_MS,
+  type OperationOptions,
+  Semaphore,
+  withDeadline,
+} from './operation.js';
 import type { Operations } from './operations.js';
 import type { ConnectionPool } from './pool.js';
 import { tryInRounds } from './rounds.js';
 import type { ServerList } from './serverList.js';
+import { Transfer } from './transfer.js';
 
 /** More concurrent operations would only wait for each other, each on its own connection. */
 const OPERATIONS_AT_ONCE = 256;
@@ -88,12 +96,15 @@ export class Caller<Call, Answer> {
   poll(callFor: (waitMs: number) => Call, waitMs: number, options: OperationOptions): Promise<Answer> {
     const endsAt = performance.now() + waitMs;
     const deadlineMs = (options.deadlineMs ?? this.operations.deadlineMs) + waitMs;
-    return this.operations.run('read', { ...options, deadlineMs }, (operation) =>
+    const deadline = new CallDeadline(deadlineMs, this.operations.followsProgress(options));
+    return this.operations.run('read', withDeadline({ ...options, deadlineMs }, deadline), (operation) =>
       this.tryServers(operation, (server) => {
         const call = callFor(Math.max(0, Math.round(endsAt - performance.now())));
+        const headMs = this.parts.attemptMs ?? DEFAULT_ATTEMPT_MS;
         const limits = {
           timeoutMs: operation.remainingMs(),
-          headMs: this.parts.attemptMs ?? DEFAULT_ATTEMPT_MS,
+          headMs,
+          transfer: new Transfer(deadline, headMs),
         };
         return this.protocol.attempt(this.parts.pool, server, call, { ...limits, signal: operation.signal });
       }),
@@ -352,13 +363,18 @@ export class Caller<Call, Answer> {
   ): Promise<Attempt<Answer>> {
     const timeoutMs = operation.remainingMs();
     const headMs = Math.min(attemptMs, timeoutMs);
+    // A renewal is worthless once it is late, so its limits are fixed.
+    const transfer = operation.isRenewal
+      ? undefined
+      : new Transfer(operation.deadline, attemptMs, this.parts.attemptMs !== undefined);
     const attempt = this.protocol.attempt(this.parts.pool, server, call, {
       timeoutMs,
       headMs,
       signal: operation.signal,
+      transfer,
     });
     // An attempt without a time limit is the only attempt, so it must not be abandoned.
-    return Number.isFinite(attemptMs) ? this.watch.over(server, attempt) : attempt;
+    return Number.isFinite(attemptMs) ? this.watch.over(server, attempt, transfer) : attempt;
   }
 }
 

@@ -51,11 +51,15 @@ export class Connection {
   }
 
   /**
-   * Unless `followsMembers` is false, the list of servers changes with the members of the cluster.
+   * Unless `followsMembers` is false, the list of servers changes with the members of the cluster. With
+   * `followsProgress`, `deadlineMs` is a default, which transfers postpone.
    *
    * @throws ConfigError if the token or the CA certificate is unusable
    */
-  constructor(options: ResolvedOptions, { followsMembers = true } = {}) {
+  constructor(
+    options: ResolvedOptions,
+    { followsMembers = true, followsProgress = typeof options.deadlineMs !== 'number' } = {},
+  ) {
     const credentials = credentialsOf(options);
     const list = (this.list = new ServerList(options, credentials));
     this.members = list.members;
@@ -68,6 +72,7 @@ export class Connection {
     });
     const defaults = {
       deadlineMs: options.deadlineMs ?? DEFAULT_DEADLINE_MS,
+      followsProgress,
       backoff: { ...DEFAULT_BACKOFF, ...options.backoff },
       servers: list.servers,
     };

@@ -1,6 +1,7 @@
 // How one attempt at one server can fail, and whether another attempt may do better.
 import type { ErrorKind, FailureOutcome } from '../../protocol/errors.js';
 import { readServiceError } from './errorText.js';
+import type { Transfer } from './transfer.js';
 
 /**
  * The remedy for a failure. `retry`: the same call again, here or elsewhere. `newSession`: the same call in another
@@ -37,6 +38,8 @@ export interface AttemptLimits {
   /** Until the answer begins: a long answer may take longer to complete. */
   readonly headMs: number;
   readonly signal?: AbortSignal | undefined;
+  /** Extends both limits while bytes move. */
+  readonly transfer?: Transfer | undefined;
 }
 
 /** The failure for an error of the service. */

@@ -4,10 +4,13 @@ import { Budget } from '../../util/budget.js';
 import { BLOCK_BYTES_MAX, PING } from '../../protocol/blocks.js';
 import { performance } from '../../util/realTime.js';
 import type { Connection } from './connection.js';
+import { type Deadline, earnedMsOf } from './deadline.js';
 import { classifyStatus, isTransientStatus } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { onAbort } from './operation.js';
 import type { Rotation } from './rounds.js';
+import { SharedLink } from './sharedLink.js';
+import { Transfer } from './transfer.js';
 import { HttpError, type HttpRequest } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';
 import { membersOf, questionTo, reasonIn } from '../../wire/http/idleTimeoutRequest.js';
@@ -31,13 +34,20 @@ const CONNECTIONS = 16;
 /** How long a server that was ready is used without asking again. */
 const CHOICE_MS = 2_000;
 
+/** One attempt of a call. */
+interface Turn {
+  readonly round: number;
+  readonly deadline: Deadline | undefined;
+}
+
 interface SmallUpload extends NamedBlock {
   readonly signal: AbortSignal;
+  readonly deadline: Deadline | undefined;
 }
 
 /**
  * Transfers blocks over the `/blocks/HASH` routes of SurfStore servers. Any server can return any block. Each method
- * tries the servers in turn until its signal is aborted.
+ * tries the servers in turn until its signal is aborted, and reports progress to the deadline, if it gets one.
  */
 export class HttpBlocks {
   trouble: string | undefined;
@@ -46,6 +56,9 @@ export class HttpBlocks {
   private readonly uploads = new Budget(() => this.uploadsMax);
   private uploadsMax = CONNECTIONS;
   private readonly rotation: Rotation;
+  private readonly link = new SharedLink();
+  /** When each server last sent bytes, by address. */
+  private readonly heardAt = new Map<string, number>();
   private choice = { made: Promise.resolve(), until: 0 };
   /** Batches small blocks. The result says whether each block was stored; a block that was not is sent individually. */
   private readonly small = new Batches<SmallUpload, boolean>(blockBatches, (blocks) =>
@@ -91,10 +104,10 @@ export class HttpBlocks {
     );
   }
 
-  stored(hashes: readonly string[], signal: AbortSignal): Promise<StoredBlocks> {
-    return this.rotation.until(
-      (server, { number: round }) =>
-        this.settle(questionTo(server, '/blocks/stored', { hashes }), round, signal, (answer) => {
+  stored(hashes: readonly string[], signal: AbortSignal, deadline?: Deadline): Promise<StoredBlocks> {
+    return this.until(
+      (server, turn) =>
+        this.settle(questionTo(server, '/blocks/stored', { hashes }), turn, signal, (answer) => {
           const { stored, epoch } = membersOf(answer);
           if (answer.status !== 200 || !Array.isArray(stored)) return undefined;
           return {
@@ -103,35 +116,54 @@ export class HttpBlocks {
           };
         }),
       signal,
+      deadline,
     );
   }
 
-  async put(hash: string, block: Uint8Array, signal: AbortSignal): Promise<void> {
+  async put(hash: string, block: Uint8Array, signal: AbortSignal, deadline?: Deadline): Promise<void> {
     await this.limiter?.pass(block.length, signal);
-    if (block.length <= SMALL_BLOCK_BYTES && (await this.small.add({ hash, block, signal }))) return;
+    const addToBatch = (shared?: Deadline): Promise<boolean> =>
+      this.small.add({ hash, block, signal, deadline: shared });
+    if (block.length <= SMALL_BLOCK_BYTES && (await this.link.use(deadline, addToBatch))) return;
     const isStored = ({ status }: HttpResponse): true | undefined => {
       if (status === 408)
         this.uploadsMax = Math.ceil(Math.min(this.uploadsMax, Math.max(1, this.uploads.used)) / 2);
       // Other 2xx statuses do not count as success: a login page answers every request with 200.
       return status === 201 || status === 204 || undefined;
     };
-    await this.rotation.until(
-      (server, { number: round }) =>
-        this.uploads.run(1, () => this.settle(transferOf(server, hash, block), round, signal, isStored)),
+    await this.until(
+      (server, turn) =>
+        this.uploads.run(1, () => this.settle(transferOf(server, hash, block), turn, signal, isStored)),
       signal,
+      deadline,
     );
   }
 
-  async get(hash: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const { status, body } = await this.rotation.until(
-      (server, { number: round }) =>
-        this.settle(transferOf(server, hash), round, signal, (answer) =>
+  async get(hash: string, signal: AbortSignal, deadline?: Deadline): Promise<Uint8Array | undefined> {
+    const { status, body } = await this.until(
+      (server, turn) =>
+        this.settle(transferOf(server, hash), turn, signal, (answer) =>
           [200, 404].includes(answer.status) ? answer : undefined,
         ),
       signal,
+      deadline,
     );
     await this.limiter?.pass(body.length, signal);
     return status === 404 ? undefined : body;
+  }
+
+  private until<T>(
+    attemptAt: (server: ServerInfo, turn: Turn) => Promise<T | undefined>,
+    signal: AbortSignal,
+    deadline: Deadline | undefined,
+  ): Promise<T> {
+    return this.link.use(deadline, (shared) =>
+      this.rotation.until(async (server, { number: round }) => {
+        const result = await attemptAt(server, { round, deadline: shared });
+        if (result === undefined) deadline?.noteFailure();
+        return result;
+      }, signal),
+    );
   }
 
   private async putTogether(blocks: readonly SmallUpload[]): Promise<readonly boolean[]> {
@@ -144,9 +176,11 @@ export class HttpBlocks {
       if (signals.every(({ aborted }) => aborted)) abandoned.abort();
     };
     const listeners = signals.map((signal) => onAbort(signal, check));
-    const answer = await this.ask(transferOf(server, 'batch', packBlocks(blocks)), abandoned.signal).finally(
-      () => listeners.forEach((remove) => remove()),
-    );
+    const answer = await this.ask(
+      transferOf(server, 'batch', packBlocks(blocks)),
+      abandoned.signal,
+      blocks[0]?.deadline,
+    ).finally(() => listeners.forEach((remove) => remove()));
     const areStored = !(answer instanceof HttpError) && answer.status === 200 && 'isNew' in membersOf(answer);
     return blocks.map(() => areStored);
   }
@@ -158,11 +192,11 @@ export class HttpBlocks {
    */
   private async settle<T>(
     request: HttpRequest,
-    round: number,
+    { round, deadline }: Turn,
     signal: AbortSignal,
     read: (answer: HttpResponse) => T | undefined,
   ): Promise<T | undefined> {
-    const answer = await this.ask(request, signal);
+    const answer = await this.ask(request, signal, deadline);
     if (answer instanceof HttpError) {
       // A single server that is down is not worth reporting, and the message of one that answers is more useful.
       if (round > 0) this.trouble ??= answer.message;
@@ -182,15 +216,35 @@ export class HttpBlocks {
     return undefined;
   }
 
-  private ask(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse | HttpError> {
+  private ask(
+    request: HttpRequest,
+    signal: AbortSignal,
+    deadline?: Deadline,
+  ): Promise<HttpResponse | HttpError> {
     const { silenceMs } = this;
     const { pool } = this.connection;
     // The server may have to get a block from another one first, over a slow link.
     const bytes = request.body[0]?.length ?? BLOCK_BYTES_MAX;
-    const ping = (): Promise<boolean> =>
+    const address = addressOf(request);
+    // A ping would wait behind the other blocks, whose answers show just as well that the server is alive.
+    const ping = async (): Promise<boolean> =>
+      performance.now() - (this.heardAt.get(address) ?? -Infinity) < silenceMs / 3 ||
       pool.isAnswered(questionTo(request, '/blocks/stored?local=1', PING), { silenceMs, signal });
     const idleTimeout = { silenceMs, signal, busy: { forMs: transferMsOf(bytes), ping } };
-    return this.connections.run(1, () => pool.request(request, idleTimeout));
+    return this.connections.run(1, async () => {
+      const sentBytes = request.body[0]?.length ?? 0;
+      const transfer = deadline && new Transfer(deadline);
+      pool.beginTransfer(transfer, request, sentBytes);
+      const onBytes = (): void => void this.heardAt.set(address, performance.now());
+      const answer = await pool.request(
+        Object.assign(request, { extension: transfer, onBytes }),
+        idleTimeout,
+      );
+      transfer?.endUpload();
+      if (!(answer instanceof HttpError) && answer.status < 300)
+        deadline?.earn(earnedMsOf(sentBytes + answer.body.length));
+      return answer;
+    });
   }
 }
 

@@ -11,3 +11,6 @@ export const FOR_RENEWAL = Symbol('forRenewal');
 
 /** Marks the options of a write that is not retried while the store is full. */
 export const FAILS_WHEN_FULL = Symbol('failsWhenFull');
+
+/** In the options of a call: a `Deadline` that is already running, and replaces `deadlineMs`. */
+export const DEADLINE = Symbol('deadline');

@@ -2,6 +2,7 @@ import { performance, setTimeout } from '../../util/realTime.js';
 import type { Attempt } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 import type { ConnectionPool } from './pool.js';
+import type { Transfer } from './transfer.js';
 
 /**
  * After this long without an answer a server is suspected, and the others are asked whether one of them is the leader.
@@ -26,18 +27,20 @@ const STATUS = { methodName: 'surfstore.status', params: [] };
 interface OpenAttempt {
   readonly server: number;
   readonly since: number;
+  readonly transfer: Transfer | undefined;
   readonly giveUp: (leader: ServerInfo) => void;
 }
 
 /**
  * Abandons attempts at an unresponsive server once another server is the leader. The unresponsive machine may have lost
  * power or its network, in which case nothing closes the connection. A leader that is merely slow keeps its calls,
- * because there is no other leader. All attempts of a caller share the status requests.
+ * because there is no other leader, and so does a follower whose transfer is moving.
+ * All attempts of a caller share the status requests.
  */
 export class LeaderWatch {
   private readonly attempts = new Set<OpenAttempt>();
   private timer: NodeJS.Timeout | undefined;
-  /** The number of consecutive polls that found no leader among the other servers. */
+  /** The number of consecutive polls that moved no attempt to another server. */
   private emptyPolls = 0;
 
   /** @param pool the calls' connection pool; with TLS, separate connections would add handshakes at peak load */
@@ -47,11 +50,16 @@ export class LeaderWatch {
   ) {}
 
   /** The result of an attempt, or a failure that names another server as the leader. */
-  over<Answer>({ id }: ServerInfo, attempt: Promise<Attempt<Answer>>): Promise<Attempt<Answer>> {
+  over<Answer>(
+    { id }: ServerInfo,
+    attempt: Promise<Attempt<Answer>>,
+    transfer?: Transfer,
+  ): Promise<Attempt<Answer>> {
     return new Promise((resolve, reject) => {
       const open: OpenAttempt = {
         server: id,
         since: performance.now(),
+        transfer,
         giveUp: (leader) => end(() => resolve(silent(id, leader))),
       };
       const end = (settle: () => void): void => {
@@ -81,8 +89,15 @@ export class LeaderWatch {
     const suspects = [...this.attempts].filter(({ since }) => performance.now() - since >= SUSPECT_MS);
     if (suspects.length === 0) return;
     const leader = await this.leaderExcept(new Set(suspects.map(({ server }) => server)));
-    this.emptyPolls = leader === undefined ? this.emptyPolls + 1 : 0;
-    if (leader !== undefined) for (const { giveUp } of suspects) giveUp(leader);
+    this.emptyPolls += 1;
+    if (leader === undefined) return;
+    await Promise.all(
+      suspects.map(async ({ transfer, giveUp }) => {
+        if ((await transfer?.isMoving()) === true) return;
+        this.emptyPolls = 0;
+        giveUp(leader);
+      }),
+    );
   }
 
   /** The first of the other servers that is a leader with a majority. */

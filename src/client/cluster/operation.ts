@@ -1,10 +1,11 @@
 import { setMaxListeners } from 'node:events';
-import { clearTimeout, performance, setTimeout } from '../../util/realTime.js';
+import { clearTimeout, setTimeout } from '../../util/realTime.js';
 import type { FailureOutcome } from '../../protocol/errors.js';
+import { CallDeadline, type Deadline } from './deadline.js';
 import { abortError, ClientError } from './errors.js';
 import { STORE_FULL } from './errorText.js';
 import type { Failure } from './failures.js';
-import { FAILS_WHEN_FULL, FOR_RENEWAL } from './internals.js';
+import { DEADLINE, FAILS_WHEN_FULL, FOR_RENEWAL } from './internals.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { ServerFailures } from './serverFailures.js';
 
@@ -35,12 +36,27 @@ export function forRenewal({ deadlineMs, signal }: OperationOptions, attemptMs =
   return Object.assign(limits, { [FOR_RENEWAL]: Math.min(Math.floor(attemptMs), RENEWAL_ATTEMPT_MS_MAX) });
 }
 
+/** These options with a deadline that is already running, in place of their `deadlineMs`. */
+export function withDeadline<Options extends OperationOptions>(
+  options: Options,
+  deadline: Deadline | undefined,
+): Options {
+  return deadline === undefined ? options : { ...options, [DEADLINE]: deadline };
+}
+
+/** The deadline that {@link withDeadline} has added. */
+export function deadlineIn(options: OperationOptions): Deadline | undefined {
+  return (options as { readonly [DEADLINE]?: Deadline })[DEADLINE];
+}
+
 /** Whether an operation may change the state. */
 export type Effect = 'read' | 'write';
 
 /** Defaults for the options of an operation. */
 export interface OperationDefaults {
   readonly deadlineMs: number;
+  /** Whether transfers postpone that deadline, as they do unless the user has set it. */
+  readonly followsProgress?: boolean;
   readonly backoff: BackoffOptions;
   readonly servers: readonly ServerInfo[];
 }
@@ -48,9 +64,9 @@ export interface OperationDefaults {
 /** One operation across all its attempts: its deadline, its backoff, and the error that summarizes its failures. */
 export class ClientOperation {
   readonly isRenewal: boolean;
+  readonly deadline: Deadline;
   private readonly attemptMsMin: number;
   private readonly controller = new AbortController();
-  private readonly endsAt: number;
   private readonly backoff: Backoff;
   private readonly callersSignal: AbortSignal | undefined;
   private readonly stopListening: (() => void) | undefined;
@@ -76,7 +92,7 @@ export class ClientOperation {
       throw new TypeError(`deadlineMs must be a number of milliseconds, not ${String(limitMs)}`);
     this.callersSignal = signal;
     this.stopListening = signal === undefined ? undefined : onAbort(signal, this.abort);
-    this.endsAt = performance.now() + limitMs;
+    this.deadline = deadlineIn(options) ?? new CallDeadline(limitMs, followsProgress(options, defaults));
     this.backoff = new Backoff(defaults.backoff);
   }
 
@@ -108,7 +124,7 @@ export class ClientOperation {
   }
 
   remainingMs(): number {
-    return this.endsAt - performance.now();
+    return this.deadline.remainingMs();
   }
 
   /**
@@ -119,6 +135,7 @@ export class ClientOperation {
    * @throws ClientError when another attempt would not help, or would be too late
    */
   noteFailure(failure: Failure, server: number): void {
+    this.deadline.noteFailure();
     if (failure.timedOut || failure.kind === 'timedOut') this.timeouts += 1;
     if (!failure.timedOut) this.answering.add(server);
     if (!failure.timedOut || !this.answering.has(server)) this.lastFailure = failure;
@@ -158,8 +175,7 @@ export class ClientOperation {
     const over = new AbortController();
     const stopListening = onAbort(this.signal, () => over.abort());
     try {
-      const timeout = sleep(timerMs(this.remainingMs()), over.signal);
-      return await Promise.race([work, timeout.then(() => undefined)]);
+      return await Promise.race([work, expiryOf(this.deadline, over.signal)]);
     } finally {
       stopListening();
       over.abort();
@@ -187,6 +203,18 @@ export class ClientOperation {
     const code = this.mayBeDone || isSilent ? 'deadline' : 'noLeader';
     return new ClientError(code, parts.join('; '), outcome, lastFailure?.error);
   }
+}
+
+/** Whether transfers postpone the deadline of a call with these options. */
+export function followsProgress(options: OperationOptions, defaults: OperationDefaults): boolean {
+  return defaults.followsProgress === true && typeof options.deadlineMs !== 'number';
+}
+
+/** Resolves when the deadline has passed, or the signal is aborted. */
+export async function expiryOf(deadline: Deadline, signal: AbortSignal): Promise<undefined> {
+  do await sleep(timerMs(deadline.remainingMs()), signal);
+  while (!signal.aborted && deadline.remainingMs() > 0);
+  return undefined;
 }
 
 /** Calls the listener when the signal is aborted, or at once if it has been. Returns a function that removes it. */

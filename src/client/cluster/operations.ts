@@ -3,6 +3,7 @@ import {
   ClientOperation,
   DEFAULT_DEADLINE_MS,
   type Effect,
+  followsProgress,
   type OperationDefaults,
   type OperationOptions,
 } from './operation.js';
@@ -26,6 +27,11 @@ export class Operations {
 
   get deadlineMs(): number {
     return this.defaults.deadlineMs;
+  }
+
+  /** Whether transfers postpone the deadline of a call with these options. */
+  followsProgress(options: OperationOptions = {}): boolean {
+    return followsProgress(options, this.defaults);
   }
 
   /** Runs one operation from its start to its end. The first operation finds the servers. */

@@ -12,6 +12,7 @@ import { isObject } from '../../util/objects.js';
 export interface ClientSettings extends CredentialOptions {
   /**
    * How long one operation may take in total, including retries. With `Infinity`, it waits through any outage.
+   * The default follows progress: it does not end a transfer that keeps moving. A value that is given is a total.
    *
    * @default 30000
    */
@@ -19,7 +20,8 @@ export interface ClientSettings extends CredentialOptions {
   /**
    * How long to wait for a server to begin its answer before trying the next server. A request of more than 64 KiB gets
    * four more seconds per MiB. A renewal gets more time after each timeout. Without this option, the renewal of a plain
-   * lock first waits for a third of the time to live, but for at least 3 and at most 10 seconds.
+   * lock first waits for a third of the time to live, but for at least 3 and at most 10 seconds. The default
+   * is also extended while a large request may still be in transit to a server that is ready.
    *
    * @default 3000
    */

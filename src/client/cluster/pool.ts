@@ -1,9 +1,14 @@
 import { errorKindOf, errorTable } from '../../protocol/errors.js';
 import { codeOf } from '../../util/errors.js';
 import { HttpClient, type HttpClientOptions, HttpError, type HttpRequest } from '../../wire/http/client.js';
-import { type IdleTimeout, isAnswered, requestWithIdleTimeout } from '../../wire/http/idleTimeoutRequest.js';
+import {
+  type IdleTimeout,
+  isAnswered,
+  questionTo,
+  requestWithIdleTimeout,
+} from '../../wire/http/idleTimeoutRequest.js';
 import type { HttpResponse } from '../../wire/http/message.js';
-import { endpointOf, type Endpoint } from '../../wire/net/connections.js';
+import { addressOf, endpointOf, type Endpoint } from '../../wire/net/connections.js';
 import {
   FAULT_CODES,
   PrebuiltXml,
@@ -28,6 +33,7 @@ import {
 } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { timerMs } from './operation.js';
+import type { Transfer } from './transfer.js';
 
 /** A call of an XML-RPC method. */
 export interface RpcCall {
@@ -44,11 +50,16 @@ export interface Page {
 /** The size limit of a response in JSON. */
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 
+/** On a saturated link, the question whether a server is ready waits behind the uploads. */
+const READY_SILENCE_MS = 15_000;
+
 /** HTTP connections to any servers. Each method sends one request to one server, and never retries. */
 export class ConnectionPool {
   private readonly http: HttpClient;
   /** Keyed by object identity: a server whose address has changed is a new object, and gets a new client. */
   private readonly clients = new WeakMap<ServerInfo, XmlRpcClient>();
+  /** The readiness checks in flight, by address. */
+  private readonly readiness = new Map<string, Promise<boolean>>();
 
   /** @throws ConfigError if the credentials come from the environment, as they do by default, and are unusable */
   constructor({ credentials = credentialsOf(), ...options }: HttpClientOptions = {}) {
@@ -61,10 +72,13 @@ export class ConnectionPool {
     { methodName, params }: RpcCall,
     limits: AttemptLimits,
   ): Promise<Attempt<ParsedValue>> {
-    const { timeoutMs, headMs, signal } = extendLimits(charsOf(params), limits);
+    const chars = charsOf(params);
+    const { timeoutMs, headMs, signal, transfer } = extendLimits(chars, limits);
     const client = this.clients.get(server) ?? this.connect(server);
+    this.beginTransfer(transfer, server, chars);
     try {
       const timed = {
+        extension: transfer,
         ...(Number.isFinite(timeoutMs) ? { timeoutMs: timerMs(timeoutMs) } : {}),
         ...(Number.isFinite(headMs) ? { headMs: timerMs(headMs) } : {}),
       };
@@ -76,6 +90,8 @@ export class ConnectionPool {
       return { value };
     } catch (error) {
       return { failure: failureOf(error instanceof Error ? error : new Error(String(error))) };
+    } finally {
+      transfer?.endUpload();
     }
   }
 
@@ -84,9 +100,11 @@ export class ConnectionPool {
     server: Endpoint,
     path: string,
     text: string,
-    { timeoutMs, headMs, signal }: AttemptLimits,
+    { timeoutMs, headMs, signal, transfer }: AttemptLimits,
     headers?: HttpRequest['headers'],
   ): Promise<Page | HttpError> {
+    const body = Buffer.from(text);
+    this.beginTransfer(transfer, server, body.length, text.length);
     return new Promise((resolve) => {
       const onAbort = (): void => exchange.abort('the call was given up');
       const exchange = this.http.request(
@@ -94,12 +112,14 @@ export class ConnectionPool {
           ...server,
           path,
           headers: { 'Content-Type': 'application/json', ...headers },
-          body: [Buffer.from(text)],
+          body: [body],
           bodyBytesMax: () => RESPONSE_BYTES_MAX,
           timeoutMs: Number.isFinite(timeoutMs) ? timerMs(timeoutMs) : undefined,
           headMs: Number.isFinite(headMs) ? timerMs(headMs) : undefined,
+          extension: transfer,
         },
         (outcome) => {
+          transfer?.endUpload();
           signal?.removeEventListener('abort', onAbort);
           if (outcome instanceof HttpError) resolve(outcome);
           else resolve({ status: outcome.status, text: outcome.body.toString('utf8') });
@@ -120,6 +140,11 @@ export class ConnectionPool {
     return isAnswered(this.http, request, idleTimeout);
   }
 
+  /** Tells a transfer that its request is sent. */
+  beginTransfer(transfer: Transfer | undefined, server: Endpoint, bytes: number, chars = bytes): void {
+    transfer?.begin(bytes, extraMsOf(chars), () => this.isReady(server));
+  }
+
   /** Makes the next request to this server use another connection. */
   closeLastUsed(server: Endpoint): void {
     this.http.closeLastUsed(server);
@@ -132,6 +157,19 @@ export class ConnectionPool {
 
   close(): void {
     this.http.close();
+  }
+
+  /** Whether the server says that it is ready. Concurrent callers share one request. */
+  private isReady(server: Endpoint): Promise<boolean> {
+    const address = addressOf(server);
+    const check =
+      this.readiness.get(address) ??
+      this.request(questionTo(server, '/readyz'), { silenceMs: READY_SILENCE_MS }).then((answer) => {
+        this.readiness.delete(address);
+        return !(answer instanceof HttpError) && answer.status === 200;
+      });
+    this.readiness.set(address, check);
+    return check;
   }
 
   private connect(server: ServerInfo): XmlRpcClient {
@@ -151,7 +189,11 @@ const CHARS_PER_MS = 256;
  */
 export function extendLimits(chars: number, limits: AttemptLimits): AttemptLimits {
   if (chars <= USUAL_CHARS) return limits;
-  return { ...limits, headMs: Math.min(limits.timeoutMs, limits.headMs + chars / CHARS_PER_MS) };
+  return { ...limits, headMs: Math.min(limits.timeoutMs, limits.headMs + extraMsOf(chars)) };
+}
+
+function extraMsOf(chars: number): number {
+  return chars <= USUAL_CHARS ? 0 : chars / CHARS_PER_MS;
 }
 
 /** The approximate total length of the strings in a value. */

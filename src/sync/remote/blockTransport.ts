@@ -1,3 +1,4 @@
+import type { Deadline } from '../../client/cluster/deadline.js';
 import { Rotation } from '../../client/cluster/rounds.js';
 import { SILENCE_MS, StoreRefusal, type StoredBlocks } from '../../client/cluster/httpBlocks.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../../protocol/blocks.js';
@@ -6,9 +7,9 @@ import { transferMsOf } from '../../wire/net/silence.js';
 
 /** How blocks reach the servers. Every method tries the servers in turn until the signal is aborted. */
 export interface BlockTransport {
-  stored(hashes: readonly string[], signal: AbortSignal): Promise<StoredBlocks>;
-  put(hash: string, block: Uint8Array, signal: AbortSignal): Promise<void>;
-  get(hash: string, signal: AbortSignal): Promise<Uint8Array | undefined>;
+  stored(hashes: readonly string[], signal: AbortSignal, deadline?: Deadline): Promise<StoredBlocks>;
+  put(hash: string, block: Uint8Array, signal: AbortSignal, deadline?: Deadline): Promise<void>;
+  get(hash: string, signal: AbortSignal, deadline?: Deadline): Promise<Uint8Array | undefined>;
   /** Why the last attempt at a call failed, as text for the user. */
   readonly trouble?: string | undefined;
 }

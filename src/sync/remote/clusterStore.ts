@@ -8,6 +8,7 @@ import { CLUSTER_KEY } from '../../protocol/records.js';
 import { hasFeature, LEVEL_OF } from '../../protocol/levels.js';
 import { parseServerAddress, parseServerAddresses } from '../../client/cluster/addresses.js';
 import type { Connection } from '../../client/cluster/connection.js';
+import type { Deadline } from '../../client/cluster/deadline.js';
 import { discoverServers } from '../../client/cluster/discovery.js';
 import { isEpochMoved } from '../../client/cluster/errors.js';
 import {
@@ -19,7 +20,7 @@ import {
   type ServerInfo,
   SurfStoreClient,
 } from '../../client/index.js';
-import { onAbort } from '../../client/cluster/operation.js';
+import { onAbort, withDeadline } from '../../client/cluster/operation.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { type BlockTransport, CourseBlocks, type Limiter } from './blockTransport.js';
 import type { MapCache } from './mapCache.js';
@@ -57,7 +58,10 @@ const updateBatches = {
 
 type ListedUpdate = NamedUpdate & { readonly hashList: readonly string[] };
 
-/** The `Store` of a real cluster. Calls are retried through elections and quorum loss until the signal is aborted. */
+/**
+ * The `Store` of a real cluster. Calls are retried through elections and quorum loss until the signal is aborted. A call
+ * that gets a deadline reports its progress to it, and leaves it to the caller to abort the signal.
+ */
 export class ClusterStore implements Store {
   /** Whether the cluster is known to have a change feed. */
   hasFeed = false;
@@ -160,15 +164,16 @@ export class ClusterStore implements Store {
     }
   }
 
-  async update(update: FileUpdate): Promise<UpdateResult> {
+  async update(update: FileUpdate, deadline?: Deadline): Promise<UpdateResult> {
     const { name, version, content, request, epoch } = update;
     if (!(await this.supportsRequestIds())) return this.updateOnce(update);
     try {
       const hashList = hashListOf(content);
+      const limits = withDeadline(this.limits, deadline && { ...deadline, remainingMs: () => Infinity });
       const isApplied = await this.reportingWaits(
         async () =>
           (await this.updates.add({ request, name, version, hashList, epoch })) ??
-          (await this.client.updateFileNamed(request, name, version, hashList, { ...this.limits, epoch })),
+          (await this.client.updateFileNamed(request, name, version, hashList, { ...limits, epoch })),
       );
       return isApplied ? 'applied' : 'refused';
     } catch (error) {
@@ -176,19 +181,19 @@ export class ClusterStore implements Store {
     }
   }
 
-  async storedBlocks(hashes: readonly string[]): Promise<StoredBlocks> {
+  async storedBlocks(hashes: readonly string[], deadline?: Deadline): Promise<StoredBlocks> {
     const blocks = await this.transport();
-    return this.reportingWaits(() => blocks.stored(hashes, this.ended.signal));
+    return this.reportingWaits(() => blocks.stored(hashes, this.ended.signal, deadline));
   }
 
-  async putBlock(hash: string, block: Uint8Array): Promise<void> {
+  async putBlock(hash: string, block: Uint8Array, deadline?: Deadline): Promise<void> {
     const blocks = await this.transport();
-    await this.transfer(() => blocks.put(hash, block, this.ended.signal));
+    await this.transfer(() => blocks.put(hash, block, this.ended.signal, deadline));
   }
 
-  async getBlock(hash: string): Promise<Uint8Array | undefined> {
+  async getBlock(hash: string, deadline?: Deadline): Promise<Uint8Array | undefined> {
     const blocks = await this.transport();
-    return this.transfer(() => blocks.get(hash, this.ended.signal));
+    return this.transfer(() => blocks.get(hash, this.ended.signal, deadline));
   }
 
   async clusterId(mayName: boolean): Promise<string | undefined> {

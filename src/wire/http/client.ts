@@ -40,6 +40,11 @@ const HANDSHAKES_MAX = 2;
 const BUSY_UTILIZATION = 0.75;
 const BACKOFF_MS = 150;
 
+/** A longer timer would fire at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+/** A timer may fire this much early, which is no reason to extend a limit. */
+const TIMER_SLACK_MS = 5;
+
 export interface HttpClientOptions {
   /** Whether connections are kept for the next request. @default true */
   readonly keepAlive?: boolean;
@@ -57,6 +62,14 @@ export interface HttpClientOptions {
   readonly isBackground?: boolean;
 }
 
+/** Lets a request outlast its time limits. */
+export interface TimeExtension {
+  /** Bytes of the response have arrived, and more are to come. */
+  received(bytes: number): void;
+  /** Asked when `headMs` or `timeoutMs` has passed, and again after the time that it returns. */
+  remainingMs(limit: 'head' | 'total'): number;
+}
+
 /** A request, sent once. */
 export interface HttpRequest extends Endpoint {
   /** @default 'POST' */
@@ -71,6 +84,8 @@ export interface HttpRequest extends Endpoint {
   readonly timeoutMs?: number | undefined;
   /** The timeout for the response headers. @default unlimited */
   readonly headMs?: number | undefined;
+  /** @default the limits are fixed */
+  readonly extension?: TimeExtension | undefined;
   /** Called whenever bytes of the response arrive. */
   readonly onBytes?: () => void;
   /** Streams the body of a 200 response as it arrives; the response holds only the remainder. Must not throw. */
@@ -207,8 +222,8 @@ class Exchange implements HttpExchange {
       return;
     }
     this.token = token;
-    this.timer = this.timerFor(timeoutMs, 'complete response');
-    this.headTimer = this.timerFor(headMs, 'response');
+    this.timer = this.timerFor(timeoutMs, 'total');
+    this.headTimer = this.timerFor(headMs, 'head');
     this.pool.use(this);
   }
 
@@ -233,7 +248,8 @@ class Exchange implements HttpExchange {
     this.request.onBytes?.();
     this.take(this.reader.add(bytes));
     if (this.reader.hasHead) clearTimeout(this.headTimer);
-    const { onBody } = this.request;
+    const { onBody, extension } = this.request;
+    if (!this.isOver) extension?.received(bytes.length);
     if (onBody !== undefined && !this.isOver) for (const piece of this.reader.takeBody()) onBody(piece);
   }
 
@@ -272,13 +288,23 @@ class Exchange implements HttpExchange {
     }
   }
 
-  private timerFor(ms: number | undefined, what: string): NodeJS.Timeout | undefined {
+  private timerFor(
+    ms: number | undefined,
+    limit: 'head' | 'total',
+    earlierMs = 0,
+  ): NodeJS.Timeout | undefined {
     if (ms === undefined) return undefined;
-    const timer = setTimeout(
-      () => this.fail('ETIMEDOUT', `no ${what} within ${ms} ms${resolverNote(this.request.host)}`),
-      ms,
-    );
+    const timer = setTimeout(() => this.expire(limit, earlierMs + ms), ms);
     return this.options.isBackground === true ? timer.unref() : timer;
+  }
+
+  private expire(limit: 'head' | 'total', afterMs: number): void {
+    const moreMs = Math.ceil(Math.min(TIMER_MS_MAX, this.request.extension?.remainingMs(limit) ?? 0));
+    if (moreMs <= TIMER_SLACK_MS) {
+      const what = limit === 'head' ? 'response' : 'complete response';
+      this.fail('ETIMEDOUT', `no ${what} within ${afterMs} ms${resolverNote(this.request.host)}`);
+    } else if (limit === 'head') this.headTimer = this.timerFor(moreMs, limit, afterMs);
+    else this.timer = this.timerFor(moreMs, limit, afterMs);
   }
 
   fail(code: string, reason: string, cause?: unknown, status?: number): void {

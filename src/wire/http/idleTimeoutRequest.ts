@@ -26,8 +26,12 @@ export function requestWithIdleTimeout(
       resolve(new HttpError('ETIMEDOUT', `${addressOf(request)}: ${reason}`, true));
       abort();
     });
+    const onBytes = (): void => {
+      watch.heard();
+      request.onBytes?.();
+    };
     // With a spread, Node.js 20 would leave a new hidden class in the old generation for each request.
-    const exchange = client.request(Object.assign({}, request, { onBytes: watch.heard }), (outcome) => {
+    const exchange = client.request(Object.assign({}, request, { onBytes }), (outcome) => {
       watch.end();
       signal?.removeEventListener('abort', abort);
       resolve(outcome);

@@ -1,5 +1,11 @@
 import type { LookupFunction } from 'node:net';
-import { HttpClient, HttpError, type HttpClientOptions, type HttpExchange } from '../http/client.js';
+import {
+  HttpClient,
+  HttpError,
+  type HttpClientOptions,
+  type HttpExchange,
+  type TimeExtension,
+} from '../http/client.js';
 import { lineOf } from '../http/idleTimeoutRequest.js';
 import type { HttpResponse } from '../http/message.js';
 import { addressOf, connectionFailureText, type Endpoint } from '../net/connections.js';
@@ -54,6 +60,8 @@ export interface RequestOptions {
   readonly timeoutMs?: number;
   /** The timeout for the response headers. @default unlimited */
   readonly headMs?: number;
+  /** @default the limits are fixed */
+  readonly extension?: TimeExtension | undefined;
 }
 
 export interface CallOptions extends RequestOptions {
@@ -145,7 +153,7 @@ export class XmlRpcClient {
   private begin(
     methodName: string,
     params: readonly XmlRpcValue[],
-    { timeoutMs, headMs }: RequestOptions,
+    { timeoutMs, headMs, extension }: RequestOptions,
     done: (outcome: Outcome) => void,
   ): HttpExchange {
     const {
@@ -168,6 +176,7 @@ export class XmlRpcClient {
         bodyBytesMax: (status) => (status === 200 ? bodyBytesMax : ERROR_PAGE_BYTES_MAX),
         timeoutMs,
         headMs,
+        extension,
       },
       (outcome) => {
         this.pending.take(number);

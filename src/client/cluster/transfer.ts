@@ -1,0 +1,93 @@
+import { clearTimeout, performance, setTimeout } from '../../util/realTime.js';
+import type { TimeExtension } from '../../wire/http/client.js';
+import { transferMsOf } from '../../wire/net/silence.js';
+import { type Deadline, earnedMsOf } from './deadline.js';
+
+/** A smaller request leaves with the first packets of a connection. */
+const UPLOAD_BYTES_MIN = 16 * 1024;
+/** A transfer counts as moving for this long after a sign of progress. */
+const MOVING_MS = 1_000;
+/** A server is asked again when this share of the remaining time has passed. */
+const PING_SHARE = 1 / 3;
+const PING_MS_MIN = 100;
+const PING_MS_MAX = 10_000;
+
+/**
+ * Follows the bytes of one attempt, and extends its time limits while they move.
+ *
+ * The progress of a response is visible. That of a request is not, because the kernel and proxies accept megabytes at
+ * once. A request therefore counts as moving for as long as a slow link would need for it, provided that the server
+ * keeps reporting on another connection that it is ready, which a frozen server or one without a majority does not.
+ */
+export class Transfer implements TimeExtension {
+  private headMs = 0;
+  private headDueAt = 0;
+  private movingUntil = 0;
+  private upload: { readonly until: number; readonly isReady: () => Promise<boolean> } | undefined;
+  private timer: NodeJS.Timeout | undefined;
+
+  /**
+   * @param attemptMs the time for the response to begin
+   * @param isAttemptFixed whether the user has set that time, which an upload then does not extend
+   */
+  constructor(
+    private readonly deadline: Deadline,
+    private readonly attemptMs = Infinity,
+    private readonly isAttemptFixed = true,
+  ) {}
+
+  /** The request is sent. @param extraMs what its size adds to `attemptMs` */
+  begin(bytes: number, extraMs: number, isReady: () => Promise<boolean>): void {
+    const now = performance.now();
+    this.headMs = this.attemptMs + extraMs;
+    this.headDueAt = now + this.headMs;
+    if (bytes < UPLOAD_BYTES_MIN) return;
+    this.upload = { until: now + transferMsOf(bytes), isReady };
+    this.schedulePing();
+  }
+
+  /** The request is no longer in transit. */
+  endUpload(): void {
+    this.upload = undefined;
+    clearTimeout(this.timer);
+  }
+
+  received(bytes: number): void {
+    this.endUpload();
+    const now = performance.now();
+    const earnedMs = earnedMsOf(bytes);
+    this.movingUntil = Math.min(Math.max(now, this.movingUntil) + earnedMs, now + MOVING_MS);
+    this.deadline.earn(earnedMs);
+  }
+
+  remainingMs(limit: 'head' | 'total'): number {
+    const headLeftMs = limit === 'head' ? this.headDueAt - performance.now() : Infinity;
+    return Math.min(headLeftMs, this.deadline.remainingMs());
+  }
+
+  /** Whether starting again at another server would discard a transfer that is under way. */
+  async isMoving(): Promise<boolean> {
+    if (performance.now() >= this.movingUntil && this.isUploading)
+      await Promise.race([this.ping(), new Promise((resolve) => setTimeout(resolve, MOVING_MS).unref())]);
+    return performance.now() < this.movingUntil;
+  }
+
+  private get isUploading(): boolean {
+    return performance.now() < (this.upload?.until ?? 0);
+  }
+
+  private schedulePing(): void {
+    const delayMs = Math.min(PING_MS_MAX, Math.max(PING_MS_MIN, PING_SHARE * this.remainingMs('head')));
+    this.timer = setTimeout(() => {
+      if (this.isUploading) void this.ping().then(() => this.isUploading && this.schedulePing());
+    }, delayMs).unref();
+  }
+
+  private async ping(): Promise<void> {
+    if ((await this.upload?.isReady()) !== true || this.upload === undefined) return;
+    const now = performance.now();
+    this.movingUntil = now + MOVING_MS;
+    if (!this.isAttemptFixed) this.headDueAt = now + this.headMs;
+    this.deadline.earn(Infinity);
+  }
+}
