@@ -158,7 +158,7 @@ describe('a write that waits for memory', function () {
   /** How long the client waits for its answer. */
   const PATIENCE_MS = 1_500;
   const upload = (name: string): string =>
-    `PUT /files/${name} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 500000\r\n\r\n${'o'.repeat(500_000)}`;
+    `PUT /values/${name} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 500000\r\n\r\n${'o'.repeat(500_000)}`;
   // The line is too long to be read without a wait, and short enough to reach the server before the reset does.
   const putLine = (key: string): string =>
     `${JSON.stringify({ type: 'put', payload: { key, value: 'o'.repeat(240_000) } })}\n`;
@@ -170,28 +170,15 @@ describe('a write that waits for memory', function () {
     return socket;
   }
 
-  for (const { route, path, textOf, leave, newer } of [
-    {
-      route: 'an upload to /files',
-      path: '/files',
-      textOf: upload,
-      leave: (socket: Socket) => socket.destroy(),
-      newer: { file: 'contested', hashlist: [keyOf(Buffer.from('v'))] },
-    },
-    {
-      route: 'a put in JSON lines',
-      path: '/values',
-      textOf: putLine,
-      leave: (socket: Socket) => socket.resetAndDestroy(),
-      newer: { key: 'contested', value: 'v' },
-    },
+  for (const { route, textOf, leave } of [
+    { route: 'an upload to /values', textOf: upload, leave: (socket: Socket) => socket.destroy() },
+    { route: 'a put in JSON lines', textOf: putLine, leave: (socket: Socket) => socket.resetAndDestroy() },
   ])
     it(`does not replace a newer version once its client has left, as ${route}`, async () => {
       const { port } = await startServer(320);
       const url = `http://127.0.0.1:${port}`;
       const read = async (): Promise<string> =>
-        (await (await fetch(`${url}${path}/contested`)).text()).slice(0, 20);
-      expect(await sendAlone(port, put('/files/block', 1), FAST_MS_MAX)).to.equal('answered');
+        (await (await fetch(`${url}/values/contested`)).text()).slice(0, 20);
       // These bodies really arrive, and together they exceed the budget of any server with this heap.
       const others = await SlowLine.start(port);
       others.send(put('/values/other', 256 * KIB), 160, 'stalled before the end');
@@ -202,7 +189,7 @@ describe('a write that waits for memory', function () {
       expect(abandoned.bytesRead, 'the bytes of an answer to the write that should wait').to.equal(0);
       leave(abandoned);
       const headers = { 'Content-Type': 'application/json' };
-      const body = JSON.stringify({ steps: [newer] });
+      const body = JSON.stringify({ steps: [{ key: 'contested', value: 'v' }] });
       expect((await fetch(`${url}/transactions`, { method: 'POST', headers, body })).status).to.equal(200);
       const acknowledged = await read();
 

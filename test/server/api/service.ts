@@ -21,7 +21,7 @@ import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { RefusalReason, RequestMessage, ResponseMessage } from '../../../src/raft/types.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { WallClock } from '../../../src/server/replica/wallClock.js';
-import { buildServices } from '../../../src/server/service/services.js';
+import { buildServices, type Services } from '../../../src/server/service/services.js';
 import type { FileMetadata } from '../../../src/server/stateMachine/fileMetadata.js';
 import { StateLimit } from '../../../src/node/stateLimit.js';
 import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';
@@ -164,6 +164,7 @@ interface ServiceOptions {
   readonly chaosHooks?: boolean;
   readonly names?: ServerOptions['names'];
   readonly stateBytesMax?: number;
+  readonly blockBytesMax?: number;
   /** Clients that are remembered. */
   readonly sessionsMax?: number;
 }
@@ -176,12 +177,13 @@ export class Service {
   readonly trace = new TraceRing(100, 10, () => 0);
   readonly state: ServiceState;
   readonly node: RaftNode<CommandResult>;
+  readonly services: Services;
   readonly surface: XmlRpcApi;
   readonly operations: readonly JsonOperation[];
 
   constructor(options: ServiceOptions = {}) {
     const { servers: size = 3, bodyBytesMax = 100_000, blockStoreBytesMax = 1_000_000 } = options;
-    const { chaosHooks = true, names = 'all', stateBytesMax = 1_000_000 } = options;
+    const { chaosHooks = true, names = 'all', stateBytesMax = 1_000_000, blockBytesMax = 1_000 } = options;
     this.state = new ServiceState(options.sessionsMax);
     this.node = new RaftNode<CommandResult>({
       raft: { ...defaultRaftConfig, id: 0, servers: servers.slice(0, size).map(({ id }) => id) },
@@ -199,9 +201,7 @@ export class Service {
     });
     const serverOptions = { ...defaultOptions, bodyBytesMax, chaosHooks, names, stateBytesMax };
     const replica = replicaOf(this.node, this.state, serverOptions, this.trace);
-    const own = new CollectedStore(
-      new MemoryBlockStore({ bytesMax: blockStoreBytesMax, blockBytesMax: 1000 }),
-    );
+    const own = new CollectedStore(new MemoryBlockStore({ bytesMax: blockStoreBytesMax, blockBytesMax }));
     const services = buildServices(
       replica,
       {
@@ -221,6 +221,7 @@ export class Service {
     );
     // The expiry timer would keep the test process alive.
     services.close();
+    this.services = services;
     const dashboard = { sampleText: () => Promise.resolve('{}'), logTailText: () => '{}' };
     const forPeers = peerMethods(replica, services.log, dashboard, {
       members: replica.status.members,

@@ -257,10 +257,11 @@ async function multicall(
         );
       if (refusal !== undefined) throw errorOf(refusal);
       const result = await directory.call(name, params, context);
-      bytes += await inSlices(measure(result));
-      // A block counts already.
+      const resultBytes = await inSlices(measure(result));
+      bytes += resultBytes;
+      // A block counts already, and is encoded as the client reads it.
       if (found.name === GET_BLOCK && result instanceof Uint8Array && result.length > FREE_REPLY_BYTES)
-        reservedBytes += result.length;
+        reservedBytes += resultBytes;
       if (bytes - reservedBytes > FREE_REPLY_BYTES) {
         refusal = await context.ticket.reply.keepResults(bytes - reservedBytes)?.then(
           () => undefined,

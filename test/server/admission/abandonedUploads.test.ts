@@ -1,0 +1,41 @@
+import { expect } from 'chai';
+import { createBudgets } from '../../../src/server/admission/budgets.js';
+import { ContentHttp } from '../../../src/server/api/http/contentHttp.js';
+import { BodyBudget } from '../../../src/util/bodyBudget.js';
+import { occupy } from '../../support/tickets.js';
+import { until } from '../../support/xmlrpcServer.js';
+import { Service } from '../api/service.js';
+import { closeListeners, listen, listenerOf, rawTo } from '../listener/listeners.js';
+
+describe('an upload to /files that has waited for memory', () => {
+  afterEach(closeListeners);
+
+  for (const bytes of [5_000, 100_000])
+    it(`is written only if its client is still there, with ${bytes} bytes`, async () => {
+      const service = await Service.leading({ blockBytesMax: 100_000 });
+      await service.node.propose(JSON.stringify({ type: 'raiseLevel', level: 3, historyBytes: 0 })).promise;
+      const budgets = createBudgets({ bodies: new BodyBudget(1_000_000) });
+      const port = await listen(
+        listenerOf({ budgets, routes: [new ContentHttp(service.services, 100_000)] }),
+      );
+      const upload = (name: string) =>
+        rawTo(
+          port,
+          `PUT /files/${name} HTTP/1.1\r\nHost: a\r\nContent-Length: ${bytes}\r\n\r\n${'o'.repeat(bytes)}`,
+        );
+      const others = occupy(budgets.bodies, -1);
+      const abandoned = upload('abandoned');
+      await until(() => budgets.bodies.waiting === 1);
+      const patient = upload('patient');
+      await until(() => budgets.bodies.waiting === 2);
+      await new Promise<void>((resolve) => abandoned.socket.end(resolve));
+      others.release();
+      await abandoned.closed;
+      await until(() => patient.received() !== '' && budgets.bodies.used === 0);
+      expect(patient.received()).to.match(/^HTTP\/1.1 20/);
+      const versions = await Promise.all(
+        ['abandoned', 'patient'].map((name) => service.call('tester_getversion', name)),
+      );
+      expect(versions).to.deep.equal([0, 1]);
+    });
+});
