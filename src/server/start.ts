@@ -5,6 +5,8 @@ import { PeerNetwork } from './peers/peerNetwork.js';
 import type { ConnectionLimits } from './listener/connectionLimit.js';
 import { HttpListener } from './listener/listener.js';
 import { startPeriodicChecks } from './health/checks.js';
+import { votersOf } from '../raft/membership/configuration.js';
+import { historyCompactor } from './replica/historyCompaction.js';
 import { startLeaderTasks } from './replica/leaderTasks.js';
 import { awaitTimestamps, drain } from './replica/gracefulShutdown.js';
 import { ServerMetrics } from './metrics/serverMetrics.js';
@@ -47,12 +49,22 @@ const FEW_CONNECTIONS = 500;
  * @throws ListenError when it cannot listen on its port; StorageError when its data directory is unusable
  */
 export async function startServer(setup: ServerSetup): Promise<RunningServer> {
-  const stored = await openStorage(setup);
+  const stored: StateAndStorage = await openStorage(setup, {
+    node: () => replica.node,
+    isVoter: (server) => votersOf(peers.members.configuration).includes(server),
+    compact: (excessBytes) => compact(excessBytes),
+    dropCaches: () => admission.budgets.caches.evictAll(),
+    logBytes: () => replica.node.heldLogBytes,
+    watcherBytes: () => admission.budgets.watchers.used,
+    transientBytes: () => admission.transientBytes,
+    isReplying: () => admission.isReplying,
+  });
   const { peers, shares } = connectPeers(setup);
   const metrics = new ServerMetrics();
   const replica = buildReplica(setup, stored, peers, metrics.node);
   const admission = new Admission(stored.memory, replica.node, peers.members, stored.state);
   const served = await assembleApis(setup, replica, peers, metrics, admission.budgets, stored.storage);
+  const compact = historyCompactor(stored.state, served.log.proposeOwn, setup.log, 'memory is short');
   return serve(setup, { stored, shares, peers, metrics, replica, admission, served });
 }
 

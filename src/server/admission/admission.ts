@@ -1,6 +1,5 @@
 import type { RaftNode } from '../../node/raftNode.js';
 import { observeCollections } from '../../process/heap.js';
-import { votersOf } from '../../raft/membership/configuration.js';
 import { Budget } from '../../util/budget.js';
 import type { Members } from '../peers/members.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
@@ -18,15 +17,14 @@ const MANY_REPLIES_BYTES = 2 * 1024 * 1024;
 /** The owner of a server's memory: its budgets, and the measurements that they follow. */
 export class Admission {
   readonly budgets: ServerBudgets;
-  private plan: Plan;
+  private latestPlan: Plan | undefined;
 
   constructor(
     private readonly memory: MemoryLimit,
     private readonly node: RaftNode<unknown>,
-    members: Pick<Members, 'configuration' | 'self'>,
+    members: Pick<Members, 'self'>,
     state: Pick<ServiceState, 'level' | 'changedBytes'>,
   ) {
-    this.plan = planBudgets(memory.heapBytesMax, memory.lastingBytes);
     const work: Budget = new Budget(
       (bytes) => Math.min(this.plan.work + bytes, memory.computeRoom(work.used)),
       false,
@@ -38,7 +36,7 @@ export class Admission {
       toleranceBytes: AUDITED_SHARE * memory.heapBytesMax,
       isDropped: () => node.isLoadingSnapshot,
     });
-    const budgets = createBudgets(
+    this.budgets = createBudgets(
       {
         work,
         answers,
@@ -52,15 +50,16 @@ export class Admission {
       },
       () => this.plan,
     );
-    this.budgets = budgets;
-    memory.node = node;
-    memory.isVoter = (server) => votersOf(members.configuration).includes(server);
-    memory.account.logBytes = () => node.heldLogBytes;
-    memory.account.watcherBytes = () => watchers.used;
-    // The pieces of replies are buffers, which are not on the heap.
-    memory.account.transientBytes = () => work.used + budgets.renewals.used + answers.used + pinned.used;
-    memory.account.isReplying = () => budgets.replies.used + answers.used >= MANY_REPLIES_BYTES;
-    memory.guard.dropCaches = () => budgets.caches.evictAll();
+  }
+
+  /** What the calls in progress have reserved of the heap. The pieces of replies are buffers, which are not on it. */
+  get transientBytes(): number {
+    const { work, renewals, answers, pinned } = this.budgets;
+    return work.used + renewals.used + answers.used + pinned.used;
+  }
+
+  get isReplying(): boolean {
+    return this.budgets.replies.used + this.budgets.answers.used >= MANY_REPLIES_BYTES;
   }
 
   /** Follows the heap, periodically and after each full collection. Returns a function that stops this. */
@@ -76,6 +75,11 @@ export class Admission {
     };
   }
 
+  /** The first plan is made on demand, because the account that it follows reads these budgets. */
+  private get plan(): Plan {
+    return (this.latestPlan ??= planBudgets(this.memory.heapBytesMax, this.memory.lastingBytes));
+  }
+
   private check(isCollected: boolean): void {
     const { memory } = this;
     if (isCollected) memory.guard.noteCollection();
@@ -85,6 +89,6 @@ export class Admission {
     if (this.node.isLeader) memory.limitHistory();
     // Unlike requests, replies can hold the heap for hours, so the other budgets cannot borrow what they take.
     const { answers, pinned } = this.budgets;
-    this.plan = planBudgets(memory.heapBytesMax, memory.lastingBytes + answers.used + pinned.used);
+    this.latestPlan = planBudgets(memory.heapBytesMax, memory.lastingBytes + answers.used + pinned.used);
   }
 }

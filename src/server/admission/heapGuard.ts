@@ -31,8 +31,6 @@ export class HeapGuard {
   includesReplies = false;
   /** Whether pinned values were released after the last forced collection. A full heap is then measured again soon. */
   isOutdated = false;
-  /** Drops all caches, which may keep replaced data alive. Set once the server has any. */
-  dropCaches: () => void = () => undefined;
   /** What the heap certainly holds beyond the account. Negative only while the heap is short although the account is higher. */
   private unaccountedBytes = 0;
   /** The last reading minus the account at that time. */
@@ -48,6 +46,7 @@ export class HeapGuard {
       'bytes' | 'pinnedBytes' | 'transientBytes' | 'isReplying' | 'paddingShare' | 'correct'
     >,
     private readonly nowMs: () => number,
+    readonly dropCaches: () => void,
   ) {}
 
   /** By how much the data may grow until memory is short. Pinned values and calls do not count, because they end. */

@@ -27,7 +27,19 @@ const HISTORY_SHARE_MIN = 1 / 32;
 /** The largest budget that a history gets without an operator: that of the etcd API. */
 const DEFAULT_BUDGET_BYTES_MAX = 64 * MIB;
 
-interface AccountParts {
+/** What the heap holds besides the state and the histories. */
+export interface HeapUsers {
+  /** The log entries on the heap. */
+  readonly logBytes: () => number;
+  /** What the watchers of the etcd API take. */
+  readonly watcherBytes: () => number;
+  /** What the calls in progress have reserved of the heap. Most of them take less. */
+  readonly transientBytes: () => number;
+  /** Whether many replies are in progress. Their encoders hold text on the heap that no budget counts. */
+  readonly isReplying: () => boolean;
+}
+
+interface AccountParts extends HeapUsers {
   readonly state: ServiceState;
   readonly heap: Pick<Heap, 'bytesMax' | 'totalBytesMax'>;
   readonly isDurable: boolean;
@@ -37,20 +49,16 @@ interface AccountParts {
 
 /** Estimates what the heap of this server holds, and how much data it can hold. All figures are local. */
 export class MemoryAccount {
-  /** The log entries on the heap. Set once the node exists. */
-  logBytes: () => number = () => 0;
-  /** What the watchers of the etcd API take. */
-  watcherBytes: () => number = () => 0;
-  /** What the calls in progress have reserved of the heap. Most of them take less. */
-  transientBytes: () => number = () => 0;
-  /** Whether many replies are in progress. Their encoders hold text on the heap that no budget counts. */
-  isReplying: () => boolean = () => false;
+  readonly transientBytes: () => number;
+  readonly isReplying: () => boolean;
   private readonly layout: typeof DURABLE;
   /** The estimate for state and history at the last measurement, and by how much it was too high. */
   private measurement = { dataBytes: 0, excessBytes: 0 };
 
   constructor(private readonly parts: AccountParts) {
     this.layout = parts.isDurable ? DURABLE : IN_MEMORY;
+    this.transientBytes = parts.transientBytes;
+    this.isReplying = parts.isReplying;
   }
 
   /** The sum of the program, the state, the histories, the log, the watchers, the calls in progress and the pinned values. */
@@ -76,7 +84,7 @@ export class MemoryAccount {
   /** @param heapBytes the heap after a full collection. Garbage and pinned values in it only lessen the correction. */
   correct(heapBytes: number): void {
     const dataBytes = this.stateBytes + this.historyBytes;
-    const otherBytes = PROGRAM_BYTES + Math.min(this.logBytes(), LOG_TAIL_BYTES);
+    const otherBytes = PROGRAM_BYTES + Math.min(this.parts.logBytes(), LOG_TAIL_BYTES);
     const certainBytes = dataBytes - Math.max(0, heapBytes - otherBytes);
     // A correction that the calls in progress could hide stays in force, or a large read would discard versions.
     const excessBytes = Math.max(
@@ -141,7 +149,7 @@ export class MemoryAccount {
   }
 
   private get bufferBytes(): number {
-    return this.logBytes() + this.watcherBytes() + this.transientBytes();
+    return this.parts.logBytes() + this.parts.watcherBytes() + this.transientBytes();
   }
 
   private get capacityBytes(): number {

@@ -8,7 +8,7 @@ import type { ServiceState } from '../stateMachine/serviceState.js';
 import { BYTES_PER_CHAR_MAX } from '../stateMachine/stateMachine.js';
 import { excessOfHistory, freesSpace } from '../storage/diskLimit.js';
 import { HeapGuard } from './heapGuard.js';
-import { MemoryAccount } from './memoryAccount.js';
+import { type HeapUsers, MemoryAccount } from './memoryAccount.js';
 
 /** A peer that answers sends a report at least once a second. */
 const REPORT_COUNTS_MS = 3_000;
@@ -37,7 +37,25 @@ const PINNED_SHARE_MIN = 0.03;
 /** The text and the decoded value, with two bytes per character and with padding. */
 const DECODED_BYTES_PER_CHAR = 6;
 
-interface MemoryLimitParts {
+/** The parts of a server on which the limit relies. They are built after it, so its constructor calls none of them. */
+export interface MemoryCollaborators extends HeapUsers {
+  readonly node: () => Pick<
+    RaftNode<unknown>,
+    | 'bytesSinceSnapshot'
+    | 'takeSnapshot'
+    | 'isTakingSnapshot'
+    | 'isLoadingSnapshot'
+    | 'isReplaying'
+    | 'uncommittedBytes'
+  >;
+  readonly isVoter: (server: number) => boolean;
+  /** Frees at least this many bytes of history, through the log. */
+  readonly compact: (excessBytes: number) => Promise<void>;
+  /** Drops all caches, which may keep replaced data alive. */
+  readonly dropCaches: () => void;
+}
+
+interface MemoryLimitParts extends MemoryCollaborators {
   readonly server: number;
   readonly state: ServiceState;
   readonly heap: Heap;
@@ -69,21 +87,6 @@ export class MemoryLimit {
   endedBackups = 0;
   /** Whether this process has ever discarded history for lack of memory. */
   hasCompacted = false;
-  /** Frees at least this many bytes of history, through the log. */
-  compact: ((excessBytes: number) => Promise<void>) | undefined;
-  isVoter: (server: number) => boolean = () => true;
-  /** Set once the node exists. */
-  node:
-    | Pick<
-        RaftNode<unknown>,
-        | 'bytesSinceSnapshot'
-        | 'takeSnapshot'
-        | 'isTakingSnapshot'
-        | 'isLoadingSnapshot'
-        | 'isReplaying'
-        | 'uncommittedBytes'
-      >
-    | undefined;
   private readonly stateLimit: StateLimit;
   private readonly reports = new Map<number, ServerReport>();
   /** The function that ends each backup, oldest first, and the history of the state that the backup reads. */
@@ -98,7 +101,7 @@ export class MemoryLimit {
 
   constructor(private readonly parts: MemoryLimitParts) {
     this.account = new MemoryAccount(parts);
-    this.guard = new HeapGuard(parts.heap, this.account, parts.nowMs);
+    this.guard = new HeapGuard(parts.heap, this.account, parts.nowMs, parts.dropCaches);
     this.stateLimit = new StateLimit(parts.state, () => this.account.stateBytesMax, BYTES_PER_CHAR_MAX);
   }
 
@@ -133,7 +136,7 @@ export class MemoryLimit {
 
   /** @param report undefined if the peer runs a release that sends none */
   heard(server: number, report: MemoryReport | undefined): void {
-    if (report === undefined || !this.isVoter(server)) this.reports.delete(server);
+    if (report === undefined || !this.parts.isVoter(server)) this.reports.delete(server);
     else this.reports.set(server, { ...report, server, atMs: this.parts.nowMs() });
   }
 
@@ -156,7 +159,7 @@ export class MemoryLimit {
     const { state, heap } = this.parts;
     state.limitDecoded(this.decodedCharsMax);
     // While a snapshot is loaded, the heap holds a second state for a short time, and the account lacks it.
-    if (this.node?.isLoadingSnapshot === true) return;
+    if (this.parts.node().isLoadingSnapshot) return;
     if (this.wasAwaitingRelease && !this.awaitsRelease()) guard.isOutdated = true;
     guard.check();
     this.wasAwaitingRelease = this.awaitsRelease();
@@ -197,7 +200,7 @@ export class MemoryLimit {
   computeRoom(requestBytes: number): number {
     const leastBytes = REQUESTS_SHARE_MIN * this.heapBytesMax;
     // Entries stay in the log when their clients have given up, and may take two bytes for each character.
-    const uncommittedBytes = this.node?.uncommittedBytes ?? 0;
+    const uncommittedBytes = this.parts.node().uncommittedBytes;
     const answerBytes = this.account.transientBytes() - requestBytes;
     const freeBytes = this.freeBytesBelow(REQUESTS_UP_TO_SHARE) - answerBytes - uncommittedBytes;
     return Math.max(2 * uncommittedBytes > leastBytes ? 0 : leastBytes, freeBytes);
@@ -238,14 +241,14 @@ export class MemoryLimit {
 
   /** The heap that a request can get once the other calls have ended. */
   get requestBytesMax(): number {
-    const passingBytes = this.account.pinnedBytes + (this.node?.uncommittedBytes ?? 0);
+    const passingBytes = this.account.pinnedBytes + this.parts.node().uncommittedBytes;
     const freeBytes = this.freeBytesBelow(REQUESTS_UP_TO_SHARE, passingBytes);
     return Math.max(REQUESTS_SHARE_MIN * this.heapBytesMax, freeBytes);
   }
 
   /** Starts a snapshot if the heap needs the memory that it would free. Call periodically, outside the node's steps. */
   limitLog(): void {
-    if (this.needsSnapshot() && this.node?.takeSnapshot() === true) this.peakBytes = 0;
+    if (this.needsSnapshot() && this.parts.node().takeSnapshot()) this.peakBytes = 0;
   }
 
   /** Compacts the history if it has outgrown the memory of a voter. Call periodically, on the leader. */
@@ -257,7 +260,7 @@ export class MemoryLimit {
     const excessBytes = excessOfHistory(historyBytes, this.historyBytesMax);
     if (excessBytes === 0) return;
     this.hasCompacted = true;
-    void this.compact?.(excessBytes);
+    void this.parts.compact(excessBytes);
   }
 
   /**
@@ -279,7 +282,7 @@ export class MemoryLimit {
 
   /** Whether the heap is full, and the end of a snapshot or backup will free a part of it. */
   private awaitsRelease(): boolean {
-    const isFreeingLog = !this.parts.isDurable && this.node?.isTakingSnapshot === true;
+    const isFreeingLog = !this.parts.isDurable && this.parts.node().isTakingSnapshot;
     return this.guard.isFull && (this.isPinning || isFreeingLog || this.needsSnapshot());
   }
 
@@ -288,7 +291,7 @@ export class MemoryLimit {
     const { state, heap, isDurable } = this.parts;
     if (isDurable) return false;
     const removedBytes = Math.max(0, this.peakBytes - state.bytes - state.historyBytes);
-    const freedShare = ((this.node?.bytesSinceSnapshot ?? 0) + removedBytes) / heap.bytesMax;
+    const freedShare = (this.parts.node().bytesSinceSnapshot + removedBytes) / heap.bytesMax;
     if (this.guard.isFull) return freedShare >= PINNED_SHARE;
     const usedShare = this.guard.measuredBytes / heap.bytesMax;
     return usedShare >= EARLY_SNAPSHOT.usedShare && freedShare >= EARLY_SNAPSHOT.freedShare;

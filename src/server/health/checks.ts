@@ -41,7 +41,6 @@ export function startPeriodicChecks(
     diskLimit,
     memory,
   });
-  memory.compact = historyCompactor(state, proposeOwn, log, 'memory is short');
   const timer = setInterval(() => {
     void disk?.measure();
     if (diskLimit?.mayRetrySnapshot() === true) node.takeSnapshot();

@@ -14,7 +14,7 @@ import { processHeap } from '../../process/heap.js';
 import type { CommandResult } from '../../protocol/command.js';
 import type { Entry } from '../../raft/types.js';
 import { LoadCheck } from '../admission/loadCheck.js';
-import { MemoryLimit } from '../admission/memoryLimit.js';
+import { type MemoryCollaborators, MemoryLimit } from '../admission/memoryLimit.js';
 import type { ServerSetup } from '../setup.js';
 
 /** During a replay, the heap is checked after entries of this length. */
@@ -73,11 +73,15 @@ export interface StateAndStorage {
 }
 
 /** @throws StorageError when the data directory is not usable */
-export async function openStorage({ cluster, server, options, log }: ServerSetup): Promise<StateAndStorage> {
+export async function openStorage(
+  { cluster, server, options, log }: ServerSetup,
+  collaborators: MemoryCollaborators,
+): Promise<StateAndStorage> {
   const { dataDir, clusterName, snapshotBytes } = options;
   const openedAt = performance.now();
   const state = new WatchedState();
   const memory = new MemoryLimit({
+    ...collaborators,
     server: server.id,
     state,
     heap: processHeap,
@@ -85,7 +89,7 @@ export async function openStorage({ cluster, server, options, log }: ServerSetup
     stateBytesMax: options.stateBytesMax,
     nowMs: () => performance.now(),
   });
-  state.isReplaying = () => memory.node?.isReplaying === true;
+  state.isReplaying = () => collaborators.node().isReplaying;
   if (dataDir === undefined)
     return {
       openedAt,

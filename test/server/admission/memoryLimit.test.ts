@@ -5,7 +5,7 @@ import { classifyRefusal } from '../../../src/protocol/errors.js';
 import { historiesAtRisk } from '../../../src/server/health/retentionRisk.js';
 import type { Heap } from '../../../src/process/heap.js';
 import { historyCompactor } from '../../../src/server/replica/historyCompaction.js';
-import { MemoryLimit } from '../../../src/server/admission/memoryLimit.js';
+import { type MemoryCollaborators, MemoryLimit } from '../../../src/server/admission/memoryLimit.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
@@ -20,6 +20,12 @@ const put = (key: string, value = VALUE): Command => ({ type: 'kvPut', key, valu
 describe('the memory limit', () => {
   let state: ServiceState;
   let limit: MemoryLimit;
+  let node: ReturnType<MemoryCollaborators['node']>;
+  let others: {
+    -readonly [
+      Name in Exclude<keyof MemoryCollaborators, 'node' | 'compact' | 'watcherBytes'>
+    ]: MemoryCollaborators[Name];
+  };
   let nowMs: number;
   let heap: { liveBytes: number; garbageBytes: number; slackBytes: number; collections: number };
 
@@ -39,9 +45,33 @@ describe('the memory limit', () => {
         nowMs += 10;
       },
     };
-    limit = new MemoryLimit({ server: 0, state, heap: fake, isDurable, stateBytesMax, nowMs: () => nowMs });
-    limit.compact = historyCompactor(state, (command) => Promise.resolve(command).then(apply), {
-      warn: () => undefined,
+    node = {
+      bytesSinceSnapshot: 0,
+      uncommittedBytes: 0,
+      isTakingSnapshot: false,
+      isLoadingSnapshot: false,
+      isReplaying: false,
+      takeSnapshot: () => false,
+    };
+    others = {
+      isVoter: () => true,
+      dropCaches: () => undefined,
+      logBytes: () => 0,
+      transientBytes: () => 0,
+      isReplying: () => false,
+    };
+    limit = new MemoryLimit({
+      ...{ server: 0, state, heap: fake, isDurable, stateBytesMax, nowMs: () => nowMs },
+      node: () => node,
+      isVoter: (server) => others.isVoter(server),
+      compact: historyCompactor(state, (command) => Promise.resolve(command).then(apply), {
+        warn: () => undefined,
+      }),
+      dropCaches: () => others.dropCaches(),
+      logBytes: () => others.logBytes(),
+      watcherBytes: () => 0,
+      transientBytes: () => others.transientBytes(),
+      isReplying: () => others.isReplying(),
     });
     apply({ type: 'raiseLevel', level: 3, historyBytes: 0 });
   }
@@ -163,7 +193,7 @@ describe('the memory limit', () => {
     });
 
     it('for the voter with the least memory, but not for a learner', async () => {
-      limit.isVoter = (server) => server === 1;
+      others.isVoter = (server) => server === 1;
       limit.heard(2, { dataBytesMax: 0 });
       expect(await overwrite(21)).to.equal(20);
       limit.heard(1, { dataBytesMax: 10 * MIB });
@@ -209,7 +239,8 @@ describe('the memory limit', () => {
     let snapshots: number;
 
     function logged(mib: number, heapMiB: number): number {
-      limit.node = {
+      node = {
+        ...node,
         isLoadingSnapshot: false,
         bytesSinceSnapshot: mib * MIB,
         takeSnapshot: () => ++snapshots > 0,
@@ -238,10 +269,10 @@ describe('the memory limit', () => {
     it('blames the data only when a measurement after the snapshot still finds the heap full', () => {
       const kindOfRefusal = () => classifyRefusal(refusalOf(put('new')) ?? '');
       logged(10, 91);
-      Object.assign(limit.node ?? {}, { bytesSinceSnapshot: 0, isTakingSnapshot: true });
+      Object.assign(node, { bytesSinceSnapshot: 0, isTakingSnapshot: true });
       limit.check();
       expect(kindOfRefusal()).to.equal('brieflyFull');
-      Object.assign(limit.node ?? {}, { isTakingSnapshot: false });
+      Object.assign(node, { isTakingSnapshot: false });
       limit.check();
       expect(kindOfRefusal()).to.equal('brieflyFull');
       nowMs += 100;
@@ -342,7 +373,7 @@ describe('the memory limit', () => {
 
     it('keeps its report while a snapshot is loaded', () => {
       const { report } = limit;
-      limit.node = { isLoadingSnapshot: true, bytesSinceSnapshot: 0, takeSnapshot: () => false };
+      node = { ...node, isLoadingSnapshot: true, bytesSinceSnapshot: 0, takeSnapshot: () => false };
       collected(91);
       expect(limit.report).to.deep.equal(report);
     });
@@ -354,29 +385,29 @@ describe('the memory limit', () => {
     });
 
     it('leaves requests nothing while entries of clients that have left fill the heap', () => {
-      limit.node = { uncommittedBytes: 32 * MIB, bytesSinceSnapshot: 0 } as never;
-      limit.account.logBytes = () => 32 * MIB;
+      node = { ...node, uncommittedBytes: 32 * MIB, bytesSinceSnapshot: 0 };
+      others.logBytes = () => 32 * MIB;
       expect([limit.computeRoom(0), limit.requestBytesMax]).to.deep.equal([0, 63 * MIB]);
     });
 
     it('drops the caches before it acts on a measurement', () => {
-      limit.guard.dropCaches = () => (heap.liveBytes = 40 * MIB);
+      others.dropCaches = () => (heap.liveBytes = 40 * MIB);
       collected(95);
       expect([limit.isFull, limit.guard.headroomBytes > 20 * MIB]).to.deep.equal([false, true]);
     });
 
     it('only stops the growth of the history while replies fill the heap, and measures again after them', () => {
-      limit.account.isReplying = () => true;
+      others.isReplying = () => true;
       collected(92);
       expect(limit.historyBytesMax).to.equal(state.historyBytes + MIB);
-      limit.account.isReplying = () => false;
+      others.isReplying = () => false;
       collected(92);
       expect(limit.historyBytesMax).to.equal(0);
     });
 
     it('does not let the calls in progress shorten the history', () => {
       const { historyBytesMax } = limit;
-      limit.account.transientBytes = () => 60 * MIB;
+      others.transientBytes = () => 60 * MIB;
       collected(87);
       expect(limit.historyBytesMax).to.be.at.least(historyBytesMax);
     });
