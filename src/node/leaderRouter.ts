@@ -14,7 +14,8 @@ import { isUrgent } from './urgentCommands.js';
  * effect; any other rejection ends the call.
  */
 export interface LeaderCalls<Result> {
-  propose(leader: NodeId, command: string): PendingCall<Result>;
+  /** @param waitMsMax how long the leader may still keep the write waiting for memory; see {@link LeaderBusyError} */
+  propose(leader: NodeId, command: string, waitMsMax?: () => number): PendingCall<Result>;
   /** ReadIndex: a committed index that a majority has confirmed since the call began. */
   readIndex(leader: NodeId): PendingCall<number>;
 }
@@ -43,6 +44,13 @@ export class WriteInDoubtError extends ServiceError {
   }
 }
 
+/** The leader had no memory for a forwarded write, and has not proposed it. It is sent again while there is time. */
+export class LeaderBusyError extends ServiceError {
+  constructor(leader: NodeId, reason: string) {
+    super('overloaded', `the leader, server ${leader}, has no memory for the write: ${reason}`);
+  }
+}
+
 /**
  * The same error with the outcome `notDone`, for a preparatory write: only that write may still take effect, not the
  * call that needed it.
@@ -67,6 +75,8 @@ const kindsNotDone: Partial<Record<ErrorKind, ErrorKind>> = {
 
 /** The retry delay after a leader refused or did not respond; a change of leader ends it early. */
 const RETRY_MS = 50;
+/** The time that a leader's refusal needs to arrive. After the deadline, the outcome of the write would be unknown. */
+export const REFUSAL_MS = 400;
 
 /** The server that answers calls: this one, or the leader of that id. */
 type Target = NodeId | 'here';
@@ -77,6 +87,9 @@ type Target = NodeId | 'here';
  * leader can determine the outcome.
  */
 export type WhenElsewhere = 'forward' | 'redirect';
+
+/** Makes one attempt. */
+type Ask<T> = (target: Target, waitMsMax: () => number) => PendingCall<T>;
 
 /** A deadline that the call shares with earlier steps, or a timeout of its own in milliseconds. */
 type TimeLimit = Deadline | number;
@@ -127,8 +140,10 @@ export class LeaderRouter<Result> {
     return this.begin(
       { kind: 'write', whenElsewhere },
       limit,
-      (target) =>
-        target === 'here' ? this.node.propose(command, 'commit') : this.calls.propose(target, command),
+      (target, waitMsMax) =>
+        target === 'here'
+          ? this.node.propose(command, 'commit')
+          : this.calls.propose(target, command, waitMsMax),
       command,
     );
   }
@@ -175,12 +190,7 @@ export class LeaderRouter<Result> {
     for (const [, call] of this.open.all()) call.reconsider();
   }
 
-  private begin<T>(
-    route: Route,
-    limit: TimeLimit,
-    ask: (target: Target) => PendingCall<T>,
-    command = '',
-  ): PendingCall<RoutedResult<T>> {
+  private begin<T>(route: Route, limit: TimeLimit, ask: Ask<T>, command = ''): PendingCall<RoutedResult<T>> {
     this.node.requireRunning();
     const { isAdmitted = false } = route;
     if (this.isShuttingDown && !isAdmitted) throw redirection(route, targetOf(this.node)) ?? shuttingDown();
@@ -232,13 +242,14 @@ class RoutedCall<T> {
   /** Whether an earlier attempt may have taken effect. */
   private mayBeDone = false;
   private lastError: Error | undefined;
+  private endsAtMs = 0;
   private ended = false;
   private cancelTimeout: () => void = () => undefined;
   private cancelRetry: () => void = () => undefined;
 
   constructor(
     private readonly route: Route,
-    private readonly ask: (target: Target) => PendingCall<T>,
+    private readonly ask: Ask<T>,
     private readonly node: RoutedNode<unknown>,
     private readonly clock: Clock,
     private readonly onEnd: () => void,
@@ -255,6 +266,7 @@ class RoutedCall<T> {
   }
 
   start(leftMs: number, timeoutMs: number): void {
+    this.endsAtMs = this.clock.now() + leftMs;
     this.cancelTimeout = this.clock.schedule(leftMs, () => this.expire(timeoutMs));
     this.next();
   }
@@ -284,6 +296,10 @@ class RoutedCall<T> {
     if (!this.ended) this.close();
   }
 
+  private get leftMs(): number {
+    return Math.max(0, this.endsAtMs - this.clock.now());
+  }
+
   private next(): void {
     this.cancelRetry();
     this.attempt = undefined;
@@ -295,7 +311,7 @@ class RoutedCall<T> {
       return;
     }
     try {
-      const { promise, cancel } = this.ask(target);
+      const { promise, cancel } = this.ask(target, () => Math.max(this.leftMs - REFUSAL_MS, this.leftMs / 2));
       const attempt = { target, cancel };
       this.attempt = attempt;
       promise.then(
@@ -316,7 +332,7 @@ class RoutedCall<T> {
   private attemptFailed(attempt: RoutedCall<T>['attempt'], error: unknown): void {
     if (this.ended || attempt !== this.attempt) return;
     this.attempt = undefined;
-    if (!(error instanceof ServiceError) || isFinal(error) || this.isDown()) {
+    if (!(error instanceof ServiceError) || isFinal(error, this.leftMs) || this.isDown()) {
       this.fail(error instanceof ServiceError ? this.afterAttempts(error) : this.afterRefusal(error));
       return;
     }
@@ -342,7 +358,8 @@ class RoutedCall<T> {
     this.attempt?.cancel();
     const last = this.lastError === undefined ? '' : `; the last answer was: ${this.lastError.message}`;
     if (isOpen) {
-      const late = `no majority has confirmed it within ${timeoutMs} ms`;
+      const who = this.lastError instanceof LeaderBusyError ? 'the leader has not' : 'no majority has';
+      const late = `${who} confirmed it within ${timeoutMs} ms`;
       this.fail(new WriteInDoubtError('timedOut', late + last, `${late}; it may still take effect${last}`));
       return;
     }
@@ -400,7 +417,8 @@ function openKindOf({ kind }: ServiceError): ErrorKind {
   return kind === 'stopped' ? 'stoppedWhileWaiting' : 'timedOut';
 }
 
-/** Whether a retry would fail in the same way. */
-function isFinal({ kind }: ServiceError): boolean {
-  return kind === 'overloaded' || kind === 'levelTooLow';
+/** Whether a retry would fail in the same way, or would leave no time for another refusal. */
+function isFinal(error: ServiceError, leftMs: number): boolean {
+  if (error instanceof LeaderBusyError) return leftMs <= RETRY_MS + REFUSAL_MS;
+  return error.kind === 'overloaded' || error.kind === 'levelTooLow';
 }

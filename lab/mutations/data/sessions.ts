@@ -222,8 +222,8 @@ export const sessionMutations: readonly Mutation[] = [
     edits: [
       {
         file: router,
-        find: 'this.calls.propose(target, command),',
-        replace: 'this.calls.propose(target, command.replace(/,"request":[{][^}]*[}]/, "")),',
+        find: 'this.calls.propose(target, command, waitMsMax),',
+        replace: 'this.calls.propose(target, command.replace(/,"request":[{][^}]*[}]/, ""), waitMsMax),',
       },
     ],
   },

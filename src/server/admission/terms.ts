@@ -5,7 +5,7 @@ import { notTaken } from '../../protocol/errors.js';
 import { FORWARD_HEADER } from '../../protocol/members.js';
 import { errorOf } from '../../util/errors.js';
 import type { RequestStart, Terms } from '../../wire/budgets.js';
-import { PEER_HEADER } from '../peers/peerClient.js';
+import { PEER_HEADER, WAIT_HEADER } from '../peers/peerClient.js';
 
 /**
  * By the path of a request, or by the name of its XML-RPC method in lower case.
@@ -56,7 +56,10 @@ export function termsOf({ url, headers, bodyStart }: RequestStart, node: Node, s
     const timeoutMs = Number(/[?&]timeout_ms=(\d+)/.exec(url)?.[1]);
     return timeoutMs <= TIMEOUT_MS_MAX ? { timeoutMs } : {};
   }
-  if (kind === 'forwarded') return { lane: kind };
+  if (kind === 'forwarded') {
+    const timeoutMs = Number(headers[WAIT_HEADER]);
+    return timeoutMs <= TIMEOUT_MS_MAX ? { lane: kind, timeoutMs } : { lane: kind };
+  }
   if (kind === 'renewal') return Number(headers['content-length']) <= RENEWAL_BYTES_MAX ? RENEWAL : {};
   const needsLeader = kind === 'leader' && headers[FORWARD_HEADER] !== '1';
   const findObstacle = (): Error | undefined => {

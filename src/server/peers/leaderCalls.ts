@@ -1,7 +1,7 @@
 import { InputError } from '../../protocol/inputError.js';
 import { inSlices, whenReady } from '../../util/slices/inSlices.js';
 import { errorKindOf, errorTable, ServiceError, storeLimitIn } from '../../protocol/errors.js';
-import type { LeaderCalls } from '../../node/leaderRouter.js';
+import { LeaderBusyError, type LeaderCalls, REFUSAL_MS } from '../../node/leaderRouter.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
 import { isUrgent } from '../../node/urgentCommands.js';
 import { hasAttachments } from '../../util/bytes/attachments.js';
@@ -36,6 +36,12 @@ const ATTEMPT_MS = 3_000;
  */
 const CHARS_PER_MS = 256;
 
+/** The page with which a server refuses a request before parsing it. A proxy's 503 would not prove that nothing was done. */
+const NOT_ADMITTED =
+  /HTTP status 503: (?:overloaded: (.+)|(The server holds too many unfinished requests.+))/;
+/** How the fault begins if the wait ends later, while the request is being parsed. */
+const STILL_BUSY = 'other large requests came first';
+
 type Send = (client: PeerClient) => PendingCall<ParsedValue>;
 
 /** Forwards calls to the leader and pings peers, through XML-RPC. Forwarded calls use keep-alive connections. */
@@ -52,14 +58,16 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     private readonly pingMs = PING_MS,
   ) {}
 
-  propose(leader: number, command: string): PendingCall<CommandResult> {
+  propose(leader: number, command: string, waitMsMax = (): number => Infinity): PendingCall<CommandResult> {
+    // The leader must give up first, because an attempt that times out leaves the outcome unknown.
+    const waitMs = (): number => Math.min(waitMsMax(), ATTEMPT_MS - REFUSAL_MS);
     const binary = hasAttachments(command) ? base64OfParts([command]) : undefined;
     if (command.length <= SLICE_CHARS) {
       const params = [binary ?? carriedByXml(command), this.self];
       return this.forwardTo(leader, (client) =>
         isUrgent(command)
           ? client.call('urgent', 'surfstore.propose', params, ATTEMPT_MS)
-          : this.batchesOf(client).propose(params, command.length),
+          : this.batchesOf(client).propose(params, command.length, waitMs),
       );
     }
     let isCancelled = false;
@@ -69,7 +77,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
       if (isCancelled) throw new ServiceError('noLeader', 'the call was given up');
       const timeoutMs = ATTEMPT_MS + Math.ceil(command.length / CHARS_PER_MS);
       const call = this.forwardTo(leader, (client) =>
-        client.call('forwarded', 'surfstore.propose', [xml, this.self], timeoutMs),
+        client.call('forwarded', 'surfstore.propose', [xml, this.self], timeoutMs, waitMs()),
       );
       ({ cancel } = call);
       return call.promise;
@@ -179,6 +187,8 @@ function errorOf(leader: number, error: Error): Error {
     const kind = errorKindOf(error.faultCode);
     if (kind === undefined) return error;
     const explanation = error.faultString.replace(`${errorTable[kind].word}: `, '');
+    if (kind === 'overloaded' && explanation.startsWith(STILL_BUSY))
+      return new LeaderBusyError(leader, explanation);
     return new ServiceError(
       kind,
       explanation,
@@ -186,6 +196,8 @@ function errorOf(leader: number, error: Error): Error {
       kind === 'overloaded' ? storeLimitIn(explanation) : undefined,
     );
   }
+  const refusal = NOT_ADMITTED.exec(error.message);
+  if (refusal !== null) return new LeaderBusyError(leader, refusal[1] ?? refusal[2] ?? '');
   const wasSent = !(error instanceof XmlRpcTransportError) || (error.sent && error.status !== MISDIRECTED);
   const explanation = `server ${leader} does not answer: ${error.message}`;
   return new ServiceError(wasSent ? 'timedOut' : 'noLeader', explanation);

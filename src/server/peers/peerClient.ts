@@ -13,6 +13,8 @@ import { headersFor, MISDIRECTED, type Recipient } from './recipient.js';
 /** Identifies a connection as a peer's to a server that is at its connection limit. It grants no permission. */
 export const PEER_HEADER = 'surfstore-peer';
 export const peerHeaders = { [PEER_HEADER]: '1' };
+/** How many milliseconds a forwarded write may wait for memory. Releases up to 0.8 neither send nor obey it. */
+export const WAIT_HEADER = 'surfstore-wait-ms';
 
 /**
  * One each for the dashboard page, a button action, the comparison of disk space, the readiness probe, a relayed sample
@@ -81,6 +83,8 @@ export class PeerClient {
   private readonly refresh: PeerClientOptions['refresh'];
   /** Names the peer and its cluster, for requests that carry data. */
   private readonly recipient: Readonly<Record<string, string>>;
+  /** The headers of the next forwarded call. */
+  private readonly forwardedHeaders: Record<string, string>;
   private reconnectedAt = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -97,6 +101,7 @@ export class PeerClient {
     this.failed = failed;
     this.refresh = refresh;
     this.recipient = headersFor(address.id, cluster);
+    this.forwardedHeaders = headersFor(address.id, cluster);
     this.raft = new XmlRpcClient({ ...to, headers: peerHeaders });
     this.dashboard = new XmlRpcClient({
       ...to,
@@ -104,7 +109,7 @@ export class PeerClient {
       bodyBytesMax: DASHBOARD_BODY_BYTES_MAX,
     });
     this.pools = {
-      forwarded: new XmlRpcClient({ ...to, headers: this.recipient, maxSockets: forwardedMax }),
+      forwarded: new XmlRpcClient({ ...to, headers: this.forwardedHeaders, maxSockets: forwardedMax }),
       urgent: new XmlRpcClient({
         ...to,
         headers: headersFor(address.id, cluster, peerHeaders),
@@ -116,13 +121,18 @@ export class PeerClient {
     this.blocks = new HttpClient(connecting);
   }
 
-  /** Calls a method of the peer; rejects with XmlRpcFault, XmlRpcTransportError or LinkCutError. */
+  /**
+   * Calls a method of the peer; rejects with XmlRpcFault, XmlRpcTransportError or LinkCutError.
+   * @param waitMsMax for the pool `forwarded`: how long the call may wait for memory on the peer
+   */
   call(
     pool: keyof PeerClient['pools'],
     method: string,
     params: readonly XmlRpcValue[],
     timeoutMs: number,
+    waitMsMax = timeoutMs,
   ): PendingCall<ParsedValue> {
+    if (pool === 'forwarded') this.forwardedHeaders[WAIT_HEADER] = String(Math.floor(waitMsMax));
     let cancel = (): void => undefined;
     const promise = new Promise<ParsedValue>((resolve, reject) => {
       const request = this.pools[pool].request(method, params, { timeoutMs }, (error, value = null) => {

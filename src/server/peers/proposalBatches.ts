@@ -21,6 +21,7 @@ const BODY_REFUSALS: readonly unknown[] = [413, 503];
 interface Proposal {
   readonly params: readonly XmlRpcValue[];
   readonly chars: number;
+  readonly waitMsMax: () => number;
   readonly resolve: (result: ParsedValue) => void;
   readonly reject: (error: unknown) => void;
   cancel: () => void;
@@ -43,11 +44,16 @@ export class ProposalBatches {
   /**
    * Has the outcome of a call of `surfstore.propose` with these parameters. A canceled call may never settle.
    * @param chars the length of the command
+   * @param waitMsMax how long it may still wait for memory on the leader
    */
-  propose(params: readonly XmlRpcValue[], chars: number): PendingCall<ParsedValue> {
+  propose(
+    params: readonly XmlRpcValue[],
+    chars: number,
+    waitMsMax = (): number => this.timeoutMs,
+  ): PendingCall<ParsedValue> {
     let proposal: Proposal;
     const promise = new Promise<ParsedValue>((resolve, reject) => {
-      proposal = { params, chars, resolve, reject, cancel: () => void this.held.delete(proposal) };
+      proposal = { params, chars, waitMsMax, resolve, reject, cancel: () => void this.held.delete(proposal) };
       if (performance.now() < this.unbatchedUntil) this.sendAlone(proposal);
       else this.held.add(proposal);
     });
@@ -79,13 +85,13 @@ export class ProposalBatches {
   }
 
   private sendAlone(proposal: Proposal): void {
-    const { promise, cancel } = this.call('surfstore.propose', proposal.params);
+    const { promise, cancel } = this.call('surfstore.propose', proposal.params, [proposal]);
     proposal.cancel = cancel;
     promise.then(proposal.resolve, proposal.reject);
   }
 
   private sendTogether(batch: readonly Proposal[]): void {
-    const { promise, cancel } = this.call('surfstore.proposeAll', [batch.map(({ params }) => params)]);
+    const { promise, cancel } = this.call('surfstore.proposeAll', [batch.map(({ params }) => params)], batch);
     const open = new Set(batch);
     for (const proposal of batch)
       proposal.cancel = () => {
@@ -103,8 +109,13 @@ export class ProposalBatches {
     );
   }
 
-  private call(method: string, params: readonly XmlRpcValue[]): PendingCall<ParsedValue> {
-    const call = this.leader.call('forwarded', method, params, this.timeoutMs);
+  private call(
+    method: string,
+    params: readonly XmlRpcValue[],
+    proposals: readonly Proposal[],
+  ): PendingCall<ParsedValue> {
+    const waitMsMax = Math.min(...proposals.map((proposal) => proposal.waitMsMax()));
+    const call = this.leader.call('forwarded', method, params, this.timeoutMs, waitMsMax);
     call.promise.then(this.sendUnlessWaiting, this.sendUnlessWaiting);
     return call;
   }
