@@ -113,6 +113,13 @@ groups:
         annotations:
           summary: The heap of {{ $labels.instance }} is full, and writes are refused. Run surfstore health.
 
+      - alert: SurfStoreBudgetExhausted
+        expr: surfstore_server_budgets_exhausted > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Calls wait for memory on {{ $labels.instance }}, or are refused. Run surfstore health.
+
       - alert: SurfStoreRetentionAtRisk
         expr: surfstore_history_retention_at_risk > 0
         labels: { severity: warning }

@@ -1,5 +1,6 @@
 import { slowDiskText } from '../node/peerProblems.js';
 import { backupWarnings, latestReport } from './backupNotes.js';
+import { exhaustedBudgetText } from './budgetNotes.js';
 import {
   hasLost,
   hearEachOther,
@@ -236,6 +237,11 @@ export function warningsOf(
     (names, all) =>
       largerHeapText(names, toMiB(Math.max(...all.map(({ memory }) => memory?.heapBytesNeeded ?? 0)))),
   );
+  for (const budget of new Set(up.flatMap(({ concerns }) => concerns?.exhaustedBudgets ?? [])))
+    warn(
+      ({ concerns }) => concerns?.exhaustedBudgets?.includes(budget) === true,
+      (names) => exhaustedBudgetText(names, budget),
+    );
   for (const of of ['files', 'keys'] as const) {
     const advice = adviseOnBudget(of, up);
     if (of === 'files' && up.some(({ concerns }) => concerns?.isRetentionUnmet === true))

@@ -121,6 +121,8 @@ export interface AlertConditions {
   readonly isRetentionUnmet?: boolean;
   /** The histories whose budget, memory or disk space does not cover their retention time, or will not at the recent rate of changes. */
   readonly retentionAtRisk?: readonly ('files' | 'keys')[];
+  /** The names of the budgets that have recently kept a call waiting for long, refused one, or ended one. */
+  readonly exhaustedBudgets?: readonly string[];
   /** Absent if no continuous backup has reported to this server, or if that was retired. */
   readonly backup?: BackupReport;
 }

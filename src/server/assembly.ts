@@ -2,7 +2,7 @@ import { monkeyProgram } from '../config/builtFiles.js';
 import { BODY_BYTES_LIMIT } from '../config/flags.js';
 import { tlsPathsIn } from '../config/tlsFiles.js';
 import type { Eviction } from '../wire/grpc/server.js';
-import type { ServerBudgets } from './admission/budgets.js';
+import { budgetsByName, type ServerBudgets } from './admission/budgets.js';
 import { BlocksHttp } from './api/http/blocksHttp.js';
 import { ChangesHttp } from './api/http/changesHttp.js';
 import { CollectionHttp } from './api/http/collectionHttp.js';
@@ -34,6 +34,7 @@ import { surfstoreMethods } from './api/xmlrpc/surfstoreMethods.js';
 import { XmlRpcApi } from './api/xmlrpc/xmlrpcApi.js';
 import { openReplicaBlocks, type ReplicaBlocks } from './replica/replicaBlocks.js';
 import { alertConditionsOf } from './health/alertConditions.js';
+import { BudgetWatch } from './health/budgetWatch.js';
 import { Dashboard } from './dashboard/dashboard.js';
 import type { AlertConditions, FailedCall } from '../protocol/sample.js';
 import type { ServerMetrics } from './metrics/serverMetrics.js';
@@ -49,6 +50,7 @@ import { blockLocationOf } from '../config/bucketLocation.js';
 export interface AssembledApis {
   readonly apis: Apis;
   readonly log: Services['log'];
+  readonly budgetWatch: BudgetWatch;
   close(): void;
 }
 
@@ -66,13 +68,18 @@ export async function assembleApis(
   const { members } = status;
   const { bodyBytesMax } = options;
   metrics.watchRevisions(replica.state);
+  metrics.watchBudgets(budgetsByName(budgets));
   const blocks = await openReplicaBlocks(setup, replica, () => peers.blockStores, metrics.blocks, budgets);
   const services = servicesOf(setup, replica, peers, blocks, metrics, budgets);
   const control = openAccessControl(setup, metrics);
   const access = control?.access;
   const restart = new RestartCheck(setup, storage, peers.probes, members);
   const marks = openPrefixMarks(setup, replica);
-  const concerns = (): AlertConditions => alertConditionsOf(setup, replica, blocks, restart, marks);
+  const budgetWatch = new BudgetWatch(budgetsByName(budgets));
+  const concerns = (): AlertConditions => ({
+    ...alertConditionsOf(setup, replica, blocks, restart, marks),
+    exhaustedBudgets: budgetWatch.exhausted,
+  });
   const checkRestart = async (): Promise<FailedCall[]> =>
     (await Promise.all([restart.run(), blocks.checkStore(), marks?.check()]))[0];
   metrics.watchAlertConditions(concerns, replica.elections);
@@ -158,7 +165,7 @@ export async function assembleApis(
     marks?.close();
     dashboard.close();
   };
-  return { apis, log: services.log, close };
+  return { apis, log: services.log, budgetWatch, close };
 }
 
 function openPrefixMarks({ options, log }: ServerSetup, { node }: Replica): PrefixMarks | undefined {

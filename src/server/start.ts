@@ -95,7 +95,15 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     stateBytesMax: stored.diskLimit?.stateBytesMax,
     memory: stored.memory.sample,
   }));
-  const stopChecks = startPeriodicChecks(setup, stored, replica, served.log, peers, listener);
+  const stopChecks = startPeriodicChecks(
+    setup,
+    stored,
+    replica,
+    served.log,
+    peers,
+    listener,
+    served.budgetWatch,
+  );
   const stopAdmission = admission.start();
   const stopUpkeep = startLeaderTasks(replica, served.log.proposeOwn);
   const stopFollowingTls = followTlsFiles(setup);

@@ -325,6 +325,22 @@ describe('the health status', () => {
       expect(verdict(fiveServers({ 2: leaderThatHeard(4_000, 10_000) })).level).to.equal('healthy');
     });
 
+    it('stays healthy, and warns of each exhausted budget, even of one that only a newer release knows', () => {
+      const told = verdict(
+        fiveServers({
+          0: concerned(0, { exhaustedBudgets: ['replies'] }),
+          1: concerned(1, { exhaustedBudgets: ['future', 'replies'] }),
+          3: concerned(3, {}),
+        }),
+      );
+      expect(told).to.deep.include({ level: 'healthy', notes: [] });
+      expect(told.warnings).to.deep.equal([
+        'the memory for unread replies (budget "replies") is exhausted on servers 0 and 1, so large reads wait or are ' +
+          'refused: look for clients that read large replies slowly, or use a larger heap',
+        'the budget "future" is exhausted on server 1: its log says what to do',
+      ]);
+    });
+
     it('stays healthy with warnings, which a restart may be needed to clear', () => {
       const told = verdict(
         fiveServers({

@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import type { LookupFunction } from 'node:net';
 import { pino } from 'pino';
 import { HealthLog } from '../../src/server/health/healthLog.js';
+import { BudgetWatch } from '../../src/server/health/budgetWatch.js';
 import type { NodeStatus } from '../../src/node/nodeOptions.js';
 import { initialStatus } from '../../src/raft/status.js';
 import type { DiskReading } from '../../src/server/storage/diskSpace.js';
@@ -28,12 +29,21 @@ function spaceWith(freeMib: number): DiskReading {
   };
 }
 
+function idleBudget(): {
+  longestWaitMs: number;
+  counts: { waits: number; refusals: number; evictions: number };
+} {
+  return { longestWaitMs: 0, counts: { waits: 0, refusals: 0, evictions: 0 } };
+}
+
 /** A healthy follower, whose parts the test changes. */
 class HealthBench {
   readonly node = { status: statusWith({ leader: 1 }) };
   readonly listener = { connectionCounts: { max: 234, refused: 0 } };
   readonly disk = { directory: 'data', space: spaceWith(5_000) as DiskReading | null, isGone: false };
   readonly diskLimit = { refusals: { count: 0, reason: '' } };
+  readonly budgets = { bodies: idleBudget(), turn: idleBudget(), jobs: idleBudget(), caches: idleBudget() };
+  private readonly budgetWatch = new BudgetWatch(new Map(Object.entries(this.budgets)));
   readonly unknownHosts = new Set<string>();
   readonly lookedUp: string[] = [];
   private readonly lines: string[] = [];
@@ -66,12 +76,16 @@ class HealthBench {
       listener,
       disk,
       diskLimit,
+      budgets: this.budgetWatch,
     });
   }
 
   /** The lines of the next seconds. */
   after(seconds: number): string[] {
-    for (let second = 0; second < seconds; second += 1) this.health.check();
+    for (let second = 0; second < seconds; second += 1) {
+      this.budgetWatch.check();
+      this.health.check();
+    }
     return this.lines.splice(0);
   }
 }
@@ -81,6 +95,35 @@ describe('server: the log of conditions', () => {
     const server = new HealthBench();
     expect(server.after(100)).to.deep.equal([]);
     expect(server.lookedUp).to.deep.equal(['lcoalhost']);
+  });
+
+  for (const { title, change } of [
+    { title: 'a long wait', change: { longestWaitMs: 2_000 } },
+    { title: 'a refusal', change: { counts: { waits: 1, refusals: 1, evictions: 0 } } },
+    { title: 'an eviction', change: { counts: { waits: 0, refusals: 0, evictions: 1 } } },
+  ])
+    it(`names an exhausted budget once after ${title}, and says when it has been sufficient again`, () => {
+      const server = new HealthBench();
+      Object.assign(server.budgets.bodies, change);
+      expect(server.after(1)).to.deep.equal([
+        'warn: the memory for uploads (budget "bodies") is exhausted on this server, so large writes wait or are refused: ' +
+          'look for clients that upload slowly or many at once, or use a larger heap',
+      ]);
+      server.budgets.bodies.longestWaitMs = 0;
+      expect(server.after(29)).to.deep.equal([]);
+      expect(server.after(100)).to.deep.equal([
+        'info: the memory for uploads (budget "bodies") has been sufficient for 30 s',
+      ]);
+    });
+
+  it('is silent about short waits, the queues of a busy server, and evictions from caches', () => {
+    const server = new HealthBench();
+    const { bodies, turn, jobs, caches } = server.budgets;
+    bodies.counts.waits = 1_000;
+    bodies.longestWaitMs = 1_999;
+    turn.longestWaitMs = jobs.longestWaitMs = 60_000;
+    caches.counts.evictions = 1_000;
+    expect(server.after(100)).to.deep.equal([]);
   });
 
   it('says once that a leader has no majority, and when writes go on', () => {

@@ -82,6 +82,13 @@ export function createBudgets(
   };
 }
 
+/** The budgets by their names, which are also their labels in the metrics and must therefore stay. */
+export function budgetsByName(budgets: ServerBudgets): ReadonlyMap<string, Budget> {
+  return new Map(
+    Object.entries(budgets).filter((entry): entry is [string, Budget] => entry[1] instanceof Budget),
+  );
+}
+
 /**
  * An entry stays in the log when its call has given up, and has released its share. While many such entries are
  * uncommitted, nothing is admitted, or the log would grow by a whole budget for every timeout.

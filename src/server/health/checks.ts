@@ -6,6 +6,7 @@ import type { Replica } from '../replica/replica.js';
 import type { ReplicatedLog } from '../service/replicatedLog.js';
 import type { ServerSetup } from '../setup.js';
 import type { StateAndStorage } from '../replica/storedState.js';
+import type { BudgetWatch } from './budgetWatch.js';
 import { CHECK_MS, HealthLog } from './healthLog.js';
 import { comparePeerDisks } from './peerDisks.js';
 
@@ -20,6 +21,7 @@ export function startPeriodicChecks(
   { proposeOwn }: Pick<ReplicatedLog, 'proposeOwn'>,
   peers: PeerNetwork,
   listener: ConstructorParameters<typeof HealthLog>[0]['listener'],
+  budgets: BudgetWatch,
 ): () => void {
   const { electionMaxMs } = options;
   if (disk !== undefined)
@@ -40,6 +42,7 @@ export function startPeriodicChecks(
     disk,
     diskLimit,
     memory,
+    budgets,
   });
   const timer = setInterval(() => {
     void disk?.measure();
@@ -51,6 +54,7 @@ export function startPeriodicChecks(
         limit: diskLimit,
         sampleOf: (peer) => peers.dashboardCalls.sampleOf(peer),
       }).then(() => diskLimit.limitHistory());
+    budgets.check();
     health.check();
   }, CHECK_MS).unref();
   return () => clearInterval(timer);

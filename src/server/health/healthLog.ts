@@ -5,6 +5,7 @@ import { isLoopbackOnly } from '../../process/listenAddresses.js';
 import { quorumOf, votersOf } from '../../raft/membership/configuration.js';
 import type { DiskLimit } from '../storage/diskLimit.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
+import { budgetNotes, EXHAUSTED_SECONDS, exhaustedBudgetText } from '../../health/budgetNotes.js';
 import { LOW_DISK_BYTES } from '../../health/clusterSummary.js';
 import { lookupOptions } from '../../wire/net/lookup.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
@@ -41,6 +42,7 @@ interface HealthParts {
   readonly disk: Pick<DiskWatch, 'directory' | 'space' | 'isGone'> | undefined;
   readonly diskLimit: Pick<DiskLimit, 'refusals'> | undefined;
   readonly memory?: Pick<MemoryLimit, 'refusals' | 'endedBackups' | 'sample'>;
+  readonly budgets: { readonly exhausted: readonly string[] };
 }
 
 /** Logs ongoing conditions that no single event reveals: a warning when each begins, and a line when it ends. */
@@ -60,6 +62,7 @@ export class HealthLog {
     this.checkLeader();
     this.checkDisk();
     this.checkMemory();
+    this.checkBudgets();
     const { listener, diskLimit } = this.parts;
     const { max, refused } = listener.connectionCounts;
     const full = `clients are refused: the limit of ${max} connections is reached; raise the limit of open files (ulimit -n)`;
@@ -144,6 +147,20 @@ export class HealthLog {
     if (sample.heapBytesNeeded > sample.heapBytesMax)
       this.begin('heap', largerHeapText('this server', toMiB(sample.heapBytesNeeded)));
     else this.end('heap', 'the limit of the state and the budgets of the history fit into the heap again');
+  }
+
+  private checkBudgets(): void {
+    const { exhausted } = this.parts.budgets;
+    for (const [budget, { holds }] of budgetNotes) {
+      const outage = `budget ${budget}`;
+      if (exhausted.includes(budget))
+        this.begin(outage, exhaustedBudgetText('this server', budget), { budget });
+      else
+        this.end(
+          outage,
+          `the memory for ${holds} (budget "${budget}") has been sufficient for ${EXHAUSTED_SECONDS} s`,
+        );
+    }
   }
 
   private checkRefusals(lacking: string, count: number, warning: string): void {

@@ -47,6 +47,11 @@ const gauges: readonly (readonly [
     ({ retentionAtRisk = [] }) => retentionAtRisk.length,
   ],
   [
+    'server_budgets_exhausted',
+    'Budgets of memory that have kept a call waiting for long, refused one or ended one in the last 30 seconds',
+    ({ exhaustedBudgets = [] }) => exhaustedBudgets.length,
+  ],
+  [
     'backup_age_seconds',
     'Age of the last complete moment of the continuous backup; NaN if the cluster has none',
     ({ backup }) => (backup?.ageMs ?? NaN) / 1000,

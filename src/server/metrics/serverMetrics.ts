@@ -7,6 +7,8 @@ import type { StatusSource } from '../replica/statusSource.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { pushAll } from '../../util/arrays.js';
 import type { Eviction } from '../../wire/grpc/server.js';
+import type { Budget } from '../../util/budget.js';
+import { budgetMetrics } from './budgetMetrics.js';
 import { CallMetrics, NodeMetrics } from './callMetrics.js';
 import { concernMetrics } from './alertMetrics.js';
 import { resourceMetrics, type ResourceUse } from './resourceMetrics.js';
@@ -63,6 +65,11 @@ export class ServerMetrics {
   /** Adds the metrics for the alert conditions. To be called once. */
   watchAlertConditions(concerns: () => AlertConditions, elections: { readonly leadersLost: number }): void {
     this.updates.push(concernMetrics(this.registry, concerns, elections));
+  }
+
+  /** Adds the metrics of the budgets. To be called once. */
+  watchBudgets(budgets: ReadonlyMap<string, Budget>): void {
+    this.updates.push(budgetMetrics(this.registry, budgets));
   }
 
   /** Adds the gauges for revisions, expiry, leases and history. To be called once. */
