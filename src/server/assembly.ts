@@ -3,6 +3,7 @@ import { BODY_BYTES_LIMIT } from '../config/flags.js';
 import { tlsPathsIn } from '../config/tlsFiles.js';
 import type { Eviction } from '../wire/grpc/server.js';
 import { budgetsByName, type ServerBudgets } from './admission/budgets.js';
+import { termsOf } from './admission/terms.js';
 import { BlocksHttp } from './api/http/blocksHttp.js';
 import { ChangesHttp } from './api/http/changesHttp.js';
 import { CollectionHttp } from './api/http/collectionHttp.js';
@@ -125,7 +126,10 @@ export async function assembleApis(
       requestFault: xmlrpc.requestFault,
       waitFault: xmlrpc.waitFault,
     },
-    budgets,
+    budgets: {
+      ...budgets,
+      termsOf: (request) => termsOf(request, { xmlrpc, operations }, node, members.self),
+    },
     pages: probePages(
       status,
       xmlrpc.methods.map(({ name }) => name),

@@ -62,7 +62,7 @@ export async function startServer(setup: ServerSetup): Promise<RunningServer> {
   const { peers, shares } = connectPeers(setup);
   const metrics = new ServerMetrics();
   const replica = buildReplica(setup, stored, peers, metrics.node);
-  const admission = new Admission(stored.memory, replica.node, peers.members, stored.state);
+  const admission = new Admission(stored.memory, replica.node, stored.state);
   const served = await assembleApis(setup, replica, peers, metrics, admission.budgets, stored.storage);
   const compact = historyCompactor(stored.state, served.log.proposeOwn, setup.log, 'memory is short');
   return serve(setup, { stored, shares, peers, metrics, replica, admission, served });

@@ -1,13 +1,11 @@
 import type { RaftNode } from '../../node/raftNode.js';
 import { observeCollections } from '../../process/heap.js';
 import { Budget } from '../../util/budget.js';
-import type { Members } from '../peers/members.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { createBudgets, createEntriesBudget, type ServerBudgets } from './budgets.js';
 import type { MemoryLimit } from './memoryLimit.js';
 import { PinnedValues } from './pinnedValues.js';
 import { type Plan, planBudgets } from './plan.js';
-import { termsOf } from './terms.js';
 
 const CHECK_MS = 1_000;
 /** The replies are audited whenever this share of the heap may have been replaced. */
@@ -22,7 +20,6 @@ export class Admission {
   constructor(
     private readonly memory: MemoryLimit,
     private readonly node: RaftNode<unknown>,
-    members: Pick<Members, 'self'>,
     state: Pick<ServiceState, 'level' | 'changedBytes'>,
   ) {
     const work: Budget = new Budget(
@@ -46,7 +43,6 @@ export class Admission {
         entries: createEntriesBudget(() => (node.hasQuorum ? node.uncommittedBytes : 0)),
         heapBytesMax: () => memory.requestBytesMax,
         valueFormat: () => (state.level.has('attachments') ? 'attachment' : 'value'),
-        termsOf: (request) => termsOf(request, node, members.self),
       },
       () => this.plan,
     );

@@ -8,6 +8,7 @@ import { HISTORY_BYTES_MAX, RENEWED_LEASES_MAX } from '../../protocol/history.js
 import { InputError } from '../../protocol/inputError.js';
 import { TTL_MS_MIN, TTL_MS_MAX } from '../../protocol/records.js';
 import { HttpCall } from '../../wire/http/httpCall.js';
+import type { WaitKind } from '../admission/terms.js';
 import {
   checkTimeout,
   requestIdFrom,
@@ -45,6 +46,8 @@ export interface JsonOperation {
   /** The path that takes the same argument by POST. */
   readonly path: `/${string}`;
   readonly needs: Needs;
+  /** How the call waits for memory. @default like any other */
+  readonly waitsAs?: WaitKind;
   /** The members of the argument, besides `timeout_ms`. Only an operation with `request` takes a request id. */
   readonly members: readonly string[];
   /** A valid argument, for error messages. */
@@ -307,6 +310,7 @@ function leaseOperations(service: LeaseService): JsonOperation[] {
       parameter: 'leases',
       path: '/leases/renew-many',
       needs: 'prefix write',
+      waitsAs: 'renewal',
       members: ['ids'],
       example: '{"ids": ["7587869213154821"]}',
       help: 'Takes {ids}, renews these leases, and gives {ended}, the ids of those that no longer exist.',

@@ -27,7 +27,8 @@ describe('calls that wait for memory', () => {
     budgets = createBudgets({
       bodies: new BodyBudget(1_000_000),
       work: new Budget(100_000_000, false),
-      termsOf: (request) => termsOf(request, service.node, 0),
+      termsOf: (request) =>
+        termsOf(request, { xmlrpc: service.surface, operations: service.operations }, service.node, 0),
       ...given,
     });
     const { dispatch, requestFault, waitFault } = service.surface;
@@ -200,6 +201,7 @@ describe('calls that wait for memory', () => {
           headers: { 'content-length': '30000', ...headers },
           bodyStart: Buffer.from(serializeMethodCall(method, [])),
         },
+        { xmlrpc: service.surface, operations: service.operations },
         service.node,
         0,
       );
@@ -211,6 +213,8 @@ describe('calls that wait for memory', () => {
     expect(terms('/', 'surfstore.renewLeases')).to.deep.equal({ lane: 'renewal' });
     expect(terms('/RPC2', 'surfstore.getFileInfoMap')).to.include({ timeoutMs: Infinity });
     expect(terms('/RPC2', 'system.multicall')).to.include({ timeoutMs: Infinity });
+    for (const method of ['putblock', 'getblock', 'hasblocks', 'updatefile', 'updatefiles', 'getFileInfo'])
+      expect(terms('/RPC2', method), method).to.include({ timeoutMs: Infinity });
     expect(terms('/values/a?timeout_ms=500')).to.deep.equal({ timeoutMs: 500 });
     for (const url of ['/RPC2', '/values/updatefile'])
       expect(terms(url, 'surfstore.transact')).to.deep.equal({});

@@ -26,7 +26,8 @@ describe('a write at a follower whose leader has no memory', () => {
       budgets = createBudgets({
         bodies: new BodyBudget(1_000_000),
         work: new Budget(10_000_000, false),
-        termsOf: (request) => termsOf(request, leader.node, 0),
+        termsOf: (request) =>
+          termsOf(request, { xmlrpc: leader.surface, operations: leader.operations }, leader.node, 0),
       });
       const { dispatch, requestFault, waitFault } = leader.surface;
       const port = await listen(listenerOf({ budgets, xmlrpc: { dispatch, requestFault, waitFault } }));

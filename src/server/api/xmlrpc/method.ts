@@ -14,6 +14,7 @@ import {
   XmlRpcFault,
   type XmlRpcValue,
 } from '../../../wire/xmlrpc/index.js';
+import type { WaitKind } from '../../admission/terms.js';
 import type { Members } from '../../peers/members.js';
 import type { RequestContext } from '../../service/context.js';
 import type { Needs } from '../access.js';
@@ -42,6 +43,8 @@ export interface Method {
   readonly needs: Needs;
   /** The audit log has such calls, besides those that need `operate`. */
   readonly changesMembers?: true;
+  /** How the call waits for memory. @default like any other */
+  readonly waitsAs?: WaitKind | undefined;
   readonly parameters: readonly Parameter<unknown>[];
   readonly returns: TypeName;
   readonly help: string;
@@ -68,11 +71,13 @@ export function method<const P extends readonly Parameter<unknown>[]>(
     args: ArgumentsOf<P>,
     context: RequestContext & { readonly caller: CallContext },
   ) => XmlRpcValue | Promise<XmlRpcValue>,
+  { waitsAs }: Pick<Method, 'waitsAs'> = {},
 ): Method {
   const requestAt = parameters.findIndex(({ isRequestId }) => isRequestId === true);
   return {
     name,
     needs,
+    waitsAs,
     parameters,
     returns,
     help,

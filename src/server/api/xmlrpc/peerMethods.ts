@@ -107,6 +107,7 @@ function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Me
           caller,
           (propose) => heard(from, propose),
         ),
+      { waitsAs: 'forwarded' },
     ),
     method(
       'surfstore.readIndex',

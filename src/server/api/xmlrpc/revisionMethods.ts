@@ -27,6 +27,7 @@ export function revisionMethods(operations: readonly JsonOperation[]): Method[] 
       `${operation.help} ${COMMON}`,
       async ([given], { principal, caller }) =>
         xmlOf(await runOperation(operation, await caller.ticket.run(membersOf(given)), principal, caller)),
+      { waitsAs: operation.waitsAs },
     ),
   );
 }

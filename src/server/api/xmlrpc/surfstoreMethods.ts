@@ -66,6 +66,7 @@ function metadataMethods(files: FileService, cluster: ClusterService, caches: Se
       'All files: name -> [version, hashlist]. On the leader only; waits until a majority of the servers has ' +
         'confirmed that it leads, without a limit.',
       (_args, context) => files.list(routed(context), toXml),
+      { waitsAs: 'leader' },
     ),
     method(
       'surfstore.updatefile',
@@ -79,6 +80,7 @@ function metadataMethods(files: FileService, cluster: ClusterService, caches: Se
         'garbage collection of blocks has begun since.',
       ([name, number, hashes, , collected], context) =>
         files.update(name, number, hashes, collected, routed(context)),
+      { waitsAs: 'leader' },
     ),
     method(
       'surfstore.openSession',
@@ -223,6 +225,7 @@ function blockMethods(blocks: BlockService): Method[] {
       'boolean',
       'Stores a block, under the SHA-256 of its bytes in lower case hex, on a majority of the servers, or on as many as are up.',
       ([block], context) => blocks.put(block, undefined, 'cluster', context).then(() => true),
+      { waitsAs: 'assignment' },
     ),
     method(
       'surfstore.getblock',
@@ -235,6 +238,7 @@ function blockMethods(blocks: BlockService): Method[] {
         if (block === undefined) throw blockNotFound('cluster');
         return block;
       },
+      { waitsAs: 'assignment' },
     ),
     method(
       'surfstore.hasblocks',
@@ -247,6 +251,7 @@ function blockMethods(blocks: BlockService): Method[] {
         const stored = new Set((await blocks.stored(keys, 'cluster', context)).stored);
         return hashes.filter(({ key }) => stored.has(key)).map(({ given }) => given);
       },
+      { waitsAs: 'assignment' },
     ),
   ];
 }

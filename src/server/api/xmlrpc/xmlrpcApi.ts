@@ -13,6 +13,7 @@ import {
   XmlRpcFault,
   type XmlRpcValue,
 } from '../../../wire/xmlrpc/index.js';
+import type { WaitKind } from '../../admission/terms.js';
 import { type Access, levelOf } from '../access.js';
 import { noteOf } from '../notes.js';
 import { type FaultTranslator, type Method, invalidParams, method, requiredOf, usage } from './method.js';
@@ -52,6 +53,10 @@ export class XmlRpcApi implements MethodDirectory {
     const found = this.byKey.get(keyOf(name));
     if (found === undefined) throw notFound(name);
     return found;
+  }
+
+  waitKindOf(name: string): WaitKind | undefined {
+    return this.byKey.get(keyOf(name))?.waitsAs;
   }
 
   /** Handles a top-level call. It is counted under its method name; a multicall counts as one call. */
@@ -194,6 +199,7 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
         'call an array with its result, or a struct {faultCode, faultString}. When the results take more than 16 MiB, the ' +
         'calls that are left are not made: overloaded.',
       ([calls], { caller }) => multicall(directory(), calls, caller),
+      { waitsAs: 'assignment' },
     ),
     method(
       'surfstore.updatefiles',
@@ -204,6 +210,7 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
         'array; gives the results as system.multicall does. When none of them has a result the call ends with the fault ' +
         'of the first, or of the first that may still take effect.',
       ([updates], { caller }) => updateFiles(directory(), updates, caller),
+      { waitsAs: 'leader' },
     ),
     method(
       'surfstore.proposeAll',
@@ -214,6 +221,7 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
         'parameters of each as an array; gives the results as system.multicall does.',
       async ([proposals], { caller }) =>
         (await callTogether(directory(), PROPOSE, 'proposal', proposals, caller)).map(resultOf),
+      { waitsAs: 'forwarded' },
     ),
   ];
 }
