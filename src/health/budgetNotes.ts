@@ -3,7 +3,7 @@
 /** A budget counts as exhausted for this long after a call has last suffered from it. */
 export const EXHAUSTED_SECONDS = 30;
 
-const SLOW_UPLOADS = 'look for clients that upload slowly or many at once';
+const SLOW_UPLOADS = 'look for slow or numerous uploads';
 const SLOW_READERS = 'look for clients that read large replies slowly';
 const REFUSED = 'wait or are refused';
 

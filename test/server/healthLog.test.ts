@@ -107,7 +107,7 @@ describe('server: the log of conditions', () => {
       Object.assign(server.budgets.bodies, change);
       expect(server.after(1)).to.deep.equal([
         'warn: the memory for uploads (budget "bodies") is exhausted on this server, so large writes wait or are refused: ' +
-          'look for clients that upload slowly or many at once, or use a larger heap',
+          'look for slow or numerous uploads, or use a larger heap',
       ]);
       server.budgets.bodies.longestWaitMs = 0;
       expect(server.after(29)).to.deep.equal([]);
