@@ -3,7 +3,7 @@ import { BODY_BYTES_LIMIT } from '../config/flags.js';
 import { tlsPathsIn } from '../config/tlsFiles.js';
 import type { Eviction } from '../wire/grpc/server.js';
 import { budgetsByName, type ServerBudgets } from './admission/budgets.js';
-import { termsOf } from './admission/terms.js';
+import { waitPolicyOf } from './admission/waitPolicy.js';
 import { BlocksHttp } from './api/http/blocksHttp.js';
 import { ChangesHttp } from './api/http/changesHttp.js';
 import { CollectionHttp } from './api/http/collectionHttp.js';
@@ -128,7 +128,7 @@ export async function assembleApis(
     },
     budgets: {
       ...budgets,
-      termsOf: (request) => termsOf(request, { xmlrpc, operations }, node, members.self),
+      waitPolicyOf: (request) => waitPolicyOf(request, { xmlrpc, operations }, node, members.self),
     },
     pages: probePages(
       status,

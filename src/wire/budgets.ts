@@ -3,7 +3,7 @@ import type { BodyBudget } from '../util/bodyBudget.js';
 import type { Budget } from '../util/budget.js';
 
 /** Whether and how long a call waits. */
-export interface Terms {
+export interface WaitPolicy {
   /**
    * A peer never waits, a renewal waits only for other renewals, and a write that a follower has forwarded goes first.
    * @default a client
@@ -64,7 +64,7 @@ export interface Budgets {
   readonly heapBytesMax: () => number;
   /** How a request counts that writes a single value, at the cluster's feature level. */
   readonly valueFormat: () => 'value' | 'attachment';
-  readonly termsOf: (request: RequestStart) => Terms;
+  readonly waitPolicyOf: (request: RequestStart) => WaitPolicy;
   /** Builds the error for a call that gets no memory. */
   readonly overloaded: (reason: string) => Error;
 }

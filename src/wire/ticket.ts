@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Budget, Holder, Share } from '../util/budget.js';
 import { inSlices } from '../util/slices/inSlices.js';
 import { checkingEachSlice, type Sliced } from '../util/slices/sliced.js';
-import type { Budgets, Terms } from './budgets.js';
+import type { Budgets, WaitPolicy } from './budgets.js';
 import { ReplyMemory, type Wait } from './replyMemory.js';
 import { estimateHeapBytes, type RequestFormat } from './requestSize.js';
 
@@ -21,7 +21,7 @@ const CLIENT_HAS_LEFT = 'the client has left while its write waited for memory';
 
 /** The transport's side of a call. */
 export interface Client {
-  terms(): Terms;
+  waitPolicy(): WaitPolicy;
   /** The bytes moved so far, if the server is waiting for the client to send the body, or to read the reply. */
   progress(of: 'body' | 'reply'): number | undefined;
   /** Ends a call whose client has stalled. */
@@ -61,7 +61,7 @@ export class Ticket {
   }
 
   get isPeer(): boolean {
-    return this.client.terms().lane === 'peer';
+    return this.client.waitPolicy().lane === 'peer';
   }
 
   get isReleased(): boolean {
@@ -109,7 +109,7 @@ export class Ticket {
    */
   admit(request: Buffer, format: RequestFormat, isCounted = false): Wait {
     if (request.length <= FREE_REQUEST_BYTES) return undefined;
-    const { lane } = this.client.terms();
+    const { lane } = this.client.waitPolicy();
     if (lane === 'peer') return undefined;
     const { work, renewals, heapBytesMax } = this.budgets;
     const bodyBytes = this.bodyShare?.amount() ?? 0;
@@ -169,7 +169,7 @@ export class Ticket {
     work: () => Promise<Result>,
     givesUp: Holder['givesUp'] = (waitedMs, stuckMs) => this.givesUp(waitedMs, stuckMs),
   ): Promise<Result> {
-    const share = budget.open({ givesUp, isPreferred: this.client.terms().lane === 'forwarded' });
+    const share = budget.open({ givesUp, isPreferred: this.client.waitPolicy().lane === 'forwarded' });
     const shares = (this.otherShares ??= new Set()).add(share);
     try {
       if (!share.tryAdd(amount)) await this.wait(share, amount, TOO_MANY_REQUESTS);
@@ -219,7 +219,7 @@ export class Ticket {
   }
 
   refusal(reason: string): Error {
-    return this.client.terms().findObstacle?.() ?? this.budgets.overloaded(reason);
+    return this.client.waitPolicy().findObstacle?.() ?? this.budgets.overloaded(reason);
   }
 
   /** A burst of requests is spread over the iterations of the event loop, so that heartbeats are sent in between. */
@@ -254,7 +254,7 @@ export class Ticket {
 
   private holder(of: 'body' | 'reply'): Holder {
     return {
-      isPreferred: this.client.terms().lane === 'forwarded',
+      isPreferred: this.client.waitPolicy().lane === 'forwarded',
       givesUp: (waitedMs, stuckMs) => this.givesUp(waitedMs, stuckMs),
       progress: () => this.client.progress(of),
       evict: () => this.client.evict(of),
@@ -262,7 +262,7 @@ export class Ticket {
   }
 
   private givesUp(waitedMs: number, stuckMs: number): boolean {
-    const { timeoutMs, findObstacle } = this.client.terms();
+    const { timeoutMs, findObstacle } = this.client.waitPolicy();
     if (findObstacle?.() !== undefined) return true;
     return timeoutMs === undefined ? stuckMs >= STUCK_MS_MAX : this.waitedMs + waitedMs >= timeoutMs;
   }

@@ -1,16 +1,20 @@
 import { createBudgets, type ServerBudgets } from '../../src/server/admission/budgets.js';
 import type { Budget, Share } from '../../src/util/budget.js';
-import type { Terms } from '../../src/wire/budgets.js';
+import type { WaitPolicy } from '../../src/wire/budgets.js';
 import { Ticket } from '../../src/wire/ticket.js';
 
 /** The ticket of a call without a connection. */
-export function ticketOf(budgets = createBudgets(), terms: Terms = {}): Ticket {
-  return new Ticket(budgets, { terms: () => terms, progress: () => undefined, evict: () => undefined });
+export function ticketOf(budgets = createBudgets(), waitPolicy: WaitPolicy = {}): Ticket {
+  return new Ticket(budgets, {
+    waitPolicy: () => waitPolicy,
+    progress: () => undefined,
+    evict: () => undefined,
+  });
 }
 
 /** Budgets whose calls give up at the first poll. */
 export function impatient(given: Partial<ServerBudgets>): ServerBudgets {
-  return createBudgets({ termsOf: () => ({ timeoutMs: 0 }), ...given });
+  return createBudgets({ waitPolicyOf: () => ({ timeoutMs: 0 }), ...given });
 }
 
 /** Takes the capacity, except for `left`. With less than nothing left, it also takes the reserve for small holders. */

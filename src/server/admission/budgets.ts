@@ -76,7 +76,7 @@ export function createBudgets(
     scans: planned('scans'),
     heapBytesMax: () => Infinity,
     valueFormat: () => 'value',
-    termsOf: () => ({}),
+    waitPolicyOf: () => ({}),
     overloaded: (reason) => new ServiceError('overloaded', reason),
     ...given,
   };

@@ -8,7 +8,7 @@ import { HISTORY_BYTES_MAX, RENEWED_LEASES_MAX } from '../../protocol/history.js
 import { InputError } from '../../protocol/inputError.js';
 import { TTL_MS_MIN, TTL_MS_MAX } from '../../protocol/records.js';
 import { HttpCall } from '../../wire/http/httpCall.js';
-import type { WaitKind } from '../admission/terms.js';
+import type { WaitKind } from '../admission/waitPolicy.js';
 import {
   checkTimeout,
   requestIdFrom,

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { Budgets, Terms } from '../budgets.js';
+import type { Budgets, WaitPolicy } from '../budgets.js';
 import { type Client, Ticket } from '../ticket.js';
 
 /** The client's side of a call, as services see it. */
@@ -84,7 +84,7 @@ export class ClientCall implements Caller, Client {
     else if (this.state === 'waiting') this.listeners = [...this.listeners, listener];
   }
 
-  terms(): Terms {
+  waitPolicy(): WaitPolicy {
     return {};
   }
 

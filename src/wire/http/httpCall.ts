@@ -1,6 +1,6 @@
 import { STATUS_CODES, type OutgoingHttpHeaders } from 'node:http';
 import { messageOf } from '../../util/errors.js';
-import type { Budgets, Terms } from '../budgets.js';
+import type { Budgets, WaitPolicy } from '../budgets.js';
 import { ignore } from '../net/connections.js';
 import type { RequestFormat } from '../requestSize.js';
 import { FREE_REPLY_BYTES } from '../replyMemory.js';
@@ -41,7 +41,8 @@ export class HttpCall extends ClientCall {
   readonly path: string;
   /** Whether the request only reads: GET or HEAD. */
   readonly isRead: boolean;
-  private knownTerms: { readonly bodyStart: Buffer | undefined; readonly terms: Terms } | undefined;
+  private knownPolicy:
+    { readonly bodyStart: Buffer | undefined; readonly waitPolicy: WaitPolicy } | undefined;
 
   constructor(
     readonly request: ServerRequest,
@@ -61,12 +62,12 @@ export class HttpCall extends ClientCall {
     reply.on('error', ignore);
   }
 
-  override terms(): Terms {
+  override waitPolicy(): WaitPolicy {
     const { url = '/', headers } = this.request;
     const { bodyStart } = this;
-    if (this.knownTerms === undefined || this.knownTerms.bodyStart !== bodyStart)
-      this.knownTerms = { bodyStart, terms: this.budgets.termsOf({ url, headers, bodyStart }) };
-    return this.knownTerms.terms;
+    if (this.knownPolicy === undefined || this.knownPolicy.bodyStart !== bodyStart)
+      this.knownPolicy = { bodyStart, waitPolicy: this.budgets.waitPolicyOf({ url, headers, bodyStart }) };
+    return this.knownPolicy.waitPolicy;
   }
 
   override progress(of: 'body' | 'reply'): number | undefined {

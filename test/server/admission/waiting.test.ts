@@ -6,7 +6,7 @@ import {
   createEntriesBudget,
   type ServerBudgets,
 } from '../../../src/server/admission/budgets.js';
-import { termsOf } from '../../../src/server/admission/terms.js';
+import { waitPolicyOf } from '../../../src/server/admission/waitPolicy.js';
 import { BodyBudget } from '../../../src/util/bodyBudget.js';
 import { Budget } from '../../../src/util/budget.js';
 import { serializeMethodCall, XmlRpcClient, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
@@ -27,8 +27,8 @@ describe('calls that wait for memory', () => {
     budgets = createBudgets({
       bodies: new BodyBudget(1_000_000),
       work: new Budget(100_000_000, false),
-      termsOf: (request) =>
-        termsOf(request, { xmlrpc: service.surface, operations: service.operations }, service.node, 0),
+      waitPolicyOf: (request) =>
+        waitPolicyOf(request, { xmlrpc: service.surface, operations: service.operations }, service.node, 0),
       ...given,
     });
     const { dispatch, requestFault, waitFault } = service.surface;
@@ -192,10 +192,10 @@ describe('calls that wait for memory', () => {
     ]);
   });
 
-  it('have terms by their headers, path and method', async () => {
+  it('have a wait policy by their headers, path and method', async () => {
     await start();
-    const terms = (url: string, method = '', headers = {}) =>
-      termsOf(
+    const waitPolicy = (url: string, method = '', headers = {}) =>
+      waitPolicyOf(
         {
           url,
           headers: { 'content-length': '30000', ...headers },
@@ -205,18 +205,18 @@ describe('calls that wait for memory', () => {
         service.node,
         0,
       );
-    expect(terms('/RPC2', 'surfstore.appendEntries', { 'surfstore-peer': '1' })).to.deep.equal({
+    expect(waitPolicy('/RPC2', 'surfstore.appendEntries', { 'surfstore-peer': '1' })).to.deep.equal({
       lane: 'peer',
     });
-    expect(terms('/RPC2', 'surfstore.proposeAll')).to.deep.equal({ lane: 'forwarded' });
-    expect(terms('/leases/renew-many')).to.deep.equal({ lane: 'renewal' });
-    expect(terms('/', 'surfstore.renewLeases')).to.deep.equal({ lane: 'renewal' });
-    expect(terms('/RPC2', 'surfstore.getFileInfoMap')).to.include({ timeoutMs: Infinity });
-    expect(terms('/RPC2', 'system.multicall')).to.include({ timeoutMs: Infinity });
+    expect(waitPolicy('/RPC2', 'surfstore.proposeAll')).to.deep.equal({ lane: 'forwarded' });
+    expect(waitPolicy('/leases/renew-many')).to.deep.equal({ lane: 'renewal' });
+    expect(waitPolicy('/', 'surfstore.renewLeases')).to.deep.equal({ lane: 'renewal' });
+    expect(waitPolicy('/RPC2', 'surfstore.getFileInfoMap')).to.include({ timeoutMs: Infinity });
+    expect(waitPolicy('/RPC2', 'system.multicall')).to.include({ timeoutMs: Infinity });
     for (const method of ['putblock', 'getblock', 'hasblocks', 'updatefile', 'updatefiles', 'getFileInfo'])
-      expect(terms('/RPC2', method), method).to.include({ timeoutMs: Infinity });
-    expect(terms('/values/a?timeout_ms=500')).to.deep.equal({ timeoutMs: 500 });
+      expect(waitPolicy('/RPC2', method), method).to.include({ timeoutMs: Infinity });
+    expect(waitPolicy('/values/a?timeout_ms=500')).to.deep.equal({ timeoutMs: 500 });
     for (const url of ['/RPC2', '/values/updatefile'])
-      expect(terms(url, 'surfstore.transact')).to.deep.equal({});
+      expect(waitPolicy(url, 'surfstore.transact')).to.deep.equal({});
   });
 });

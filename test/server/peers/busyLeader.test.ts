@@ -3,7 +3,7 @@ import { systemClock } from '../../../src/node/clock.js';
 import { LeaderBusyError, LeaderRouter, type RoutedNode } from '../../../src/node/leaderRouter.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { createBudgets, type ServerBudgets } from '../../../src/server/admission/budgets.js';
-import { termsOf } from '../../../src/server/admission/terms.js';
+import { waitPolicyOf } from '../../../src/server/admission/waitPolicy.js';
 import { RpcLeaderCalls } from '../../../src/server/peers/leaderCalls.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { BodyBudget } from '../../../src/util/bodyBudget.js';
@@ -26,8 +26,8 @@ describe('a write at a follower whose leader has no memory', () => {
       budgets = createBudgets({
         bodies: new BodyBudget(1_000_000),
         work: new Budget(10_000_000, false),
-        termsOf: (request) =>
-          termsOf(request, { xmlrpc: leader.surface, operations: leader.operations }, leader.node, 0),
+        waitPolicyOf: (request) =>
+          waitPolicyOf(request, { xmlrpc: leader.surface, operations: leader.operations }, leader.node, 0),
       });
       const { dispatch, requestFault, waitFault } = leader.surface;
       const port = await listen(listenerOf({ budgets, xmlrpc: { dispatch, requestFault, waitFault } }));

@@ -14,7 +14,7 @@ import {
   XmlRpcFault,
   type XmlRpcValue,
 } from '../../../wire/xmlrpc/index.js';
-import type { WaitKind } from '../../admission/terms.js';
+import type { WaitKind } from '../../admission/waitPolicy.js';
 import type { Members } from '../../peers/members.js';
 import type { RequestContext } from '../../service/context.js';
 import type { Needs } from '../access.js';

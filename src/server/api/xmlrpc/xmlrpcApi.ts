@@ -13,7 +13,7 @@ import {
   XmlRpcFault,
   type XmlRpcValue,
 } from '../../../wire/xmlrpc/index.js';
-import type { WaitKind } from '../../admission/terms.js';
+import type { WaitKind } from '../../admission/waitPolicy.js';
 import { type Access, levelOf } from '../access.js';
 import { noteOf } from '../notes.js';
 import { type FaultTranslator, type Method, invalidParams, method, requiredOf, usage } from './method.js';

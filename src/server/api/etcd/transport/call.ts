@@ -2,7 +2,7 @@ import type { Principal } from '../../../../config/tokensFile.js';
 import { Deadline } from '../../../../node/deadline.js';
 import { ServiceError } from '../../../../protocol/errors.js';
 import type { SlotMap } from '../../../../util/slotMap.js';
-import type { Terms } from '../../../../wire/budgets.js';
+import type { WaitPolicy } from '../../../../wire/budgets.js';
 import { deadlineOf, type Exchange, type ExchangeListener } from '../../../../wire/grpc/exchange.js';
 import { BACKLOG_BYTES_MAX, PREFIX_BYTES } from '../../../../wire/grpc/frames.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
@@ -96,7 +96,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, Client, Etcd
   }
 
   /** The client's deadline ends a wait by canceling the call. */
-  terms(): Terms {
+  waitPolicy(): WaitPolicy {
     return {};
   }
 

@@ -4,7 +4,7 @@ import { TIMEOUT_MS_MAX } from '../../protocol/command.js';
 import { notTaken } from '../../protocol/errors.js';
 import { FORWARD_HEADER } from '../../protocol/members.js';
 import { errorOf } from '../../util/errors.js';
-import type { RequestStart, Terms } from '../../wire/budgets.js';
+import type { RequestStart, WaitPolicy } from '../../wire/budgets.js';
 import { PEER_HEADER, WAIT_HEADER } from '../peers/peerClient.js';
 
 /**
@@ -27,8 +27,8 @@ interface Tables {
   readonly operations: readonly { readonly path: string; readonly waitsAs?: WaitKind }[];
 }
 
-const PEER: Terms = { lane: 'peer' };
-const RENEWAL: Terms = { lane: 'renewal' };
+const PEER: WaitPolicy = { lane: 'peer' };
+const RENEWAL: WaitPolicy = { lane: 'renewal' };
 /** A list of the most leases that one call may renew is shorter. */
 const RENEWAL_BYTES_MAX = 128 * 1024;
 const METHOD_NAME = /<methodName>\s*([\w.]+)/i;
@@ -37,13 +37,13 @@ const METHOD_WITHIN_BYTES = 512;
 
 type Node = Pick<RaftNode<unknown>, 'requireRunning' | 'isLeader' | 'knownLeader'>;
 
-/** The terms of a request to this server, from its headers and its first bytes. */
-export function termsOf(
+/** The wait policy of a request to this server, from its headers and its first bytes. */
+export function waitPolicyOf(
   { url, headers, bodyStart }: RequestStart,
   { xmlrpc, operations }: Tables,
   node: Node,
   server: number,
-): Terms {
+): WaitPolicy {
   if (headers[PEER_HEADER] !== undefined) return PEER;
   const isXmlRpc = url === '/RPC2' || url === '/';
   const method = isXmlRpc
