@@ -42,6 +42,8 @@ export interface Share {
    * @param remainder for a `BodyBudget`: the most that the holder will need besides, before it can finish
    */
   tryAdd(item: number | Piece, remainder?: number): boolean;
+  /** As `tryAdd`, for a call that is refused otherwise. */
+  addOrRefuse(amount: number): boolean;
   /** Adds to the share, now or in turn. Resolves to false if the holder gives up, or releases the share meanwhile. */
   add(item: number | Piece, remainder?: number): true | Promise<boolean>;
   /** Counts what exists already, even beyond the capacity. A negative number gives some back. */
@@ -69,7 +71,7 @@ export interface Holding {
   blockingPolls: number;
 }
 
-export interface Waiter {
+interface Waiter {
   readonly holding: Holding;
   readonly item: number | Piece;
   readonly remainder: number;
@@ -164,6 +166,11 @@ export class Budget {
     return {
       amount: () => holding.amount,
       tryAdd: (item, remainder = 0) => this.tryAdd(holding, item, remainder),
+      addOrRefuse: (amount) => {
+        const isAdded = this.tryAdd(holding, amount, 0);
+        if (!isAdded) this.counts.refusals += 1;
+        return isAdded;
+      },
       add: (item, remainder = 0) =>
         this.tryAdd(holding, item, remainder) || this.enqueue(holding, item, remainder),
       force: (item) => this.force(holding, item),

@@ -122,7 +122,10 @@ export class Ticket {
     if (format === 'block') return bodyBytes > 0 ? undefined : this.receive(request.length, 0, heldBytes);
     const bytes = estimateHeapBytes(request, format);
     const isTooLarge = (): boolean => bytes > heapBytesMax();
-    if (isTooLarge()) return Promise.reject(this.refusal(HEAP_TOO_SMALL));
+    if (isTooLarge()) {
+      work.counts.refusals += 1;
+      return Promise.reject(this.refusal(HEAP_TOO_SMALL));
+    }
     this.workShare?.release();
     this.workShare = (lane === 'renewal' ? renewals : work).open({
       isPreferred: lane === 'forwarded',
@@ -235,10 +238,7 @@ export class Ticket {
   private waitHolding(heldBytes: number, share: Share, amount: number, reason: string, remainder = 0): Wait {
     if (share.tryAdd(amount, remainder)) return undefined;
     const queued = this.budgets.queued.open();
-    if (!queued.tryAdd(heldBytes)) {
-      this.budgets.queued.counts.refusals += 1;
-      return Promise.reject(this.refusal(reason));
-    }
+    if (!queued.addOrRefuse(heldBytes)) return Promise.reject(this.refusal(reason));
     const sinceMs = performance.now();
     this.hasWaited = true;
     return this.wait(share, amount, reason, remainder).finally(() => {

@@ -304,3 +304,16 @@ tests:
           - { labels: '{alertname="SurfStoreRestartUnsafe"}', value: 1 }
           - { labels: '{alertname="SurfStoreBlockStoreFailing"}', value: 1 }
           - { labels: '{alertname="SurfStoreWritesOpen"}', value: 1 }
+
+  - name: a budget that stays exhausted, and one that recovers
+    interval: 1m
+    input_series:
+      - series: 'surfstore_server_budgets_exhausted{job="surfstore", instance="a"}'
+        values: 1 1 1 1 1 1 1
+      - series: 'surfstore_server_budgets_exhausted{job="surfstore", instance="b"}'
+        values: 1 1 1 0 0 1 1
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="SurfStoreBudgetExhausted"}', value: 1 }

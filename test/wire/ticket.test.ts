@@ -67,8 +67,11 @@ describe('the ticket of a call', () => {
       [{ heapBytesMax: () => 59_999 }, 'no room for a request of this size'],
       [{ queued: new Budget(0, false) }, 'other large requests came first'],
     ] as const) {
-      const wait = ticketOf(createBudgets({ work, ...given })).admit(REQUEST, 'value');
-      expect(work.waiting).to.equal(0);
+      const budgets = createBudgets({ work, ...given });
+      const wait = ticketOf(budgets).admit(REQUEST, 'value');
+      expect([work.waiting, budgets['queued' in given ? 'queued' : 'work'].counts.refusals]).to.deep.equal([
+        0, 1,
+      ]);
       expect(await wait?.catch(String)).to.include(text);
     }
   });

@@ -12,7 +12,7 @@ const PAUSE_FACTOR = 10;
 const SHARED_BYTES_MIN = 2 * 1024;
 
 /** What the audits follow. */
-export interface PinnedSource {
+interface PinnedSource {
   /** Grows by the bytes that are written to the state or leave it. */
   changedBytes(): number;
   /** A change of this size is audited at once. */

@@ -89,7 +89,7 @@ export class WatchHub {
         `this server has ${WATCHERS_MAX} watchers already; use another server`,
       );
     const bounds = boundsOf(range);
-    if (this.memory?.tryAdd(estimateWatcher(bounds)) === false)
+    if (this.memory?.addOrRefuse(estimateWatcher(bounds)) === false)
       throw new ServiceError(
         'overloaded',
         `the heap of this server has no room for more than its ${this.all.size} watchers; use another server, or give this one a larger heap`,
