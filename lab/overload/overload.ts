@@ -16,6 +16,8 @@ const LOCK_TTL_MS = 15_000;
 const BUSY_LOOPS = 12;
 const SMALL_CALL_MS_MAX = 5_000;
 const SMALL_CALL_PAUSE_MS = 250;
+/** A full store that is overwritten during a snapshot refuses even small writes, with or without slow clients. */
+const AWAITS_SNAPSHOT = 'there is no room until a snapshot or backup has ended';
 
 interface OverloadOptions {
   readonly heap: number;
@@ -139,12 +141,15 @@ export class Overload {
     const keepCalling = async (id: number): Promise<void> => {
       while (!done.signal.aborted) {
         for (const name of ['PUT /values/{key}', 'GET /values/{key}']) {
+          let text = '';
           const outcome = await sendAlone(
             this.cluster.port(id),
             operationNamed(name).request(100),
             SMALL_CALL_MS_MAX,
+            (chunk) => (text += chunk.toString()),
           );
-          if (outcome !== 'answered') this.report(`a small ${name} at server ${id} was ${outcome}`);
+          if (outcome !== 'answered' && !text.includes(AWAITS_SNAPSHOT))
+            this.report(`a small ${name} at server ${id} was ${outcome}`);
         }
         await sleep(SMALL_CALL_PAUSE_MS);
       }

@@ -125,10 +125,11 @@ export class ReplyMemory {
    * For a transport that needs no length in advance. A short reply is encoded at once. Of a long one only the beginning
    * is, and the iterator encodes the rest; it ends the call instead of throwing.
    */
-  async begin<Part extends Step>(source: Iterable<Part>): Promise<NonNullable<Part>[] | Iterable<Part>> {
-    const iterator = source[Symbol.iterator]();
-    const { parts, isWhole } = await this.collect(iterator, 2 * SLICE_BYTES);
-    return isWhole ? parts : this.stream<Part>(parts, iterator);
+  async begin<Part extends Step>(
+    produce: () => Iterable<Part>,
+  ): Promise<NonNullable<Part>[] | Iterable<Part>> {
+    const { parts, rest } = await this.collect(produce, 2 * SLICE_BYTES);
+    return rest === undefined ? parts : this.stream<Part>(parts, rest);
   }
 
   /**
@@ -142,12 +143,11 @@ export class ReplyMemory {
     produce: () => Iterable<Part>,
     wholeBytesMax = this.wholeBytesMax,
   ): Promise<MeasuredReply<Part>> {
-    const iterator = produce()[Symbol.iterator]();
-    const { parts, bytes, isWhole } = await this.collect(iterator, wholeBytesMax);
-    if (isWhole) return { pieces: parts, length: bytes };
+    const { parts, bytes, rest } = await this.collect(produce, wholeBytesMax);
+    if (rest === undefined) return { pieces: parts, length: bytes };
     parts.length = 0;
     this.holdSlice(0);
-    const length = bytes + (await inSlices(this.lengthOf(iterator)));
+    const length = bytes + (await inSlices(this.lengthOf(rest)));
     // An answer that names no stored values may consist of objects of its own.
     const uncountedBytes = length - (this.shares?.objects.amount() ?? 0);
     if (this.referred.length === 0 && this.shares?.kept.amount() === 0 && uncountedBytes > 0) {
@@ -185,11 +185,19 @@ export class ReplyMemory {
     this.referred = [];
   }
 
-  /** Encodes in slices, until the reply is complete or too long to be held. It waits only for the memory of one slice. */
+  /**
+   * Encodes in slices, until the reply is complete or too long to be held. It waits only for the memory of one slice, and
+   * then starts again, so that a crowd of waiting replies holds no pieces.
+   */
   private collect<Part extends Step>(
-    iterator: Iterator<Part>,
+    produce: () => Iterable<Part>,
     wholeBytesMax: number,
-  ): Promise<{ readonly parts: NonNullable<Part>[]; readonly bytes: number; readonly isWhole: boolean }> {
+  ): Promise<{
+    readonly parts: NonNullable<Part>[];
+    readonly bytes: number;
+    readonly rest?: Iterator<Part>;
+  }> {
+    let iterator: Iterator<Part> | undefined;
     const parts: NonNullable<Part>[] = [];
     let bytes = 0;
     /** The part of `bytes` for which the memory of the slice stands. */
@@ -197,7 +205,7 @@ export class ReplyMemory {
     let sliceBytes = 0;
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): false => {
-        iterator.return?.();
+        iterator?.return?.();
         this.release();
         reject(errorOf(error));
         return false;
@@ -205,11 +213,12 @@ export class ReplyMemory {
       const slice = (): boolean => {
         try {
           this.requireClient();
+          iterator ??= produce()[Symbol.iterator]();
           const next = iterator.next();
           if (next.done === true) {
             if (sliceBytes > 0) this.shares?.encoded.force(coveredBytes - sliceBytes);
             this.dropAnswer();
-            resolve({ parts, bytes, isWhole: true });
+            resolve({ parts, bytes });
             return false;
           }
           const part = next.value;
@@ -220,18 +229,22 @@ export class ReplyMemory {
           parts.push(part);
           const piece = pieceOf(part);
           bytes += piece.length;
-          const isCovered = bytes <= SLICE_BYTES || sliceBytes === 0;
+          const isCovered = bytes <= Math.max(SLICE_BYTES, sliceBytes) || sliceBytes === 0;
           if (isCovered) coveredBytes = bytes;
           else if (!this.holdWhole('encoded', piece, bytes <= wholeBytesMax)) {
-            resolve({ parts, bytes, isWhole: false });
+            resolve({ parts, bytes, rest: iterator });
             return false;
           }
           if (bytes <= FREE_REPLY_BYTES || sliceBytes > 0) return true;
           this.pin();
           sliceBytes = Math.max(bytes, this.sliceBytes);
           const wait = this.add('encoded', sliceBytes);
-          wait?.then(() => sliceQueue.add(slice), fail);
-          return wait === undefined;
+          if (wait === undefined) return true;
+          iterator.return?.();
+          iterator = undefined;
+          parts.length = bytes = 0;
+          wait.then(() => sliceQueue.add(slice), fail);
+          return false;
         } catch (error) {
           return fail(error);
         }

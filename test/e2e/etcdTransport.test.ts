@@ -112,6 +112,18 @@ describe('the transports of the etcd API', function () {
       await contenders(1);
     });
 
+    it('releases the memory of a body whose deadline passes while it arrives', async () => {
+      const holdsBodies = async (): Promise<boolean> =>
+        !(await (await get('/metrics')).text()).includes('surfstore_budget_used{budget="bodies"} 0\n');
+      const socket = createConnection(cluster.port(0), '127.0.0.1').on('error', () => undefined);
+      atEnd(() => socket.destroy());
+      const head =
+        'POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nGrpc-Timeout: 1S\r\nContent-Length: 900000\r\n\r\n';
+      socket.write(head + ' '.repeat(500_000));
+      expect(String((await once(socket, 'data'))[0])).to.match(/^HTTP\/1.1 504 /);
+      await until('the body is released', async () => !(await holdsBodies()), LONG_TIMEOUT_MS / 2);
+    });
+
     const nested = (depth: number): object =>
       depth === 0 ? {} : { success: [{ request_txn: nested(depth - 1) }] };
     for (const [what, request, code, text] of [

@@ -61,6 +61,25 @@ describe('the ticket of a call', () => {
     expect(ticketOf(budgets, { lane: 'peer' }).reply.tryKeep(REQUEST)).to.equal(true);
   });
 
+  it('holds no piece of a reply that waits, and encodes the reply again in its turn', async () => {
+    const budgets = createBudgets();
+    const others = occupy(budgets.replies, -1);
+    let encoders = 0;
+    const pieces = ['a', 'b', 'c'].map((letter) => letter.repeat(50_000));
+    const reply = ticketOf(budgets).reply.begin(function* () {
+      encoders += 1;
+      try {
+        yield* pieces;
+      } finally {
+        encoders -= 1;
+      }
+    });
+    await until(() => budgets.replies.waiting === 1);
+    expect(encoders).to.equal(0);
+    others.release();
+    expect([await reply, budgets.replies.used]).to.deep.equal([pieces, 150_000]);
+  });
+
   it('refuses at once a request that could never fit, and one for which the queue has no room', async () => {
     const work = new Budget(0, false);
     for (const [given, text] of [

@@ -255,7 +255,7 @@ export class LineConnection {
         this.account();
       }
       const reply = await this.surface.answer(line.toString(), call);
-      if (typeof reply === 'function') return await call.ticket.reply.begin(reply());
+      if (typeof reply === 'function') return await call.ticket.reply.begin(reply);
       if (!isShort(reply)) await call.ticket.reply.keep(reply);
       return reply;
     } catch (error) {

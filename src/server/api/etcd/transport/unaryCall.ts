@@ -3,6 +3,7 @@ import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
 import { sliceQueue } from '../../../../util/slices/sliceQueue.js';
 import { etcdError } from '../errors.js';
 import { EtcdCall } from './call.js';
+import type { PieceStream } from './pieces.js';
 
 /** Otherwise a client without a token could hold calls open for ever. */
 const REQUEST_MS_MAX = 300_000;
@@ -59,12 +60,12 @@ export class UnaryCall extends EtcdCall {
     if (this.isSettled) return;
     const { encode, response: type, budgets } = this.endpoint;
     try {
-      const encoding = encode(type, response, budgets.eventBatches, (bytes) =>
-        this.ticket.reply.tryCache(bytes),
-      );
+      const produce = (): Buffer[] | PieceStream =>
+        encode(type, response, budgets.eventBatches, (bytes) => this.ticket.reply.tryCache(bytes));
+      const encoding = produce();
       if (Array.isArray(encoding)) this.send(encoding);
       else
-        this.ticket.reply.begin(encoding).then(
+        this.ticket.reply.begin(produce).then(
           (pieces) => this.send(pieces),
           // "Too many requests" tells a client that nothing was done, which is certain only for a read.
           (error: unknown) =>
