@@ -9,6 +9,8 @@ import {
   type Verdict,
 } from './budget.js';
 
+const FAST_BYTES_PER_POLL = 64 * 1024;
+
 /** The large holders of a budget. */
 interface Survey {
   /** Among those that still have to grow. */
@@ -23,12 +25,14 @@ interface Survey {
  *
  * 1. A chunk is granted if the body with the least remainder can still finish afterwards. A remainder counts with at
  *    most half the capacity, so that bodies of unknown length do not exclude each other.
- * 2. Unless a complete body is about to make room, the body with the least remainder also goes on beyond the capacity.
- *    So bodies cannot deadlock, and the excess is at most that of one body.
+ * 2. Unless a complete body is about to make room, one body, the runner, goes on regardless, even beyond the capacity.
+ *    So bodies cannot deadlock, and the excess is about that of one body. A slow runner hands over: to the next waiter
+ *    while memory is left, so that it delays nobody, and then to the body with the least remainder.
  * 3. Small bodies have their reserve, and do not count for the first two rules.
  */
 export class BodyBudget extends Budget {
   private survey: Survey | undefined;
+  private runner: { readonly holding: Holding; amountAtPoll: number } | undefined;
 
   protected override decide(holding: Holding, item: number | Piece, remainder: number): Verdict {
     const { capacity } = this;
@@ -41,20 +45,38 @@ export class BodyBudget extends Budget {
     const { least, hasComplete } = (this.survey ??= this.surveyHoldings());
     if (freeBytes >= (least?.remainder ?? Infinity)) return 'large';
     if (hasComplete) return 'waits';
-    if (least === undefined || least === holding) return 'large';
-    // A stream of shorter newcomers would otherwise keep a body from ever finishing.
-    const givesWay = !isLarge(holding) && least.waiters.length > 0;
-    return size + remainder < least.remainder && !givesWay ? 'large' : 'waits';
+    if (this.runner === undefined && this.waiting === 0) this.chooseRunner(holding);
+    return this.runner?.holding === holding ? 'large' : 'waits';
   }
 
   protected override admitWaiters(): void {
+    if (this.runner === undefined) this.chooseRunner(this.waiters[0]?.holding);
     for (const waiter of this.waiters.sort((one, other) => one.holding.remainder - other.holding.remainder))
       this.tryAdmit(waiter, true);
+  }
+
+  protected override poll(): void {
+    const { runner } = this;
+    if (runner !== undefined) {
+      const isSlow = runner.holding.amount - runner.amountAtPoll < FAST_BYTES_PER_POLL;
+      runner.amountAtPoll = runner.holding.amount;
+      if (isSlow && this.used <= (1 + SMALL_SHARE) * this.capacity) this.runner = undefined;
+    }
+    super.poll();
   }
 
   protected override update(holding: Holding, change: () => unknown): void {
     super.update(holding, change);
     this.survey = undefined;
+    const hasEnded = holding.waiters.length === 0 && holding.remainder === 0;
+    if (this.runner?.holding === holding && hasEnded) this.runner = undefined;
+  }
+
+  private chooseRunner(next: Holding | undefined): void {
+    if (next === undefined) return;
+    const { least = next } = (this.survey ??= this.surveyHoldings());
+    const holding = this.used < this.capacity ? next : least;
+    this.runner = { holding, amountAtPoll: holding.amount };
   }
 
   private surveyHoldings(): Survey {

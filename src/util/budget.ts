@@ -397,7 +397,7 @@ export class Budget {
     this.timer ??= setInterval(() => this.poll(), POLL_MS).unref();
   }
 
-  private poll(): void {
+  protected poll(): void {
     // The capacity may have grown, and the reserve may have room again.
     this.admitWaiters();
     for (const waiter of this.waiters) this.tryAdmit(waiter, false);

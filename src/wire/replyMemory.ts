@@ -48,7 +48,7 @@ interface Shares {
 type Kind = Exclude<keyof Shares, 'holder'>;
 
 /** A reply that may be sent. Unless the pieces are an array, they are encoded on demand. */
-interface MeasuredReply<Part> {
+export interface MeasuredReply<Part> {
   readonly pieces: Part[] | Iterable<Part>;
   readonly length: number;
 }

@@ -11,13 +11,15 @@ import { estimateHeapBytes, type RequestFormat } from './requestSize.js';
 export const FREE_REQUEST_BYTES = 2 * 1024;
 /** A call that names no timeout is refused once its queue has not moved for this long. */
 export const STUCK_MS_MAX = 10_000;
+/** Within a shorter time, no client gives up and writes a newer version. */
+const NOTICEABLE_MS = 500;
 
 const TOO_MANY_REQUESTS =
   'other large requests came first, and the server is still busy with them; try again later';
 const HEAP_TOO_SMALL =
   "the server's heap has no room for a request of this size now; send it again, split it, or give the server a larger heap";
 const TOO_MANY_BODIES = 'the server holds too many large requests that are still arriving; try again later';
-const CLIENT_HAS_LEFT = 'the client has left while its write waited for memory';
+const CLIENT_HAS_LEFT = 'the client has left while its write waited';
 
 /** The transport's side of a call. */
 export interface Client {
@@ -36,7 +38,7 @@ export interface Client {
 export class Ticket {
   /** How long the call has waited for its body and its work. */
   waitedMs = 0;
-  /** Whether the request has had to wait for memory, during which its client may have left unnoticed. */
+  /** Whether the request has had to wait, during which its client may have left unnoticed. */
   hasWaited = false;
   /** Whether the call proposes many commands at once, which must not pass each other. */
   isBatch = false;
@@ -89,6 +91,14 @@ export class Ticket {
     this.bodyShare = undefined;
     share?.tryAdd(0);
     return () => share?.release();
+  }
+
+  /** For a step during which the body stays unread, such as a read that needs a majority. */
+  async whileUnread<Result>(step: Promise<Result>): Promise<Result> {
+    const sinceMs = performance.now();
+    const result = await step;
+    this.hasWaited ||= performance.now() - sinceMs >= NOTICEABLE_MS;
+    return result;
   }
 
   /**

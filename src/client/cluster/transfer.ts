@@ -1,6 +1,5 @@
 import { clearTimeout, performance, setTimeout } from '../../util/realTime.js';
-import type { TimeExtension } from '../../wire/http/client.js';
-import { transferMsOf } from '../../wire/net/silence.js';
+import { type TimeExtension, transferMsOf } from '../../wire/net/silence.js';
 import { type Deadline, earnedMsOf } from './deadline.js';
 
 /** A smaller request leaves with the first packets of a connection. */

@@ -5,8 +5,9 @@ import type { Sliced } from '../../util/slices/sliced.js';
 import type { FindReplaced } from '../../wire/budgets.js';
 
 const POLL_MS = 100;
-/** Unless much has changed, audits are apart by this time, and by this multiple of their duration. */
-const PAUSE_MS_MIN = 1_000;
+/** Small changes are audited at this interval. A new reply is audited sooner, because it may hold a copy of a list. */
+const ROUTINE_MS = 1_000;
+/** Unless much has changed, audits are apart by this multiple of their duration. */
 const PAUSE_FACTOR = 10;
 /** Shorter values count once for each reply. Recognizing them would take about as much memory as they do. */
 const SHARED_BYTES_MIN = 2 * 1024;
@@ -46,7 +47,7 @@ export class PinnedValues extends Budget {
   private auditTimer: NodeJS.Timeout | undefined;
   private isAuditing = false;
   private hasNewReply = false;
-  private audited = { changedBytes: 0, nextAtMs: 0 };
+  private audited = { changedBytes: 0, atMs: 0, pauseMs: 0 };
 
   constructor(
     limit: number | (() => number),
@@ -60,8 +61,13 @@ export class PinnedValues extends Budget {
     const reply: Reply = { finders, evict, values: [], ownBytes: 0 };
     this.replies.add(reply);
     this.hasNewReply = true;
-    this.auditTimer ??= setInterval(() => this.check(), POLL_MS).unref();
+    this.startChecking();
     return () => this.forget(reply);
+  }
+
+  /** A method of its own, so that the timer does not keep the first reply alive. */
+  private startChecking(): void {
+    this.auditTimer ??= setInterval(() => this.check(), POLL_MS).unref();
   }
 
   private check(): void {
@@ -76,14 +82,14 @@ export class PinnedValues extends Budget {
     const changedBytes = source.changedBytes();
     const news = changedBytes - audited.changedBytes;
     const startedAtMs = performance.now();
-    const isRoutine = (news > 0 || this.hasNewReply) && startedAtMs >= audited.nextAtMs;
+    const pauseMs = Math.max(audited.pauseMs, this.hasNewReply ? 0 : ROUTINE_MS);
+    const isRoutine = (news > 0 || this.hasNewReply) && startedAtMs >= audited.atMs + pauseMs;
     if (this.isAuditing || (news < source.toleranceBytes && !isRoutine)) return;
     this.isAuditing = true;
     this.hasNewReply = false;
     void Promise.resolve(inSlices(this.audit())).then(() => {
-      const nowMs = performance.now();
-      const pauseMs = Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * (nowMs - startedAtMs));
-      this.audited = { changedBytes, nextAtMs: nowMs + pauseMs };
+      const atMs = performance.now();
+      this.audited = { changedBytes, atMs, pauseMs: PAUSE_FACTOR * (atMs - startedAtMs) };
       this.isAuditing = false;
       this.endLargest();
     });

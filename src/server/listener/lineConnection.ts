@@ -121,11 +121,14 @@ export class LineConnection {
     this.smallShare.hold(bytes > FREE_BYTES ? Math.min(bytes, SMALL_BYTES) : 0);
     // The unused part of a large buffer takes no memory yet.
     const missingBytes = Math.max(0, length + this.waitingBytes - SMALL_BYTES) - this.largeShare.amount();
-    // The length of a line is unknown, and its buffer is copied as it grows. Input behind a message is not awaited.
-    const remainder = this.busy ? 0 : Math.max(1, 2 * this.surface.lineBytesMax - length);
-    if (missingBytes < 0) this.largeShare.force(missingBytes);
+    const isComplete = this.waitingBytes > 0;
+    // The length of a line is unknown, and its buffer is copied as it grows.
+    const remainder = isComplete ? 0 : Math.max(1, 2 * this.surface.lineBytesMax - length);
+    // The end of a line does not pause the socket, because that would hide a reset from the write.
+    const forcedBytes = missingBytes < 0 || (isComplete && length === 0) ? missingBytes : 0;
+    if (forcedBytes !== 0) this.largeShare.force(forcedBytes);
     if (!this.isAwaitingMemory && (missingBytes > 0 || this.largeShare.amount() > 0))
-      this.awaitMemory(this.largeShare.add(Math.max(0, missingBytes), remainder));
+      this.awaitMemory(this.largeShare.add(missingBytes - forcedBytes, remainder));
   }
 
   private awaitMemory(wait: true | Promise<boolean>): void {

@@ -82,7 +82,7 @@ export class ContentService {
             'a block of this file is on no server; run surfstore blocks verify',
           );
         if (at === 0) return block;
-        return at < windowOf(block.length) && context.caller.ticket?.reply.tryKeep(block) !== false
+        return at < windowOf(block.length) && context.caller.ticket?.reply.tryCache(block) !== false
           ? block
           : undefined;
       }),
@@ -109,8 +109,8 @@ export class ContentService {
       throw new TooLargeError(`a file can have at most ${blocksMax * BLOCK_BYTES_MAX} bytes`);
     const blockBytes = blockBytesFor(bytes, blocksMax);
     // This read fails early without a majority, and makes the epoch current.
-    await this.find(name, undefined, context);
-    const { epoch } = await this.blocks.stored([], 'local', context);
+    const reading = this.find(name, undefined, context).then(() => this.blocks.stored([], 'local', context));
+    const { epoch } = await whileUnread(reading, context);
     const hashlist = await untimed(this.store({ chunks, bytes }, blockBytes, blocksMax, context), context);
     const steps = [{ file: name, hashlist, ...(ifRevision !== undefined && { ifRevision }) }];
     try {
@@ -153,7 +153,8 @@ export class ContentService {
       const stored = this.blocks.put(block, undefined, 'cluster', context).finally(ticket?.completePart());
       // The failure is reported when its turn comes.
       stored.catch(() => undefined);
-      if (inFlight.push(stored) >= windowOf(block.length)) await inFlight.shift();
+      if (inFlight.push(stored) >= windowOf(block.length))
+        await whileUnread(Promise.resolve(inFlight.shift()), context);
     }
     await Promise.all(inFlight);
     return hashes;
@@ -172,6 +173,10 @@ export class ContentService {
       'blocks gc removed blocks during the upload, and nothing was stored; send the file again',
     );
   }
+}
+
+function whileUnread<Result>(step: Promise<Result>, { caller }: RequestContext): Promise<Result> {
+  return caller.ticket?.whileUnread(step) ?? step;
 }
 
 function windowOf(blockBytes: number): number {

@@ -14,7 +14,7 @@ import type { KeyQuery } from '../stateMachine/sortedKeys.js';
 import { leaseNotFound } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { requireName, readablePrefixes, requireAnyPrefix, needsForSync } from './permissions.js';
-import { referToStored } from './referredValues.js';
+import { referToCopy, referToStored } from './referredValues.js';
 import { valueOf } from '../stateMachine/storedValue.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 
@@ -151,7 +151,9 @@ export class KeyValueService {
     const stored = this.keys.recordOf(key);
     if (stored === undefined) return undefined;
     referToStored(caller, this.keys, () => [[key, stored]]);
-    return valueOf(stored);
+    const value = valueOf(stored);
+    if (Array.isArray(value)) referToCopy(caller, value);
+    return value;
   }
 
   /**

@@ -4,6 +4,7 @@ import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 import type { Replaced } from '../../wire/budgets.js';
 import type { Revised } from '../stateMachine/changeIndex.js';
 import type { History } from '../stateMachine/history.js';
+import type { List } from '../stateMachine/storedValue.js';
 import type { Caller } from './context.js';
 
 const RECORDS_PER_SLICE = 1_000;
@@ -18,8 +19,7 @@ interface Table<Stored extends Revised> {
 
 type Finding = Generator<Replaced | undefined, void, undefined>;
 
-/** A snapshot replaces the history together with all records. An answer must not keep the old history alive. */
-const generations = new WeakMap<object, symbol>();
+const identities = new WeakMap<object, symbol>();
 
 /** @param versions gives the same versions each time */
 export function referToStored<Stored extends Revised>(
@@ -31,11 +31,20 @@ export function referToStored<Stored extends Revised>(
     let count = 0;
     for (const [name, stored] of versions()) {
       if ((count += 1) % RECORDS_PER_SLICE === 0) yield;
-      if (table.recordOf(name) === stored) continue;
+      const current = table.recordOf(name);
+      const list = listIdentityOf(stored);
+      if (current === stored || (list !== undefined && list === listIdentityOf(current))) continue;
       while (!table.history.linkSome()) yield;
       if (table.history.retainedAt(name, stored.revision ?? 0) !== stored)
-        yield { id: stored, bytes: table.history.bytesToReplace(name, stored) };
+        yield { id: list ?? stored, bytes: table.history.bytesToReplace(name, stored) };
     }
+  });
+}
+
+/** For the copy of a list's items, which the state drops when the list changes. */
+export function referToCopy({ ticket }: Caller, copy: readonly unknown[]): void {
+  ticket?.reply.refer(function* (): Finding {
+    yield { id: copy, bytes: ITEM_BYTES * copy.length };
   });
 }
 
@@ -46,7 +55,15 @@ export function referToRecords<Stored extends Revised>(
   records: readonly NamedRecord[],
 ): void {
   if (records.length === 0) return;
-  const generation = generationOf(table);
+  // A snapshot replaces the history together with all records.
+  const generation = identityOf(table.history);
+  const lists = new Map<NamedRecord, symbol | undefined>();
+  for (const record of records)
+    if ('value' in record && Array.isArray(record.value)) {
+      const current = table.recordOf(record.name);
+      if ((current?.revision ?? record.revision) === record.revision)
+        lists.set(record, listIdentityOf(current));
+    }
   ticket?.reply.refer(function* (): Finding {
     for (const [at, record] of records.entries()) {
       if (at % RECORDS_PER_SLICE === 0)
@@ -56,10 +73,12 @@ export function referToRecords<Stored extends Revised>(
       const { name, revision } = record;
       const value = 'value' in record ? record.value : record.hashlist;
       const stored =
-        generationOf(table) === generation ? table.history.retainedAt(name, revision) : undefined;
-      if (stored === undefined || (stored.revision ?? revision) !== revision)
+        identityOf(table.history) === generation ? table.history.retainedAt(name, revision) : undefined;
+      const list = lists.get(record);
+      const isGrowing = list !== undefined && list === listIdentityOf(table.recordOf(name));
+      if (!isGrowing && (stored === undefined || (stored.revision ?? revision) !== revision))
         yield {
-          id: `${'value' in record} ${revision} ${name}`,
+          id: list ?? `${'value' in record} ${revision} ${name}`,
           bytes: bytesOfRecord(name, bytesOfValue(value)),
         };
       // The list of a key is a copy.
@@ -68,8 +87,14 @@ export function referToRecords<Stored extends Revised>(
   });
 }
 
-function generationOf({ history }: { readonly history: object }): symbol {
-  const generation = generations.get(history) ?? Symbol();
-  generations.set(history, generation);
-  return generation;
+/** The versions that appends make of a list share their items. */
+function listIdentityOf(stored: Revised | undefined): symbol | undefined {
+  return stored !== undefined && 'list' in stored ? identityOf((stored.list as List).items) : undefined;
+}
+
+/** Recognizes an object without keeping it alive. */
+function identityOf(object: object): symbol {
+  const identity = identities.get(object) ?? Symbol();
+  identities.set(object, identity);
+  return identity;
 }

@@ -15,6 +15,8 @@ import { jsonPieces } from '../../util/slices/writeJson.js';
 /** The length of the text, or of the Base64, from which a value is long. Fingerprints depend on it, so it is fixed. */
 export const LONG_VALUE_CHARS = 1_024;
 
+const ITEMS_PER_STEP = 4_096;
+
 /** A command, or a part of one, that may store a value under a key. */
 export interface ValueHolder {
   value?: unknown;
@@ -51,6 +53,28 @@ export function* bytePartsOf(value: JsonValue, encoding?: 'base64'): Generator<B
   else
     for (const part of typeof value === 'string' ? partsOfText(value) : jsonPieces(value))
       yield Buffer.from(part);
+}
+
+/** As {@link bytePartsOf}, for the first `length` of these items, which are not copied as a whole. */
+export function* bytePartsOfList({
+  items,
+  length,
+}: {
+  readonly items: readonly JsonValue[];
+  readonly length: number;
+}): Generator<Buffer, void, undefined> {
+  yield Buffer.from('[');
+  for (let at = 0; at < length; at += ITEMS_PER_STEP) {
+    // Each step is the JSON of a list, without its brackets.
+    let held: string | undefined;
+    for (const text of jsonPieces(items.slice(at, Math.min(length, at + ITEMS_PER_STEP)))) {
+      if (text === '') continue;
+      if (held !== undefined) yield Buffer.from(held);
+      held = held === undefined ? (at === 0 ? '' : ',') + text.slice(1) : text;
+    }
+    yield Buffer.from(held?.slice(0, -1) ?? '');
+  }
+  yield Buffer.from(']');
 }
 
 export function isLongValue(value: unknown): value is string | BinaryValue {

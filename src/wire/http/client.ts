@@ -2,6 +2,7 @@ import { connect, type LookupFunction, type Socket } from 'node:net';
 import { domainToASCII } from 'node:url';
 import { clearTimeout, nextTick, performance, setTimeout } from '../../util/realTime.js';
 import { addressOf, connectionFailureText, type Endpoint } from '../net/connections.js';
+import type { TimeExtension } from '../net/silence.js';
 import { SlotMap } from '../../util/slotMap.js';
 import { resolverNote, sharedAddresses } from '../net/addressBook.js';
 import { canBeToken, type Credentials } from '../net/credentials.js';
@@ -60,14 +61,6 @@ export interface HttpClientOptions {
   readonly onResponse?: (server: Endpoint, response: HttpResponse) => void;
   /** Whether the process may end while requests are in flight. @default false */
   readonly isBackground?: boolean;
-}
-
-/** Lets a request outlast its time limits. */
-export interface TimeExtension {
-  /** Bytes of the response have arrived, and more are to come. */
-  received(bytes: number): void;
-  /** Asked when `headMs` or `timeoutMs` has passed, and again after the time that it returns. */
-  remainingMs(limit: 'head' | 'total'): number;
 }
 
 /** A request, sent once. */

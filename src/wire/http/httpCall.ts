@@ -3,7 +3,7 @@ import { messageOf } from '../../util/errors.js';
 import type { Budgets, WaitPolicy } from '../budgets.js';
 import { ignore } from '../net/connections.js';
 import type { RequestFormat } from '../requestSize.js';
-import { FREE_REPLY_BYTES } from '../replyMemory.js';
+import { FREE_REPLY_BYTES, type MeasuredReply } from '../replyMemory.js';
 import { bytesOf, codingOf, gzipped } from './body.js';
 import { type CallEvents, ClientCall } from './clientCall.js';
 import {
@@ -186,11 +186,10 @@ export class HttpCall extends ClientCall {
     sharing?: { readonly wholeBytesMax: number | undefined; isShared(): boolean },
   ): Promise<void> {
     if (status < 300 && this.answersPrecondition(headers)) return;
-    const { pieces, length } =
-      typeof body === 'function'
-        ? await this.ticket.reply.measure(body, sharing?.wholeBytesMax)
-        : { pieces: body, length: lengthOf(body) };
-    if (typeof body !== 'function' && length > FREE_REPLY_BYTES) await this.ticket.reply.keep(body);
+    const isShort = typeof body !== 'function' && lengthOf(body) <= FREE_REPLY_BYTES;
+    const { pieces, length } = isShort
+      ? { pieces: body, length: lengthOf(body) }
+      : await this.measure(body, sharing?.wholeBytesMax);
     if (this.isGone) return;
     const whole = Array.isArray(pieces) ? (pieces as readonly Piece[]) : undefined;
     const write = (): void => this.writePieces(status, contentType, pieces, length, headers);
@@ -225,6 +224,17 @@ export class HttpCall extends ClientCall {
       .flat()
       .flatMap((codings) => codings.toLowerCase().split(','))
       .some((coding) => /^\s*gzip\s*(;\s*q=(1(\.0*)?|0\.\d*[1-9]\d*)\s*)?$/.test(coding));
+  }
+
+  private async measure(body: ReplyBody, wholeBytesMax: number | undefined): Promise<MeasuredReply<Piece>> {
+    finishing.add(this.connection);
+    try {
+      if (typeof body === 'function') return await this.ticket.reply.measure(body, wholeBytesMax);
+      await this.ticket.reply.keep(body);
+      return { pieces: body, length: lengthOf(body) };
+    } finally {
+      finishing.delete(this.connection);
+    }
   }
 
   private writePieces(

@@ -11,7 +11,7 @@ export type Piece = string | Uint8Array;
 /** Pieces that exist already, or a function that produces the same pieces each time. Pieces must not change. */
 export type ReplyBody = readonly Piece[] | (() => Iterable<Piece>);
 
-/** The connections on which a body of a known length is being written. A client that half-closes one still gets the rest. */
+/** The connections on which a long body is being measured or written. A client that half-closes one still gets all of it. */
 export const finishing = new WeakSet<object>();
 
 /** The part of a reply, or of a socket, that {@link writeInSlices} uses. */

@@ -60,3 +60,11 @@ export function sharedPing(ping: () => Promise<boolean>): () => Promise<boolean>
   let inFlight: Promise<boolean> | undefined;
   return () => (inFlight ??= ping().finally(() => (inFlight = undefined)));
 }
+
+/** Lets a request outlast its time limits. */
+export interface TimeExtension {
+  /** Bytes of the response have arrived, and more are to come. */
+  received(bytes: number): void;
+  /** Asked when `headMs` or `timeoutMs` has passed, and again after the time that it returns. */
+  remainingMs(limit: 'head' | 'total'): number;
+}

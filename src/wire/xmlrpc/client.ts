@@ -1,11 +1,6 @@
 import type { LookupFunction } from 'node:net';
-import {
-  HttpClient,
-  HttpError,
-  type HttpClientOptions,
-  type HttpExchange,
-  type TimeExtension,
-} from '../http/client.js';
+import { HttpClient, HttpError, type HttpClientOptions, type HttpExchange } from '../http/client.js';
+import type { TimeExtension } from '../net/silence.js';
 import { lineOf } from '../http/idleTimeoutRequest.js';
 import type { HttpResponse } from '../http/message.js';
 import { addressOf, connectionFailureText, type Endpoint } from '../net/connections.js';

@@ -138,7 +138,8 @@ function answer(call: HttpCall, methodCall: MethodCall, options: XmlRpcServerOpt
 function replyInPieces(call: HttpCall, value: XmlRpcValue): Promise<void> {
   // The pieces of a file map are cached, so holding them all costs little, unless the map is too large for that.
   const sharedBytesMax = WHOLE_REPLIES_SHARE * call.budgets.replies.capacity;
-  const isCached = value instanceof PrebuiltXml && value.bytes > 0 && value.bytes <= sharedBytesMax;
+  const cachedBytes = cachedBytesOf(value);
+  const isCached = cachedBytes > 0 && cachedBytes <= sharedBytesMax;
   let isShared = false;
   function* pieces(): Generator<Uint8Array, void, undefined> {
     for (const piece of methodResponsePieces(value)) {
@@ -151,6 +152,13 @@ function replyInPieces(call: HttpCall, value: XmlRpcValue): Promise<void> {
     wholeBytesMax: isCached ? sharedBytesMax : undefined,
     isShared: () => isShared,
   });
+}
+
+/** Includes the results of a multicall, each of which is in an array of its own. */
+function cachedBytesOf(value: XmlRpcValue, depth = 0): number {
+  if (value instanceof PrebuiltXml) return value.bytes;
+  if (depth === 2 || !Array.isArray(value)) return 0;
+  return (value as XmlRpcValue[]).reduce<number>((sum, item) => sum + cachedBytesOf(item, depth + 1), 0);
 }
 
 function replyFault(call: HttpCall, faultCode: number, faultString: string): void {

@@ -1,10 +1,15 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect } from 'chai';
+import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
+import { processHeap } from '../../../src/process/heap.js';
 import { createBudgets } from '../../../src/server/admission/budgets.js';
 import { PinnedValues } from '../../../src/server/admission/pinnedValues.js';
 import { Budget } from '../../../src/util/budget.js';
+import { jsonPieces } from '../../../src/util/slices/writeJson.js';
 import { serializeMethodCall, XmlRpcClient } from '../../../src/wire/xmlrpc/index.js';
+import { ticketOf } from '../../support/tickets.js';
 import { post, until } from '../../support/xmlrpcServer.js';
-import { Service } from '../api/service.js';
+import { nobody, Service } from '../api/service.js';
 import { closeListeners, listen, listenerOf, rawTo } from '../listener/listeners.js';
 
 describe('the values that replies keep alive', () => {
@@ -54,6 +59,33 @@ describe('the values that replies keep alive', () => {
     changedBytes += 20_000;
     await until(() => ended.length > 0);
     expect([ended, pinned.used, pinned.counts.evictions]).to.deep.equal([['growing'], 20_000, 1]);
+  });
+
+  it('are let go with their reply, while other replies go on', async () => {
+    start(Infinity);
+    const values = ((ids = [1]) => {
+      watch('first', ids);
+      return new WeakRef(ids);
+    })();
+    watch('second', []);
+    ends.shift()?.();
+    await nextTurn();
+    processHeap.collect();
+    expect(values.deref()).to.equal(undefined);
+  });
+
+  it('count the copy of a list that has grown since, but not its items', async () => {
+    const service = await Service.leading({ bodyBytesMax: 8_000_000, stateBytesMax: 100_000_000 });
+    start(Infinity, () => service.state.changedBytes);
+    service.state.keys.put({ key: 'list', value: Array<string>(1_000).fill('x'.repeat(1_000)) });
+    const ticket = ticketOf(createBudgets({ pinned }));
+    ends.push(() => ticket.release());
+    const context = { principal: UNRESTRICTED, caller: { ...nobody, ticket } };
+    const list = service.services.keys.getLocal('list', context) ?? null;
+    service.state.keys.append({ key: 'list', items: ['last'] });
+    await ticket.reply.begin(() => jsonPieces(list));
+    await until(() => pinned.used > 0);
+    expect(pinned.used).to.equal(8_000);
   });
 
   it('end every reply when the state is dropped for a snapshot', async () => {

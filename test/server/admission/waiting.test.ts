@@ -127,14 +127,14 @@ describe('calls that wait for memory', () => {
   it('pass clients that have announced a large body, and later those that have stalled in one', async () => {
     await start();
     mock.timers.enable({ apis: ['setInterval'] });
-    const request = post(serializeMethodCall('updatefile', ['b', 1, hashes(9_000)]));
+    const request = post(serializeMethodCall('updatefile', ['b', 1, hashes(15_000)]));
     const idle = Array.from({ length: 20 }, () => connectRaw(port, request.slice(0, 1_000)));
     expect([await call('updatefile', 'a', 1, hashes(1_000)), budgets.bodies.counts.waits]).to.deep.equal([
       true,
       0,
     ]);
-    const stalled = connectRaw(port, request.slice(0, 800_000));
-    await until(() => budgets.bodies.used > 750_000);
+    const stalled = connectRaw(port, request.slice(0, 1_200_000));
+    await until(() => budgets.bodies.used > 1_150_000);
     const update = call('updatefile', 'a', 2, hashes(9_000));
     await until(() => budgets.bodies.waiting === 1);
     await until(() => {

@@ -87,6 +87,21 @@ describe('http: a reply in pieces that many share', () => {
     }
   });
 
+  it('reaches a client that half-closes while it is being measured', async () => {
+    let call: HttpCall | undefined;
+    function* body() {
+      while (call?.connection.readableEnded === false) yield '';
+      yield* pieces;
+    }
+    const handle = (given: HttpCall) => void (call = given).sendPieces(200, 'text/plain', body);
+    const port = await listen(listenerOf({ budgets, routes: [{ needs: {}, matches: () => true, handle }] }));
+    const client = rawTo(port, 'GET /pieces HTTP/1.1\r\nHost: a\r\n\r\n');
+    await until(() => call !== undefined);
+    client.socket.end();
+    await client.closed;
+    expect(client.received().endsWith(whole)).to.equal(true);
+  });
+
   it('holds nothing for a client that has gone before it is made', async () => {
     let late: HttpCall | undefined;
     const port = await listen(

@@ -2,7 +2,6 @@ import { inSlices } from '../../../util/slices/inSlices.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import { answerBytesOf, type KeyVersion } from '../../revisions/keyView.js';
 import { ObstacleError } from '../../service/keyRangeService.js';
-import { valueOf } from '../../stateMachine/storedValue.js';
 import type { RangeAction, ActionAnswer, TxnAnswer } from '../../service/txnAnswers.js';
 import {
   type RangeRequest,
@@ -107,7 +106,8 @@ function* responseTo(
     const [previous] = keys;
     if (previous === undefined) return { header };
     // The encodings leave out an empty value, so they must see it.
-    const isCopied = valueOf(previous.stored) === '' || (allowance.bytes -= answerBytesOf(previous)) >= 0;
+    const isEmpty = 'value' in previous.stored && previous.stored.value === '';
+    const isCopied = isEmpty || (allowance.bytes -= answerBytesOf(previous)) >= 0;
     return { header, prev_kv: keyValueMessage(previous, isCopied ? 'copied' : 'inParts') };
   }
   const withValues = !('read' in action) || action.read.wants === 'values';

@@ -5,8 +5,8 @@ import type { KeyVersion } from '../../revisions/keyView.js';
 import { KEY_BYTES_MAX } from '../../../protocol/keyInput.js';
 import type { RequestContext } from '../../service/context.js';
 import { plainValueOf } from '../../stateMachine/etcdTxnCommand.js';
-import { bytePartsOf } from '../../stateMachine/longValues.js';
-import { type StoredValue, valueOf } from '../../stateMachine/storedValue.js';
+import { bytePartsOf, bytePartsOfList } from '../../stateMachine/longValues.js';
+import type { StoredValue } from '../../stateMachine/storedValue.js';
 import type { Needs } from '../access.js';
 import type { Services } from '../../service/services.js';
 import type { WaitingContenders } from './waitingContenders.js';
@@ -48,7 +48,8 @@ export class LongBytes {
   constructor(private readonly stored: StoredValue) {}
 
   parts(): Iterable<Buffer> {
-    return bytePartsOf(valueOf(this.stored), this.stored.encoding);
+    const { stored } = this;
+    return 'list' in stored ? bytePartsOfList(stored.list) : bytePartsOf(stored.value, stored.encoding);
   }
 }
 

@@ -148,6 +148,17 @@ describe('the messages of the etcd API', () => {
       }
     });
 
+  it('give a long list as its JSON at that revision, and leave no copy of it behind', () => {
+    for (const length of [0, 1, 4_096, 10_000]) {
+      const list = Array.from({ length }, (_, at) => (at % 4_095 === 0 ? { long: '€'.repeat(70_000) } : at));
+      const state = stateWithHistory(0, put('list', list));
+      const stored = state.keys.recordOf('list') ?? expect.fail();
+      state.keys.append({ key: 'list', items: ['later'] });
+      expect(Buffer.concat([...new LongBytes(stored).parts()]).toString()).to.equal(JSON.stringify(list));
+      expect(stored).to.have.property('list').that.does.not.have.property('view');
+    }
+  });
+
   describe('in JSON', () => {
     const type = signatureOf('KV/Range').request;
     const read = (body: string): unknown[] =>

@@ -82,7 +82,7 @@ export class UnaryCall extends EtcdCall {
     if (this.isSettled) return;
     this.settle();
     this.dropListeners();
-    this.unsent = Array.isArray(pieces) ? (pieces as Buffer[]) : pieces[Symbol.iterator]();
+    this.unsent = Array.isArray(pieces) ? pieces : pieces[Symbol.iterator]();
     if (this.writePiece()) sliceQueue.begin(() => this.writePiece());
   }
 
