@@ -60,7 +60,8 @@ export class BodyBudget extends Budget {
     if (runner !== undefined) {
       const isSlow = runner.holding.amount - runner.amountAtPoll < FAST_BYTES_PER_POLL;
       runner.amountAtPoll = runner.holding.amount;
-      if (isSlow && this.used <= (1 + SMALL_SHARE) * this.capacity) this.runner = undefined;
+      const hasExcess = runner.holding.amount > 0 && this.used > (1 + SMALL_SHARE) * this.capacity;
+      if (isSlow && !hasExcess) this.runner = undefined;
     }
     super.poll();
   }

@@ -145,6 +145,12 @@ export class Budget {
     return nowMs - Math.min(...firsts);
   }
 
+  /** What the next waiter lacks; 0 without waiters. */
+  get shortfall(): number {
+    const size = sizeOf((this.growing.first ?? this.ordinary.first ?? this.preferred.first)?.item ?? 0);
+    return size === 0 ? 0 : Math.max(0, this.total + size - this.capacityFor(size));
+  }
+
   /** What is used and what the waiters ask for, together. */
   get demand(): number {
     return this.total + this.wanted;

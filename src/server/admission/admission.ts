@@ -10,6 +10,8 @@ import { type Plan, planBudgets } from './plan.js';
 const CHECK_MS = 1_000;
 /** The replies are audited whenever this share of the heap may have been replaced. */
 const AUDITED_SHARE = 0.005;
+/** After this wait, a request gets the heap that replies take for replaced values. */
+const BLOCKED_MS = 2_000;
 const MANY_REPLIES_BYTES = 2 * 1024 * 1024;
 
 /** The owner of a server's memory: its budgets, and the measurements that they follow. */
@@ -32,6 +34,7 @@ export class Admission {
       changedBytes: () => state.changedBytes,
       toleranceBytes: AUDITED_SHARE * memory.heapBytesMax,
       isDropped: () => node.isLoadingSnapshot,
+      blockedBytes: () => (work.used === 0 && work.longestWaitMs >= BLOCKED_MS ? work.shortfall : 0),
     });
     this.budgets = createBudgets(
       {

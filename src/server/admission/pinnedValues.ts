@@ -20,9 +20,16 @@ interface PinnedSource {
   readonly toleranceBytes: number;
   /** Whether the state was dropped to make room for a snapshot. */
   isDropped(): boolean;
+  /** The memory for which requests have waited in vain, although no other request is in their way. */
+  blockedBytes(): number;
 }
 
-const UNCHANGING: PinnedSource = { changedBytes: () => 0, toleranceBytes: Infinity, isDropped: () => false };
+const UNCHANGING: PinnedSource = {
+  changedBytes: () => 0,
+  toleranceBytes: Infinity,
+  isDropped: () => false,
+  blockedBytes: () => 0,
+};
 
 interface Reply {
   readonly finders: readonly FindReplaced[];
@@ -127,13 +134,16 @@ export class PinnedValues extends Budget {
   }
 
   private endLargest(): void {
-    if (this.used === 0 || this.used <= this.capacity) return;
+    if (this.used === 0) return;
+    const bytesMax = Math.min(this.capacity, this.used - this.source.blockedBytes());
+    // Ending readers is of no use if all that they hold would not make enough room.
+    if (this.used <= bytesMax || (bytesMax < 0 && this.used <= this.capacity)) return;
     const sizes = [...this.replies].map((reply) => ({
       reply,
       bytes: reply.values.reduce((sum, { bytes }) => sum + bytes, reply.ownBytes),
     }));
     for (const { reply } of sizes.sort((one, other) => other.bytes - one.bytes))
-      if (this.used > this.capacity) this.end(reply);
+      if (this.used > Math.max(0, bytesMax)) this.end(reply);
   }
 
   private end(reply: Reply): void {

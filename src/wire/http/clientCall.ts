@@ -94,7 +94,11 @@ export class ClientCall implements Caller, Client {
   }
 
   hasLeft(): boolean {
-    return this.connection.destroyed;
+    // Node.js reports a reset that arrives with data as a half-close, and caches `remoteAddress`. The kernel knows better.
+    const { _handle: handle } = this.connection as {
+      _handle?: { getpeername?(address: object): number } | null;
+    };
+    return this.connection.destroyed || (handle?.getpeername?.({}) ?? 0) !== 0;
   }
 
   evict(): void {

@@ -1,11 +1,13 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect } from 'chai';
 import { createBudgets } from '../../../src/server/admission/budgets.js';
 import { ContentHttp } from '../../../src/server/api/http/contentHttp.js';
 import { BodyBudget } from '../../../src/util/bodyBudget.js';
+import type { ClientCall } from '../../../src/wire/http/clientCall.js';
 import { occupy } from '../../support/tickets.js';
 import { until } from '../../support/xmlrpcServer.js';
 import { Service } from '../api/service.js';
-import { closeListeners, listen, listenerOf, rawTo } from '../listener/listeners.js';
+import { closeListeners, linesOf, listen, listenerOf, rawTo } from '../listener/listeners.js';
 
 describe('an upload to /files that has waited for memory', () => {
   afterEach(closeListeners);
@@ -37,5 +39,40 @@ describe('an upload to /files that has waited for memory', () => {
         ['abandoned', 'patient'].map((name) => service.call('tester_getversion', name)),
       );
       expect(versions).to.deep.equal([0, 1]);
+    });
+});
+
+describe('a JSON line that has waited for memory', () => {
+  afterEach(closeListeners);
+
+  for (const [leave, isServed] of [
+    ['resetAndDestroy', false],
+    ['end', true],
+  ] as const)
+    it(`is ${isServed ? '' : 'not '}proposed after the client's ${leave}()`, async () => {
+      const budgets = createBudgets({ bodies: new BodyBudget(1_000_000) });
+      const outcomes: boolean[] = [];
+      const answer = async (_line: string, { ticket }: ClientCall): Promise<string> => {
+        outcomes.push(
+          await Promise.resolve(ticket.requireClient()).then(
+            () => true,
+            () => false,
+          ),
+        );
+        return 'done';
+      };
+      const port = await listen(listenerOf({ budgets, lines: linesOf(answer, { lineBytesMax: 1_000_000 }) }));
+      for (const length of [210_000, 240_000, 300_000]) {
+        const others = occupy(budgets.bodies, -1);
+        const { socket } = rawTo(port);
+        await new Promise((resolve) => socket.write(`{"value":"${'o'.repeat(length)}"}\n`, resolve));
+        await until(() => budgets.bodies.waiting === 1);
+        socket[leave]();
+        await nextTurn();
+        others.release();
+        await until(() => budgets.bodies.used + budgets.bodies.waiting + budgets.arriving.used === 0);
+      }
+      if (isServed) await until(() => outcomes.length === 3);
+      expect(outcomes).not.to.include(!isServed);
     });
 });

@@ -16,15 +16,18 @@ describe('the values that replies keep alive', () => {
   let pinned: PinnedValues;
   let changedBytes: number;
   let isDropped: boolean;
+  /** A request is blocked while the replies hold more than this. */
+  let unblockedAt: number;
   let ended: string[];
   const ends: (() => void)[] = [];
 
   function start(capacity: number, changed = () => changedBytes): void {
-    [changedBytes, isDropped, ended] = [0, false, []];
+    [changedBytes, isDropped, ended, unblockedAt] = [0, false, [], Infinity];
     pinned = new PinnedValues(capacity, {
       changedBytes: changed,
       toleranceBytes: 1,
       isDropped: () => isDropped,
+      blockedBytes: () => Math.max(0, pinned.used - unblockedAt),
     });
   }
 
@@ -59,6 +62,16 @@ describe('the values that replies keep alive', () => {
     changedBytes += 20_000;
     await until(() => ended.length > 0);
     expect([ended, pinned.used, pinned.counts.evictions]).to.deep.equal([['growing'], 20_000, 1]);
+  });
+
+  it('make room for a request that is blocked', async () => {
+    start(Infinity);
+    watch('small', [1]);
+    watch('large', [2, 3]);
+    await until(() => pinned.used === 30_000);
+    unblockedAt = 25_000;
+    await until(() => ended.length > 0);
+    expect([ended, pinned.used]).to.deep.equal([['large'], 10_000]);
   });
 
   it('are let go with their reply, while other replies go on', async () => {
