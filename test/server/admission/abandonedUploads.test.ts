@@ -42,6 +42,30 @@ describe('an upload to /files that has waited for memory', () => {
     });
 });
 
+describe('an upload to /files that has waited for a majority', () => {
+  afterEach(closeListeners);
+
+  it('is not written if its client has left meanwhile', async () => {
+    const service = await Service.leading({ blockBytesMax: 300_000 });
+    await service.node.propose(JSON.stringify({ type: 'raiseLevel', level: 3, historyBytes: 0 })).promise;
+    const { contents } = service.services;
+    const [find, write] = [contents.find.bind(contents), contents.write.bind(contents)];
+    let outcome: Promise<unknown> | undefined;
+    contents.write = (...args) => (outcome = write(...args));
+    contents.find = async (...args) => {
+      const endMs = performance.now() + 600;
+      await until(() => performance.now() > endMs);
+      return find(...args);
+    };
+    const port = await listen(listenerOf({ routes: [new ContentHttp(service.services, 100_000)] }));
+    const head = 'PUT /files/a HTTP/1.1\r\nHost: a\r\nContent-Length: 200000\r\n\r\n';
+    rawTo(port).socket.end(head + 'o'.repeat(200_000));
+    await until(() => outcome !== undefined);
+    expect(await outcome?.catch(String)).to.include('the client has left');
+    expect(await service.call('tester_getversion', 'a')).to.equal(0);
+  });
+});
+
 describe('a JSON line that has waited for memory', () => {
   afterEach(closeListeners);
 

@@ -106,6 +106,25 @@ describe('calls that wait for memory', () => {
     await until(() => budgets.replies.used === 0);
   });
 
+  it('compress a file map that fits the budget, also in a multicall', async () => {
+    await start({}, { replies: new Budget(16_000_000) });
+    for (let file = 0; file < 4; file += 1) await call('updatefile', `file ${file}`, 1, hashes(3_000));
+    const inner = new Map<string, XmlRpcValue>([
+      ['methodName', 'getfileinfomap'],
+      ['params', []],
+    ]);
+    for (const body of [
+      serializeMethodCall('getfileinfomap', []),
+      serializeMethodCall('system.multicall', [[inner]]),
+    ]) {
+      const response = await fetch(`http://127.0.0.1:${port}/RPC2`, { method: 'POST', body });
+      expect([
+        response.headers.get('content-encoding'),
+        (await response.text()).includes('file 3'),
+      ]).to.deep.equal(['gzip', true]);
+    }
+  });
+
   it('stay out of a log that is full of abandoned entries, and then enter it whatever their length', async () => {
     let uncommittedBytes = 1_500_000;
     const entries = createEntriesBudget(() => uncommittedBytes);
