@@ -227,7 +227,8 @@ export class HttpCall extends ClientCall {
   }
 
   private async measure(body: ReplyBody, wholeBytesMax: number | undefined): Promise<MeasuredReply<Piece>> {
-    finishing.add(this.connection);
+    // A client that closes its side during a wait for memory has most likely given up.
+    if (this.budgets.replies.waiting === 0) finishing.add(this.connection);
     try {
       if (typeof body === 'function') return await this.ticket.reply.measure(body, wholeBytesMax);
       await this.ticket.reply.keep(body);
