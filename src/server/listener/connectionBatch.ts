@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { systemClock, systemDefer, type Clock, type Defer } from '../../node/clock.js';
+import { sliceQueue } from '../../util/slices/sliceQueue.js';
 
 /** The longest that a new connection is deferred while more connections arrive. */
 const HOLD_MS_MAX = 50;
@@ -29,7 +30,10 @@ export class ConnectionBatch {
       this.isCrowd = true;
       this.endOfTurn(this.afterTurn);
       this.admit(socket);
-    } else if (this.held.push(socket) === 1) this.heldSince = this.clock.now();
+      return;
+    }
+    sliceQueue.shortenTurn();
+    if (this.held.push(socket) === 1) this.heldSince = this.clock.now();
   }
 
   /** Serves the deferred connections. */

@@ -15,6 +15,7 @@ export class SliceQueue {
   private isScheduled = false;
   /** The milliseconds left in this iteration for jobs that start in it. */
   private firstMsLeft = TURN_MS_MAX;
+  private turnMs = TURN_MS_MAX;
 
   /** @param now in milliseconds; for tests */
   constructor(private readonly now: () => number = () => performance.now()) {}
@@ -38,6 +39,11 @@ export class SliceQueue {
     this.schedule();
   }
 
+  /** Gives the jobs less time in this iteration, because other work advances only once in each iteration. */
+  shortenTurn(): void {
+    if (this.isScheduled) this.turnMs = FIRST_MS_MAX;
+  }
+
   private schedule(): void {
     if (this.isScheduled) return;
     this.isScheduled = true;
@@ -47,7 +53,8 @@ export class SliceQueue {
   private turn(): void {
     this.isScheduled = false;
     this.firstMsLeft = TURN_MS_MAX;
-    const endsAt = this.now() + TURN_MS_MAX;
+    const endsAt = this.now() + this.turnMs;
+    this.turnMs = TURN_MS_MAX;
     const round = this.waiting;
     const again: Slice[] = [];
     this.waiting = [];

@@ -39,6 +39,12 @@ describe('http: long work in slices', () => {
     expect(done).to.deep.equal([3]);
   });
 
+  it('shortens one iteration on request', async () => {
+    queue.add(work(22, 0.5));
+    queue.shortenTurn();
+    expect(await turnsUntil(1)).to.deep.equal([1, 5, 5]);
+  });
+
   it('gives a job one millisecond of the iteration in which it starts', () => {
     queue.begin(work(100, 0.5));
     expect(nowMs).to.equal(1);
