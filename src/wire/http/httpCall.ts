@@ -21,6 +21,7 @@ import { failedPrecondition } from './preconditions.js';
 import { inflateBody, receiveBody } from './requestBody.js';
 import { finishing, lengthOf, type Piece, type ReplyBody, writeInSlices } from './slicedWrite.js';
 
+const HALF_CLOSED_MS_MAX = 1_000;
 const TEXT = 'text/plain; charset=utf-8';
 const READ_HEADERS = { 'Cache-Control': 'no-store', ...NO_EMBEDDING };
 
@@ -227,14 +228,19 @@ export class HttpCall extends ClientCall {
   }
 
   private async measure(body: ReplyBody, wholeBytesMax: number | undefined): Promise<MeasuredReply<Piece>> {
-    // A client that closes its side during a wait for memory has most likely given up.
-    if (this.budgets.replies.waiting === 0) finishing.add(this.connection);
+    const { connection } = this;
+    // A client that closes its side during a wait for memory, or a long first pass, has most likely given up.
+    if (this.budgets.replies.waiting === 0) finishing.add(connection);
+    const timer = setTimeout(() => {
+      if (finishing.delete(connection) && connection.readableEnded) connection.end();
+    }, HALF_CLOSED_MS_MAX).unref();
     try {
       if (typeof body === 'function') return await this.ticket.reply.measure(body, wholeBytesMax);
       await this.ticket.reply.keep(body);
       return { pieces: body, length: lengthOf(body) };
     } finally {
-      finishing.delete(this.connection);
+      clearTimeout(timer);
+      finishing.delete(connection);
     }
   }
 

@@ -4,6 +4,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { noCallEvents, type Caller } from '../../../src/wire/http/clientCall.js';
 import type { LineApi } from '../../../src/server/api/apis.js';
+import { BodyBudget } from '../../../src/util/bodyBudget.js';
 import { Budget } from '../../../src/util/budget.js';
 import { until } from '../../support/xmlrpcServer.js';
 import {
@@ -469,7 +470,7 @@ describe('api: a connection of JSON lines', () => {
     });
 
     it('long lines wait unread for their memory, and are all answered', async () => {
-      const bodies = new Budget(1_000_000);
+      const bodies = new BodyBudget(1_000_000);
       const lengths = linesOf((line) => Promise.resolve(String(line.length)), { lineBytesMax: 4_000_000 });
       const port = await portOf(lengths, {}, [], createBudgets({ bodies }));
       const clients = Array.from({ length: 12 }, () => rawTo(port, `{${'x'.repeat(1_999_999)}\n`));

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { deflateSync, gzipSync } from 'node:zlib';
-import { Budget } from '../../../src/util/budget.js';
+import { BodyBudget } from '../../../src/util/bodyBudget.js';
 import type { Route } from '../../../src/server/api/apis.js';
 import { occupy } from '../../support/tickets.js';
 import { until } from '../../../lab/cluster/waiting.js';
@@ -14,7 +14,7 @@ describe('http: compressed request bodies', () => {
   afterEach(closeListeners);
 
   /** Serves the length of each body, within a limit of 1 MiB. */
-  async function serve(bodies: Budget): Promise<(body: Buffer) => Promise<string>> {
+  async function serve(bodies: BodyBudget): Promise<(body: Buffer) => Promise<string>> {
     const route: Route = {
       needs: {},
       matches: () => true,
@@ -31,7 +31,7 @@ describe('http: compressed request bodies', () => {
   }
 
   it('wait in compressed form until they fit, but small ones do not wait', async () => {
-    const bodies = new Budget(2 * MIB);
+    const bodies = new BodyBudget(2 * MIB);
     const send = await serve(bodies);
     const others = occupy(bodies, MIB - 1);
     const answers = Array.from({ length: 6 }, () => send(large));
@@ -42,7 +42,7 @@ describe('http: compressed request bodies', () => {
   });
 
   it('hold no memory when they are too large or corrupt', async () => {
-    const bodies = new Budget(MIB);
+    const bodies = new BodyBudget(MIB);
     const send = await serve(bodies);
     expect(await send(gzipSync(Buffer.alloc(MIB + 1)))).to.include('is larger than');
     expect(await send(large.subarray(0, -20))).to.equal('not inflatable');
