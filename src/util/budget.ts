@@ -6,7 +6,7 @@ export const RESERVE_SHARE = 1 / 8;
 /** A holder is small up to this part of the capacity. */
 export const SMALL_SHARE = RESERVE_SHARE / 4;
 /** The waiters, and the holders that depend on a client, are polled at this interval. */
-const POLL_MS = 100;
+export const POLL_MS = 100;
 /**
  * A client has stalled if it moves fewer bytes within that many polls. Unlike a clock, polls stop with the process. The
  * kernel reports a reader's progress in steps of up to megabytes, so a short wait of others evicts nobody.

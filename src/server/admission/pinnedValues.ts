@@ -1,10 +1,9 @@
 // A reply is encoded from the stored values as its client reads, so it can keep values alive that the state has dropped.
-import { Budget } from '../../util/budget.js';
+import { Budget, POLL_MS } from '../../util/budget.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { FindReplaced } from '../../wire/budgets.js';
 
-const POLL_MS = 100;
 /** Small changes are audited at this interval. A new reply is audited sooner, because it may hold a copy of a list. */
 const ROUTINE_MS = 1_000;
 /** Unless much has changed, audits are apart by this multiple of their duration. */
