@@ -92,14 +92,14 @@ export class MixedClients {
       this.overload.report(`${operation.name} was delayed although memory was free: ${took}, ${alone}`);
 
     // The rest of the crowd's transfers would not fit into the budget, so only one steady client finishes.
-    const { outcomes, underWay, calls } = crowd;
+    const { outcomes, inProgress, calls } = crowd;
     await Promise.all([crowd, stalled, dead].map((line) => line.close()));
     const cutOff = [...outcomes, ...(await steady.finish(CALL_MS_MAX))].filter((each) => each !== 'answered');
     if (cutOff.length > 0)
       this.overload.report(
         `steady clients of ${operation.name} were cut off although memory was free: ${JSON.stringify(countOutcomes(cutOff))}`,
       );
-    return `${alone}, ${took} beside ${kinds.join(', ')} (${underWay} of a crowd of ${calls.length} under way)`;
+    return `${alone}, ${took} beside ${kinds.join(', ')} (${inProgress} of a crowd of ${calls.length} in progress)`;
   }
 
   /** The largest transfers of this operation, and as many of them as leave memory free. */

@@ -25,8 +25,8 @@ export async function runSlowCrowd(
   for (const [at, request] of requests.entries())
     line.send(request, Math.ceil((count - at) / requests.length));
   await sleep(DURATION_MS);
-  const { outcomes, underWay } = line;
+  const { outcomes, inProgress } = line;
   await line.close();
   if (outcomes.includes('internal error')) overload.report('a slow client had an internal error');
-  return `${count} slow clients, ${underWay} got under way, ended: ${JSON.stringify(countOutcomes(outcomes))}`;
+  return `${count} slow clients, ${inProgress} started, ended: ${JSON.stringify(countOutcomes(outcomes))}`;
 }

@@ -1,6 +1,6 @@
 """A slow line to a port on loopback: slowLine.py PORT BYTES_PER_SECOND SILENT_AFTER_BYTES
 
-Prints its own port, and then a line for each connection that is under way. SIGUSR1 lifts the limit on the rate.
+Prints its own port, and then a line for each connection that is in progress. SIGUSR1 lifts the limit on the rate.
 
 Linux sizes the buffers of a connection by its segments, which have 64 KiB on loopback. A server can then write megabytes
 that nobody reads. The segments of Ethernet and small buffers prevent that, and Node.js can set neither.
@@ -17,7 +17,7 @@ BUFFER_BYTES = 32 * 1024
 STEP_BYTES = 8 * 1024
 FAST_STEP_BYTES = 256 * 1024
 # More than a server takes of a body before it asks for memory.
-UNDER_WAY_BYTES = 80 * 1024
+IN_PROGRESS_BYTES = 80 * 1024
 
 port = int(sys.argv[1])
 bytes_per_second = float(sys.argv[2])
@@ -43,8 +43,8 @@ def forward(source: socket.socket, target: socket.socket, silent: threading.Even
             if not chunk or silent.is_set():
                 break
             target.sendall(chunk)
-            if moved < UNDER_WAY_BYTES <= moved + len(chunk):
-                sys.stdout.write("under way\n")
+            if moved < IN_PROGRESS_BYTES <= moved + len(chunk):
+                sys.stdout.write("in progress\n")
             moved += len(chunk)
             if moved >= silent_after_bytes:
                 silent.set()

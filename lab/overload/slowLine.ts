@@ -41,8 +41,8 @@ export class SlowLine {
   }
 
   /** The number of calls that have moved 80 KiB. */
-  get underWay(): number {
-    return this.program.stdout.split('under way').length - 1;
+  get inProgress(): number {
+    return this.program.stdout.split('in progress').length - 1;
   }
 
   /** Starts calls, each on a connection of its own. */
@@ -54,10 +54,10 @@ export class SlowLine {
     }
   }
 
-  /** Waits until all calls are under way or have ended. Returns false if the server lets some wait for too long. */
+  /** Waits until all calls are in progress or have ended. Returns false if the server lets some wait for too long. */
   async waitForCalls(deadlineMs: number): Promise<boolean> {
     const endMs = performance.now() + deadlineMs;
-    while (this.underWay + this.outcomes.length < this.calls.length) {
+    while (this.inProgress + this.outcomes.length < this.calls.length) {
       if (performance.now() > endMs) return false;
       await pause();
     }

@@ -79,7 +79,7 @@ async function startLists(overload: Overload, lists: SlowList[]): Promise<boolea
     const hash = new ListHash(marker);
     line.send(request, 1, 'burst', hash.add);
     await line.waitForCalls(FAST_MS_MAX);
-    if (line.underWay === 0) {
+    if (line.inProgress === 0) {
       await line.close();
       overload.report(`a slow ${name} did not begin beside ${lists.length} slow lists`);
       return false;

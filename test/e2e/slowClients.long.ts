@@ -69,7 +69,7 @@ async function startSlowly(
 ): Promise<SlowLine> {
   const line = await SlowLine.start(port, { bytesPerSecond });
   line.send(request, count);
-  await until('the slow transfers are under way', () => line.underWay === count, LONG_TIMEOUT_MS);
+  await until('the slow transfers are in progress', () => line.inProgress === count, LONG_TIMEOUT_MS);
   return line;
 }
 
@@ -182,7 +182,7 @@ describe('a write that waits for memory', function () {
       // These bodies really arrive, and together they exceed the budget of any server with this heap.
       const others = await SlowLine.start(port);
       others.send(put('/values/other', 256 * KIB), 160, 'stalled before the end');
-      await until('the other uploads are under way', () => others.underWay === 160, LONG_TIMEOUT_MS);
+      await until('the other uploads are in progress', () => others.inProgress === 160, LONG_TIMEOUT_MS);
 
       const abandoned = await send(port, textOf('contested'));
       await sleep(PATIENCE_MS);

@@ -64,7 +64,7 @@ export class Transfer implements TimeExtension {
     return Math.min(headLeftMs, this.deadline.remainingMs());
   }
 
-  /** Whether starting again at another server would discard a transfer that is under way. */
+  /** Whether starting again at another server would discard a transfer that is in progress. */
   async isMoving(): Promise<boolean> {
     if (performance.now() >= this.movingUntil && this.isUploading)
       await Promise.race([this.ping(), new Promise((resolve) => setTimeout(resolve, MOVING_MS).unref())]);
