@@ -8,6 +8,13 @@ import { errorOfExchange, GaveUpError, NOT_ALLOWED, RpcFault } from './outcome.j
 /** A parameter of a call. The package writes whole numbers as int and strings as string. */
 export type RpcParameter = string | number | boolean | readonly RpcParameter[];
 
+/** Is told of each call when it is sent. `outcome` is what {@link RpcClient.call} returns. */
+export type CallObserver = (
+  method: string,
+  params: readonly RpcParameter[],
+  outcome: Promise<unknown>,
+) => void;
+
 /**
  * Calls one server, through npm's `xmlrpc`: an implementation that is not ours, so that a misunderstanding of the
  * protocol shared by our client and server cannot go unnoticed. It keeps its connection; one call at a time.
@@ -16,7 +23,12 @@ export class RpcClient {
   private readonly client: xmlrpc.Client;
   private readonly agent: Agent;
 
-  constructor(host: string, port: number, credentials?: Credentials) {
+  constructor(
+    host: string,
+    port: number,
+    credentials?: Credentials,
+    private readonly observer?: CallObserver,
+  ) {
     const agent = (this.agent = agentFor(credentials));
     // The package passes its options on to `http.request`, including the agent, which its types do not declare.
     const options = {
@@ -35,7 +47,7 @@ export class RpcClient {
    * @throws RpcFault, NotSentError, NoAnswerError
    */
   call(method: string, params: readonly RpcParameter[], timeoutMs: number): Promise<unknown> {
-    return new Promise((resolve, reject) => {
+    const outcome = new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         reject(new GaveUpError(timeoutMs));
         this.hangUp();
@@ -48,6 +60,8 @@ export class RpcClient {
         else reject(errorOf(error));
       });
     });
+    this.observer?.(method, params, outcome);
+    return outcome;
   }
 
   /** Closes the connection, which aborts any call in flight. */

@@ -12,7 +12,7 @@ import {
   type SeenStatus,
 } from './answers.js';
 import { RpcFault } from './outcome.js';
-import { RpcClient } from './rpcClient.js';
+import { RpcClient, type CallObserver } from './rpcClient.js';
 
 /** The time limit for calls that a server answers without its peers. */
 export const OWN_CALL_MS = 2_000;
@@ -21,6 +21,12 @@ export const OWN_CALL_MS = 2_000;
  * The calls that a server supports: this product's own, including `surfstore.status`, or only those of the assignment.
  */
 export type Dialect = 'own' | 'assignment';
+
+/** A server whose calls the grader records. */
+export interface ObservedServer extends CalledServer {
+  /** @param client undefined for the monkey's own calls */
+  readonly observerFor?: (client: string | undefined) => CallObserver;
+}
 
 /** The public calls of one server, over a connection of its own. All of them throw what {@link RpcClient.call} throws. */
 export class Server {
@@ -31,14 +37,20 @@ export class Server {
 
   /** @param allowance the factor by which time limits are stretched on this machine */
   constructor(
-    server: CalledServer,
+    server: ObservedServer,
     readonly dialect: Dialect = 'own',
     allowance = 1,
+    clientName?: string,
   ) {
     this.ownCallMs = OWN_CALL_MS * allowance;
     this.id = server.id;
     this.address = addressOf(server);
-    this.client = new RpcClient(server.host, server.port, server.credentials);
+    this.client = new RpcClient(
+      server.host,
+      server.port,
+      server.credentials,
+      server.observerFor?.(clientName),
+    );
   }
 
   async updateFile(

@@ -1,5 +1,5 @@
 import { counted } from '../../src/util/format.js';
-import { wasAbandoned, type Attempt } from '../clients/attempts.js';
+import { evidenceOf, wasAbandoned, type Attempt } from '../clients/attempts.js';
 import type { CheckResult, RunMs } from '../../lab/kit/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
@@ -36,17 +36,14 @@ export function blockedCalls(facts: RunFacts): CheckResult {
   const inMajority = new Map(periods.map((period) => [period, membersOf(period)] as const));
   const unlimited = facts.attempts.filter(({ deadlineMs }) => deadlineMs === undefined);
   const waited = unlimited.map((attempt) => waitedBy(attempt, inMajority, facts.endedAt));
-  const forgotten = waited
-    .filter(({ servedMs }) => servedMs > ANSWER_MS * facts.allowance + SLACK_MS)
-    .map(waitText);
-  const late = facts.attempts
-    .filter((attempt) => isLate(attempt, facts))
-    .map((attempt) => lateText(attempt, facts));
+  const forgotten = waited.filter(({ servedMs }) => servedMs > ANSWER_MS * facts.allowance + SLACK_MS);
+  const late = facts.attempts.filter((attempt) => isLate(attempt, facts));
   const blocked = waited.filter(({ blockedMs }) => blockedMs > BLOCKED_MS);
-  const details = [...forgotten, ...late];
+  const details = [...forgotten.map(waitText), ...late.map((attempt) => lateText(attempt, facts))];
   if (details.length > 0) {
     const summary = `${counted(details.length, 'call')} got no answer in time: ${details[0] ?? ''}.`;
-    return { name, verdict: 'fail', summary, details };
+    const evidence = evidenceOf([...forgotten.map(({ attempt }) => attempt), ...late]);
+    return { name, verdict: 'fail', summary, details, evidence };
   }
   if (blocked.length === 0)
     return {

@@ -1,5 +1,5 @@
 import { counted } from '../../src/util/format.js';
-import { wasAbandoned, type Attempt } from '../clients/attempts.js';
+import { evidenceOf, wasAbandoned, type Attempt } from '../clients/attempts.js';
 import type { CheckResult, RunMs, StatusSample } from '../../lab/kit/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
@@ -38,11 +38,11 @@ export function callsAnswered(facts: RunFacts): CheckResult {
     if (ended.length === 0 || ended.some(({ gaveResult }) => gaveResult) || !couldServe)
       return { name, verdict: 'unknown', summary: undecidedText(ended), details };
     const summary = `None of ${counted(ended.length, 'call')} returned a result: ${ended[0]?.reason ?? 'no answer'}.`;
-    return { name, verdict: 'fail', summary, details: ended.map(attemptText) };
+    return { name, verdict: 'fail', summary, details: ended.map(attemptText), evidence: evidenceOf(ended) };
   }
   if (unanswered.length > Math.max(TOLERATED_FAILURES, TOLERATED_SHARE * eligible.length)) {
     const summary = `${unanswered.length} of ${figures} returned no result: ${details[0] ?? ''}.`;
-    return { name, verdict: 'fail', summary, details };
+    return { name, verdict: 'fail', summary, details, evidence: evidenceOf(unanswered) };
   }
   const summary = `${eligible.length - unanswered.length} of ${figures} returned a result.`;
   return { name, verdict: 'pass', summary, details };

@@ -19,9 +19,11 @@ export function crashedStateUnchanged({ crashObservations, dialect }: RunFacts):
     differences(observation).map((difference) => `${whenText(observation)}: ${difference}`),
   );
   const count = counted(crashObservations.length, 'crash', 'crashes');
-  if (changes.length > 0) {
+  const first = crashObservations.find((observation) => differences(observation).length > 0);
+  if (first !== undefined) {
     const summary = `${counted(changes.length, 'value')} changed during ${count}: ${changes[0] ?? ''}.`;
-    return { name, verdict: 'fail', summary, details: changes };
+    const period = { from: first.crashedAt, to: first.restoredAt };
+    return { name, verdict: 'fail', summary, details: changes, evidence: { period } };
   }
   const longest = Math.max(...crashObservations.map(({ crashedAt, restoredAt }) => restoredAt - crashedAt));
   const compared = dialect === 'own' ? 'version, term, vote or index' : 'version';

@@ -54,7 +54,8 @@ export function oneLeaderAtATime(facts: RunFacts): CheckResult {
       const together = longestTogether(one, other, periods);
       if (together <= limitMs) continue;
       const summary = `Servers ${one.leader} and ${other.leader} were both leaders for ${duration(together)}: ${leaderPeriodText(one)}; ${leaderPeriodText(other)}.`;
-      return { name, verdict: 'fail', summary, details };
+      const period = { from: other.from, to: Math.min(one.to, other.to) };
+      return { name, verdict: 'fail', summary, details, evidence: { period } };
     }
   }
   return {
@@ -108,9 +109,11 @@ export function leaderInTime({ gaps, pollGapMs, allowance }: RunFacts): CheckRes
   const name = 'a leader within 5 s';
   const late = gaps.filter((gap) => lengthOf(gap) > ELECTION_MS * allowance + pollGapMs);
   const details = gaps.map(gapText);
-  if (late.length > 0) {
+  const [first] = late;
+  if (first !== undefined) {
     const summary = `${counted(late.length, 'election')} took too long: ${late.map(gapText).join('; ')}.`;
-    return { name, verdict: 'fail', summary, details };
+    const period = { from: first.neededAt, to: first.endedAt };
+    return { name, verdict: 'fail', summary, details, evidence: { period } };
   }
   const elections = gaps.filter(({ elected }) => elected !== null);
   const lengths = quantiles(elections.map(lengthOf));

@@ -47,15 +47,11 @@ export function checkLinearizability(
   };
 }
 
-/** As in `#12 c3 update "file0" to version 4 ["c3-2"], 1.203 s to 1.210 s: applied`. */
-export function operationText(operation: Operation): string {
-  return describeOperation(operation, runTimeText);
-}
-
 function runTimeText(ms: number): string {
   return seconds(ms, 3);
 }
 
+/** As in `#12 c3 update "file0" to version 4 ["c3-2"], 1.203 s to 1.210 s: applied`. */
 function describeOperation(operation: Operation, timeText: (time: number) => string): string {
   const { id, client, invokedAt, returnedAt } = operation;
   const until = returnedAt === null ? 'never answered' : timeText(returnedAt);

@@ -1,7 +1,7 @@
 import { isAnswered, type FileState, type Update } from '../../lab/kit/linearizability/index.js';
 import type { CheckResult, RunOperation } from '../../lab/kit/runRecord.js';
 import { counted } from '../../src/util/format.js';
-import type { RunFacts } from './facts.js';
+import { LAST_READER, type RunFacts } from './facts.js';
 
 /**
  * Whether no acknowledged update was lost: the final map has at least its version, and every read of that version
@@ -30,20 +30,25 @@ export function nothingLost({ operations, finalMap, replicas }: RunFacts): Check
     };
 
   const seen = contentsSeen(operations);
-  for (const [file, { version, content }] of Object.entries(finalMap ?? {}))
-    see(seen, file, version, content);
+  const lastRead = operations.findLast(({ client }) => client === LAST_READER)?.id;
+  for (const [file, state] of Object.entries(finalMap ?? {})) see(seen, file, state, lastRead);
   const losses = acknowledged.flatMap((update) => {
+    const lossBy = (text: string, other: number | undefined) => ({
+      text: `${writeText(update)}, but ${text}`,
+      operations: other === undefined ? [update.id] : [update.id, other],
+    });
     const last = Math.max(lastVersions[update.file] ?? 0, versionOfAll(replicas, update.file));
-    if (last < update.version) return [`${writeText(update)}, but at the end the file has version ${last}`];
-    const others = [...(seen.get(keyOf(update.file, update.version)) ?? [])].filter(
-      (content) => content !== update.content,
-    );
-    return others.map((content) => `${writeText(update)}, but this version was seen as ${content}`);
+    if (last < update.version) return [lossBy(`at the end the file has version ${last}`, lastRead)];
+    return [...(seen.get(keyOf(update.file, update.version)) ?? [])]
+      .filter(([content]) => content !== update.content)
+      .map(([content, other]) => lossBy(`this version was seen as ${content}`, other));
   });
   const files = new Set(acknowledged.map(({ file }) => file)).size;
-  if (losses.length > 0) {
-    const summary = `${counted(losses.length, 'loss', 'losses')} among ${count}: ${losses[0] ?? ''}.`;
-    return { name, verdict: 'fail', summary, details: losses };
+  const [first] = losses;
+  if (first !== undefined) {
+    const summary = `${counted(losses.length, 'loss', 'losses')} among ${count}: ${first.text}.`;
+    const details = losses.map(({ text }) => text);
+    return { name, verdict: 'fail', summary, details, evidence: { operations: first.operations } };
   }
   const summary = `Nothing was lost: ${count} of ${counted(files, 'file')}.`;
   return { name, verdict: 'pass', summary, details: [] };
@@ -74,22 +79,29 @@ export function isAcknowledged(operation: RunOperation): operation is RunOperati
   return operation.kind === 'update' && isAnswered(operation) && operation.outcome.applied;
 }
 
-/** Under each version of each file, the contents that were read or acknowledged. */
-function contentsSeen(operations: readonly RunOperation[]): Map<string, Set<string>> {
-  const seen = new Map<string, Set<string>>();
+/** Under each version of each file, the contents that were read or acknowledged, each with the first such operation. */
+type Contents = Map<string, Map<string, number | undefined>>;
+
+function contentsSeen(operations: readonly RunOperation[]): Contents {
+  const seen: Contents = new Map();
   for (const operation of operations) {
-    if (isAcknowledged(operation)) see(seen, operation.file, operation.version, operation.content);
-    if (operation.kind === 'readMap' && isAnswered(operation)) {
-      for (const [file, { version, content }] of Object.entries(operation.outcome.files))
-        see(seen, file, version, content);
-    }
+    if (isAcknowledged(operation)) see(seen, operation.file, operation, operation.id);
+    if (operation.kind === 'readMap' && isAnswered(operation))
+      for (const [file, state] of Object.entries(operation.outcome.files))
+        see(seen, file, state, operation.id);
   }
   return seen;
 }
 
-function see(seen: Map<string, Set<string>>, file: string, version: number, content: string): void {
-  const key = keyOf(file, version);
-  seen.set(key, (seen.get(key) ?? new Set<string>()).add(content));
+function see(
+  seen: Contents,
+  file: string,
+  { version, content }: FileState,
+  operation: number | undefined,
+): void {
+  const contents = seen.get(keyOf(file, version)) ?? new Map<string, number | undefined>();
+  if (!contents.has(content)) contents.set(content, operation);
+  seen.set(keyOf(file, version), contents);
 }
 
 function keyOf(file: string, version: number): string {

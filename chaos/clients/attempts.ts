@@ -27,6 +27,11 @@ export function wasAbandoned({ gaveUpAfterMs = Infinity, deadlineMs = 0 }: Attem
   return gaveUpAfterMs < deadlineMs;
 }
 
+/** The evidence of a check whose summary describes the first of these calls. */
+export function evidenceOf(attempts: readonly Attempt[]): { readonly operations: number[] } {
+  return { operations: attempts.slice(0, 1).map(({ operation }) => operation) };
+}
+
 /** Every call that the clients made, in chronological order. */
 export class AttemptLog {
   readonly attempts: Attempt[] = [];

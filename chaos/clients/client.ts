@@ -48,7 +48,7 @@ export class Client {
     private readonly options: ClientOptions,
   ) {
     this.dialect = dialect;
-    this.servers = servers.map((address) => new Server(address, dialect, allowance));
+    this.servers = servers.map((address) => new Server(address, dialect, allowance, name));
   }
 
   /**

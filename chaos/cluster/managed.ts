@@ -55,7 +55,7 @@ export class ManagedCluster extends ProxiedCluster<ProcessGroup> implements Clus
     const { state, logDir } = options;
     const folder = mkdtempSync(join(tmpdir(), 'surfstore-chaos-'));
     const dataRoot = state === 'inMemory' ? undefined : state === 'temporary' ? folder : state.dataDir;
-    super(own, proxies, { host: '127.0.0.1', folder, dataRoot }, logDir);
+    super(own, (_from, to) => proxies[to] ?? this.port(to), { host: '127.0.0.1', folder, dataRoot }, logDir);
   }
 
   /** @throws ClusterError when a server cannot be started */
@@ -67,7 +67,7 @@ export class ManagedCluster extends ProxiedCluster<ProcessGroup> implements Clus
     const cluster = new ManagedCluster(options, ports);
     try {
       mkdirSync(logDir, { recursive: true });
-      await cluster.startProxies();
+      for (const [id, port] of ports.proxies.entries()) await cluster.startProxy(id, port);
       const starts = await Promise.allSettled(cluster.ids.map((id) => cluster.start(id)));
       for (const start of starts) if (start.status === 'rejected') throw start.reason;
     } catch (error) {

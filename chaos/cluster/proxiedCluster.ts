@@ -2,27 +2,32 @@ import { join } from 'node:path';
 import { parseClusterFile, type ServerAddress } from '../../src/config/clusterFile.js';
 import type { ServerId } from '../../lab/kit/runRecord.js';
 import type { MessageCounts } from './cluster.js';
-import { clusterFileText, LocalCluster, type ClusterLayout } from '../../lab/kit/processes/localCluster.js';
+import {
+  clusterFileText,
+  LocalCluster,
+  type ClusterLayout,
+  type PeerRoute,
+} from '../../lab/kit/processes/localCluster.js';
 import type { ProcessGroup } from '../../lab/kit/processes/processGroup.js';
-import { TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
+import { TcpProxy, type ProxyConnection } from '../../lab/kit/processes/tcpProxy.js';
 
 /**
- * A local cluster of the chaos monkey or the grader. Peers reach each server through a proxy that counts their
+ * A local cluster of the chaos monkey or the grader. Peers reach each server through proxies that count their
  * requests; clients connect directly. If our own process exits before {@link close} is called, the servers are killed.
  */
 export abstract class ProxiedCluster<Server extends ProcessGroup> extends LocalCluster<Server> {
   readonly servers: readonly ServerAddress[];
-  private readonly proxies: TcpProxy[] = [];
+  private readonly proxies: { readonly callee: ServerId; readonly proxy: TcpProxy }[] = [];
   private readonly onExit = (): void => this.killNow();
 
-  /** @param proxyPorts by server; empty if the servers connect to each other directly */
+  /** @param route the ports of the proxies; undefined if the servers connect to each other directly */
   protected constructor(
     ports: readonly number[],
-    private readonly proxyPorts: readonly number[],
+    route: PeerRoute | undefined,
     layout: Omit<ClusterLayout, 'route'>,
     private readonly logDir: string,
   ) {
-    super(ports, { ...layout, route: (_from, to) => proxyPorts[to] ?? this.port(to) });
+    super(ports, { ...layout, route });
     this.servers = parseClusterFile(
       clusterFileText(layout.host, ports),
       'the config file of the run',
@@ -30,13 +35,15 @@ export abstract class ProxiedCluster<Server extends ProcessGroup> extends LocalC
     process.once('exit', this.onExit);
   }
 
-  /** For each server, the port on which it listens, and the one at which its peers reach it. */
+  /** For each server, the port on which it listens, and those at which its peers reach it. */
   get knownPorts(): number[][] {
-    return this.ports.map((port, id) => [port, this.proxyPorts[id] ?? port]);
+    return this.ports.map((port, id) => [port, ...this.proxiesOf(id).map((proxy) => proxy.port)]);
   }
 
   messageCounts(): MessageCounts {
-    return new Map(this.proxies.map(({ requests }, server) => [server, requests]));
+    return new Map(
+      this.ids.map((id) => [id, this.proxiesOf(id).reduce((sum, { requests }) => sum + requests, 0)]),
+    );
   }
 
   /** Does nothing if the server has no process. */
@@ -68,20 +75,30 @@ export abstract class ProxiedCluster<Server extends ProcessGroup> extends LocalC
   killNow(): void {
     process.removeListener('exit', this.onExit);
     for (const server of this.latest.values()) server.killNow();
-    for (const proxy of this.proxies) proxy.close();
+    for (const { proxy } of this.proxies) proxy.close();
     this.cleanUp();
   }
 
   /** Removes the folder, and whatever else the subclass has created. */
   protected abstract cleanUp(): void;
 
-  protected async startProxies(): Promise<void> {
-    for (const [id, port] of this.proxyPorts.entries())
-      this.proxies.push(await TcpProxy.start(this.port(id), { port }));
+  protected async startProxy(
+    callee: ServerId,
+    port: number,
+    onChunk?: (chunk: Buffer, isRequest: boolean, connection: ProxyConnection) => void,
+  ): Promise<void> {
+    this.proxies.push({
+      callee,
+      proxy: await TcpProxy.start(this.port(callee), { port, ...(onChunk && { onChunk }) }),
+    });
   }
 
   protected logFile(server: ServerId): string {
     return join(this.logDir, logNameOf(server));
+  }
+
+  private proxiesOf(server: ServerId): TcpProxy[] {
+    return this.proxies.filter(({ callee }) => callee === server).map(({ proxy }) => proxy);
   }
 }
 

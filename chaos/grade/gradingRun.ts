@@ -2,7 +2,8 @@ import type { RunRecord } from '../../lab/kit/runRecord.js';
 import type { Assertion, Consistency } from './assertions/assertion.js';
 import { StallWatch } from '../machine.js';
 import type { Rubric } from './rubric.js';
-import { NOT_ASKED, Scorecard, type AssertionResult } from './scorecard.js';
+import type { AssertionResult } from './score.js';
+import { NOT_ASKED, Scorecard } from './scorecard.js';
 import type { IdleLimits } from './steps/idle.js';
 import { performStep, type Step, type Harness } from './steps/step.js';
 import { ServerLog } from './subject/serverLog.js';
@@ -87,6 +88,8 @@ export class GradingRun {
   /** The time spent on discarded attempts, without the stalls in them. */
   private repeatedMs = 0;
   private isOver = false;
+  /** The assertion whose failure has ended the suite. */
+  private stoppedBy: string | undefined;
 
   constructor(
     readonly options: GradingOptions,
@@ -133,8 +136,17 @@ export class GradingRun {
     return !['pass', 'notMeasured'].includes(this.card.statusOf(id) ?? '');
   }
 
-  notReached(ids: readonly string[], summary: string): void {
-    for (const id of ids) this.card.record(id, { status: 'notReached', summary, details: [], remarks: [] });
+  /** Whether this assertion has failed, which is then the reason why the remaining ones are not reached. */
+  isStoppedBy(id: string): boolean {
+    if (this.hasFailed(id)) this.stoppedBy ??= id;
+    return this.hasFailed(id);
+  }
+
+  /** @param mayFollowFrom the assertion whose failure is the reason, if there is one */
+  notReached(ids: readonly string[], summary: string, mayFollowFrom?: string): void {
+    const result = { status: 'notReached', summary, details: [], remarks: [] } as const;
+    for (const id of ids)
+      this.card.record(id, { ...result, ...(mayFollowFrom !== undefined && { mayFollowFrom }) });
   }
 
   notMeasured(ids: readonly string[], summary: string): void {
@@ -176,6 +188,7 @@ export class GradingRun {
         this.listener.onRepeat(stallMs);
       },
     });
+    await this.card.drawDiagrams();
   }
 
   /** Neither results nor errors count after this, and no process is left. */
@@ -183,7 +196,7 @@ export class GradingRun {
     this.isOver = true;
     this.stalls.close();
     for (const harness of this.harnesses) this.card.recordProofs(harness.findProofs?.() ?? []);
-    this.card.close(reason);
+    this.card.close(reason, this.stoppedBy);
     for (const { cluster } of this.harnesses) cluster.killNow();
   }
 

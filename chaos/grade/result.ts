@@ -1,17 +1,11 @@
 import { createRequire } from 'node:module';
 import { seconds } from '../format.js';
+import { counted, listed } from '../../src/util/format.js';
 import type { ScenarioCounts } from './gradingRun.js';
 import type { GradingOutcome } from './runGrading.js';
 import type { AssignmentName } from './assertions/assertion.js';
-import {
-  NO_TIME_LEFT,
-  NOT_ASKED,
-  STALL_REMARK,
-  isStallRemark,
-  type AssertionResult,
-  type Row,
-  type Score,
-} from './scorecard.js';
+import { NO_TIME_LEFT, NOT_ASKED, STALL_REMARK, isStallRemark } from './scorecard.js';
+import type { AssertionResult, Row, Score } from './score.js';
 import { FLUSH_HINT, isErrorLine } from './subject/serverLog.js';
 
 const { version } = createRequire(import.meta.url)('surfstore/package.json') as { version: string };
@@ -144,21 +138,48 @@ export function notesOf(result: GradeResult): string[] {
   );
 }
 
-/** The failures, by the points that each costs, including those that it takes from its part through a cap. */
-export function failuresByCost({ rows, parts, caps }: GradeResult): Row[] {
-  const cappedPoints = (id: string): number => {
-    const passed = rows.filter(({ assertion, status }) => assertion.part === id && status === 'pass');
-    return (
-      passed.reduce((sum, row) => sum + row.pointsMax, 0) -
-      (parts.find((part) => part.id === id)?.points ?? 0)
-    );
-  };
-  const costOf = ({ assertion, pointsMax }: Row): number =>
-    caps.reduce(
-      (sum, { unless, part }) => sum + (unless === assertion.id ? cappedPoints(part) : 0),
-      pointsMax,
-    );
-  return rows.filter(({ status }) => status === 'fail').sort((one, other) => costOf(other) - costOf(one));
+/** The failures, the most costly first. */
+export function failuresByCost(result: GradeResult): Row[] {
+  return result.rows
+    .filter(({ status }) => status === 'fail')
+    .sort((one, other) => costOf(other, result) - costOf(one, result));
+}
+
+/** The points of a failure, of the assertions that it has kept from being tested, and of the caps that it triggers. */
+export function costOf(row: Row, result: GradeResult): number {
+  const costs = [row, ...preventedBy(row, result)].map(({ pointsMax }) => pointsMax);
+  return Number(
+    pointsText([...costs, ...Object.values(row.capCosts ?? {})].reduce((sum, cost) => sum + cost)),
+  );
+}
+
+/** What a failure costs, if that is more than its own points. */
+export function costText(row: Row, result: GradeResult): string | undefined {
+  const cost = costOf(row, result);
+  if (row.status !== 'fail' || cost === row.pointsMax) return undefined;
+  const prevented = preventedBy(row, result);
+  const untested = pointsText(prevented.reduce((sum, { pointsMax }) => sum + pointsMax, 0));
+  const capped = result.parts.flatMap(({ id, title }) => {
+    const points = row.capCosts?.[id];
+    if (points === undefined) return [];
+    const others = result.rows.filter((other) => other !== row && other.capCosts?.[id] !== undefined);
+    const also =
+      others.length === 0 ? '' : ` (also capped by ${listed(others.map(({ assertion }) => assertion.id))})`;
+    return [`${pointsText(points)} through the cap on ${title}${also}`];
+  });
+  return `This failure costs ${counted(cost, 'point')}: ${listed([
+    `${pointsText(row.pointsMax)} of its own`,
+    ...(prevented.length === 0
+      ? []
+      : [`${untested} of ${counted(prevented.length, 'assertion')} that it kept from being tested`]),
+    ...capped,
+  ])}.`;
+}
+
+function preventedBy({ assertion }: Row, { rows }: GradeResult): Row[] {
+  return rows.filter(
+    ({ status, mayFollowFrom }) => status === 'notReached' && mayFollowFrom === assertion.id,
+  );
 }
 
 /** Why no server started, and the most telling line of its log; undefined: one did, or none was tried. */
@@ -170,17 +191,18 @@ export function startFailureOf({ rows }: Pick<GradeResult, 'rows'>): string[] | 
   );
 }
 
-/** The remarks on an assertion, and a note if a failure may be the effect of an earlier one. */
-export function remarksOf({ remarks, mayFollowFrom }: AssertionResult): string[] {
+/** The remarks on an assertion, and a note on the earlier failure that it depends on. */
+export function remarksOf({ status, remarks, mayFollowFrom }: AssertionResult): string[] {
   const lines = remarks.map((remark) => `Remark: ${remark}`);
   if (mayFollowFrom === undefined) return lines;
-  return [...lines, `This may follow from an earlier failure, ${mayFollowFrom}: fix that first.`];
+  const link = status === 'fail' ? 'rests on one of the same calls' : 'has prevented this test';
+  return [...lines, `The failure of ${mayFollowFrom} ${link}: fix that first.`];
 }
 
 export const RULES_HEADING =
-  'A breach of one of these rules could explain it (the numbers refer to the Raft paper):';
+  'General advice, not a diagnosis: the broken rule may be another one. The numbers refer to the Raft paper.';
 
-/** The rules that could explain a failure, as the lines of a list. */
+/** The general advice on a failure, as the lines of a list. */
 export function rulesOf({ rules = [] }: AssertionResult): string[] {
   return rules.length === 0 ? [] : [RULES_HEADING, ...rules.map((rule) => `- ${rule}`)];
 }
@@ -232,10 +254,13 @@ export function durationText({ durationMs, oneClientMs }: GradeResult): string {
 
 /** A cap in words. */
 function capText(
-  { unless, part, atMost }: Score['caps'][number],
+  { unless, part, atMost, isScaled }: Score['caps'][number],
   { rows, parts }: Pick<GradeResult, 'rows' | 'parts'>,
 ): string {
   const title = rows.find(({ assertion }) => assertion.id === unless)?.assertion.title ?? unless;
-  const name = parts.find(({ id }) => id === part)?.title ?? part;
-  return `${name} is worth at most ${pointsText(atMost)} as long as this does not hold: ${title}.`;
+  const { title: name = part, pointsMax = 0 } = parts.find(({ id }) => id === part) ?? {};
+  const worth = isScaled
+    ? `is scaled from ${pointsText(pointsMax)} to ${pointsText(atMost)} points`
+    : `is worth at most ${pointsText(atMost)}`;
+  return `${name} ${worth} as long as this does not hold: ${title}.`;
 }

@@ -14,6 +14,8 @@ export interface Rubric {
   /** By assertion: its share of the points of its part. With 0 it is only a remark. */
   readonly weights: Readonly<Record<string, number>>;
   readonly caps: readonly Cap[];
+  /** `limit`: a cap cuts off its part. `scale`: it shrinks the points of its part by the ratio of the cap to the part. */
+  readonly capMode: 'limit' | 'scale';
 }
 
 export function defaultRubric(assignment: Assignment, version: Rubric['version'] = 2): Rubric {
@@ -28,6 +30,7 @@ export function defaultRubric(assignment: Assignment, version: Rubric['version']
       ...overrides?.weights,
     },
     caps: overrides?.caps ?? caps,
+    capMode: 'limit',
   };
 }
 
@@ -55,10 +58,12 @@ export function parseRubric(text: string, file: string, assignment: Assignment):
   };
   const top = structOf(value ?? {}, 'the rubric', fail);
   for (const name of Object.keys(top))
-    if (!['version', 'points', 'weights', 'caps'].includes(name))
-      fail(`there is no ${shown(name)} in a rubric: it has version, points, weights and caps`);
-  const { version = 1 } = top;
+    if (!['version', 'points', 'weights', 'caps', 'capMode'].includes(name))
+      fail(`there is no ${shown(name)} in a rubric: it has version, points, weights, caps and capMode`);
+  const { version = 1, capMode = 'limit' } = top;
   if (version !== 1 && version !== 2) return fail(`version must be 1 or 2, not ${valueText(version)}`);
+  if (capMode !== 'limit' && capMode !== 'scale')
+    return fail(`capMode must be limit or scale, not ${valueText(capMode)}`);
   const usual = defaultRubric(assignment, version);
   const points = numbersOf(top['points'] ?? {}, 'points', Object.keys(usual.points), fail);
   const weights = numbersOf(top['weights'] ?? {}, 'weights', Object.keys(usual.weights), fail);
@@ -68,6 +73,7 @@ export function parseRubric(text: string, file: string, assignment: Assignment):
     points: { ...usual.points, ...points },
     weights: { ...usual.weights, ...weights },
     caps: top['caps'] === undefined ? usual.caps : capsOf(top['caps'], assignment, fail),
+    capMode,
   };
 }
 
@@ -90,12 +96,12 @@ function assertionIdsOf(cap: Cap): readonly string[] {
 }
 
 /** The rubric as a file that an instructor can start from. */
-export function rubricText({ version, points, weights, caps }: Rubric): string {
+export function rubricText({ version, points, weights, caps, capMode }: Rubric): string {
   const head =
     '# What each assertion is worth: its weight, relative to the other weights of its part.\n' +
     '# A weight of 0 makes it a remark. Omitted values keep their defaults. docs/reference/grader.md describes each assertion.\n' +
-    '# A list of caps replaces all default caps.\n';
-  return head + stringify({ version, points, weights, caps });
+    '# A list of caps replaces all default caps. With capMode: scale, a cap scales its part instead of limiting it.\n';
+  return head + stringify({ version, points, weights, caps, capMode });
 }
 
 type Fail = (why: string) => never;

@@ -6,7 +6,7 @@ import { measureAllowance } from '../machine.js';
 import { keysSuite } from './suites/keys.js';
 import { messagesSuite } from './suites/messages.js';
 import { surfstoreSuite } from './suites/surfstore.js';
-import type { Score } from './scorecard.js';
+import type { Score } from './score.js';
 
 export interface GradingOutcome {
   readonly score: Score;
@@ -65,6 +65,7 @@ export async function runGrading(
     ended.abort();
     run.end(endedEarly ?? 'This was not tested, because a prerequisite failed.');
   }
+  await run.card.drawDiagrams();
   return {
     score: run.card.score(),
     allowance,

@@ -109,6 +109,11 @@ export interface CheckResult {
   readonly details: readonly string[];
   /** For a failure of linearizability: the shortest bad history, ids of operations in `history`. */
   readonly operations?: readonly number[];
+  /** For a failure without `operations`: the operations, or the period, that the summary speaks of. */
+  readonly evidence?: {
+    readonly operations?: readonly number[];
+    readonly period?: { readonly from: RunMs; readonly to: RunMs };
+  };
 }
 
 /** A check's result as people are shown it: a check that was not exercised is not undecided. */

@@ -172,9 +172,9 @@ export const replicationAssertions: readonly Assertion[] = [
   replication(
     'linearizable',
     1,
-    'under faults and with many clients all answers fit one order of the operations',
+    'under faults all answers fit one order of the operations',
     consistent,
-    '# repeat the calls above; if many clients made them, their report draws the shortest bad history',
+    '# repeat the calls and faults above',
   ),
   replication(
     'nothing-lost',

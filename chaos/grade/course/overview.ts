@@ -4,7 +4,7 @@ import { markup, trusted, type Markup } from '../../report/markup.js';
 import type { Assertion } from '../assertions/assertion.js';
 import { gradeStyles } from '../output/styles.js';
 import { doubtOf, pointsText, startFailureOf, statusWords, wasGraded, type GradeResult } from '../result.js';
-import type { Status } from '../scorecard.js';
+import type { Status } from '../score.js';
 
 const signs: Readonly<Record<Status, string>> = { pass: '', fail: '✗', notReached: '·', notMeasured: '–' };
 

@@ -4,8 +4,8 @@ import { defaultRubric, type Rubric } from '../rubric.js';
 /** The content of `course.json`: what a folder of results was graded with. */
 interface CourseRules {
   readonly command: string;
-  /** Release 0.5 wrote no version. */
-  readonly rubric: Pick<Rubric, 'points' | 'weights' | 'caps'> & Partial<Pick<Rubric, 'version'>>;
+  /** Release 0.5 wrote no version, and releases up to 0.8 no `capMode`. */
+  readonly rubric: Pick<Rubric, 'points' | 'weights' | 'caps'> & Partial<Pick<Rubric, 'version' | 'capMode'>>;
 }
 
 /**
@@ -33,12 +33,14 @@ function flagsIn(command: string): string {
 }
 
 function isSameRubric(
-  { version = 1, points, weights, caps }: CourseRules['rubric'],
+  { version = 1, capMode = 'limit', points, weights, caps }: CourseRules['rubric'],
   rubric: Rubric,
 ): boolean {
   const defaults = defaultRubric(rubric.assignment, version).weights;
   return (
-    isDeepStrictEqual([version, points, caps], [rubric.version, rubric.points, rubric.caps]) &&
-    Object.entries(rubric.weights).every(([id, weight]) => weight === (weights[id] ?? defaults[id]))
+    isDeepStrictEqual(
+      [version, capMode, points, caps],
+      [rubric.version, rubric.capMode, rubric.points, rubric.caps],
+    ) && Object.entries(rubric.weights).every(([id, weight]) => weight === (weights[id] ?? defaults[id]))
   );
 }

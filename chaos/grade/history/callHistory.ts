@@ -3,6 +3,8 @@ import type { Reply } from '../subject/reply.js';
 
 /** One call of the assignment. Its times are those of `performance.now()`. */
 export interface Call {
+  /** Its id in the timeline. */
+  readonly id: number;
   readonly server: number;
   readonly method: string;
   readonly params: readonly RpcParameter[];
@@ -31,12 +33,12 @@ export class CallHistory {
   }
 
   /** Records a call that is being sent, and returns a function for its reply. */
-  begin(server: number, method: string, params: readonly RpcParameter[]): (reply: Reply) => void {
+  begin(sent: Pick<Call, 'id' | 'server' | 'method' | 'params'>): (reply: Reply) => void {
     const epoch = this.readEpoch();
     const invokedAt = performance.now();
-    const call: Call = { server, method, params, invokedAt, returnedAt: Infinity, reply: undefined };
+    const call: Call = { ...sent, invokedAt, returnedAt: Infinity, reply: undefined };
     const calls = this.byEpoch.get(epoch) ?? [];
-    if (RECORDED_METHODS.includes(method)) calls.push(call);
+    if (RECORDED_METHODS.includes(call.method)) calls.push(call);
     this.byEpoch.set(epoch, calls);
     return (reply) => {
       if (this.readEpoch() !== epoch) return;

@@ -1,15 +1,23 @@
 import { majorityOf } from '../../../src/raft/config.js';
 import { sentence } from '../../format.js';
-import type { Finding, Proof } from '../scorecard.js';
 import { isHook, isSameVersion, updatesIn } from './answers.js';
 import type { Call } from './callHistory.js';
-import { describeProof, wasCrashedDuring } from './evidence.js';
+import type { Evidence } from './evidence.js';
 import { findLosses, findReplacement, type Loss } from './losses.js';
 import { findDisorder } from './order.js';
 import { divergenceRules, lossRules, rules } from './rules.js';
 
 /** The assertions that `findProofs` can fail. */
 export const provableIds = ['nothing-lost', 'old-terms', 'replicas-equal', 'linearizable'] as const;
+
+/** A failure that a history proves. */
+interface Contradiction {
+  readonly summary: string;
+  readonly evidence: Evidence;
+  readonly rules: readonly string[];
+}
+
+type Proof = readonly [id: string, contradiction: Contradiction];
 
 /** The failures that a history proves. No delay of a server, of the network or of the grader can explain them. */
 export function findProofs(history: readonly Call[]): Proof[] {
@@ -43,7 +51,7 @@ export function findEarlyAnswer(history: readonly Call[], size: number): Proof[]
       latest.filter(({ method, returnedAt }) => method === 'crash' && returnedAt < call.invokedAt).length;
     if (up >= majorityOf(size)) continue;
     const summary = `Server ${call.server} acknowledged version ${version} of "${file}" with ${up} of ${size} servers up: it has to wait for a majority.`;
-    const finding = failure(summary, describeProof([call], [file], history), [
+    const finding = failure(summary, { contradicting: [call], files: [file] }, [
       rules.waitingCalls,
       rules.countReplicas,
     ]);
@@ -52,7 +60,7 @@ export function findEarlyAnswer(history: readonly Call[], size: number): Proof[]
   return [];
 }
 
-function proveLoss(loss: Loss, history: readonly Call[]): Finding {
+function proveLoss(loss: Loss, history: readonly Call[]): Contradiction {
   const { lost, later, showsLater, showsLower, isAtLeader } = loss;
   const how = lost.call.method === 'updatefile' ? 'acknowledged' : 'showed';
   const who = `server ${showsLower.call.server}${isAtLeader ? ', as the leader,' : ''}`;
@@ -70,23 +78,21 @@ function proveLoss(loss: Loss, history: readonly Call[]): Finding {
   if (lowering !== undefined)
     return failure(
       `${opening} After an update to version ${lowering.version}, which must be refused, ${who} had version ${showsLower.version}.`,
-      describeProof([lost.call, lowering.call, showsLower.call], [lost.file], history),
+      { contradicting: [lost.call, lowering.call, showsLower.call], files: [lost.file] },
       [rules.checkVersion],
     );
   const state =
     later.file === lost.file
       ? `went back from version ${later.version} to version ${showsLower.version}`
       : `had "${later.file}", which was written afterwards, but ${lower} "${lost.file}"`;
-  const calls = [
+  const supporting = [
     lost.call.method === 'updatefile' ? lost.call : (origin ?? lost.call),
-    lost.call,
     later.call,
     showsLater,
-    showsLower.call,
   ];
   return failure(
     `${opening} Later, ${who} ${state}.`,
-    describeProof(calls, [later.file, lost.file], history),
+    { contradicting: [lost.call, showsLower.call], supporting, files: [later.file, lost.file] },
     rulesFor(loss, history),
   );
 }
@@ -100,20 +106,20 @@ function rulesFor({ lost, isAtLeader }: Loss, history: readonly Call[]): readonl
   return wasAcknowledged ? lossRules : [...new Set([...divergenceRules, ...lossRules])];
 }
 
-function proveReplacement(history: readonly Call[]): Finding | undefined {
+function proveReplacement(history: readonly Call[]): Contradiction | undefined {
   const found = findReplacement(history);
   if (found === undefined) return undefined;
   const { lost, by } = found;
   const how = by.method === 'updatefile' ? 'acknowledged' : 'returned';
   return failure(
     `Server ${lost.call.server} acknowledged version ${lost.version} of "${lost.file}", and server ${by.server} ${how} the same version with another hash list.`,
-    describeProof([lost.call, by], [lost.file], history),
+    { contradicting: [lost.call, by], files: [lost.file] },
     [rules.checkVersion, ...(by.server === lost.call.server ? [] : [rules.waitingCalls, ...lossRules])],
   );
 }
 
 /** @param lost a proven loss, which also makes the history not linearizable */
-function proveDisorder(history: readonly Call[], lost: Finding | undefined): Finding | undefined {
+function proveDisorder(history: readonly Call[], lost: Contradiction | undefined): Contradiction | undefined {
   const found = findDisorder(history);
   if (found === undefined) return undefined;
   const { reason, calls, files } = found;
@@ -122,11 +128,22 @@ function proveDisorder(history: readonly Call[], lost: Finding | undefined): Fin
     calls.some(({ method }) => method === 'getfileinfomap') && !isRefused
       ? [rules.readOwnTerm, rules.readMajority]
       : [rules.waitingCalls, rules.checkVersion];
-  return failure(sentence(reason), describeProof(calls, files, history), [
+  return failure(sentence(reason), { contradicting: calls, files }, [
     ...new Set([...(lost?.rules ?? []), ...own]),
   ]);
 }
 
-function failure(summary: string, details: readonly string[], explaining: readonly string[]): Finding {
-  return { status: 'fail', summary, details, rules: explaining, provedBy: 'calls' };
+function failure(summary: string, evidence: Evidence, explaining: readonly string[]): Contradiction {
+  return { summary, evidence, rules: explaining };
+}
+
+/** Whether the server was crashed between the call and its answer. */
+function wasCrashedDuring(call: Call, history: readonly Call[]): boolean {
+  return history.some(
+    ({ server, method, invokedAt }) =>
+      server === call.server &&
+      method === 'crash' &&
+      invokedAt > call.invokedAt &&
+      invokedAt < call.returnedAt,
+  );
 }

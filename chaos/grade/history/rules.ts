@@ -1,4 +1,4 @@
-/** The rules whose breach can explain a proof. The sections are those of the Raft paper. */
+/** General advice, which a report lists below a failure. The sections are those of the Raft paper. */
 export const rules = {
   compareLogs:
     'Vote only for a candidate whose last entry has a later term than yours, or the same term and at least your index (5.4.1).',
@@ -18,6 +18,12 @@ export const rules = {
   checkVersion: 'Check the version when the entry is applied, and change nothing if the version is refused.',
   readOwnTerm: 'A new leader answers a read only after it has committed an entry of its own term (8).',
   readMajority: 'Only the leader answers a read, and only after a majority has confirmed that it leads (8).',
+  releaseLock: 'A call that waits must not hold a lock that other calls need.',
+  crashedTimer: 'Stop the election timer while the server is crashed, and start it anew at a restore.',
+  newcomer:
+    'A server that starts waits a whole election timeout for a heartbeat, and the leader keeps calling servers that did not answer.',
+  applyAll:
+    'A new leader applies the entries of earlier terms too, in the order of the log, before its own (5.3).',
 } as const;
 
 const { compareLogs, countVotes, keepState, countReplicas, checkPrevious, deleteConflicts } = rules;
@@ -25,7 +31,7 @@ const { compareLogs, countVotes, keepState, countReplicas, checkPrevious, delete
 /** Why a leader can lack a committed entry. */
 export const lossRules: readonly string[] = [
   ...[compareLogs, countVotes, countReplicas],
-  ...[keepState, checkPrevious, deleteConflicts],
+  ...[keepState, checkPrevious, deleteConflicts, rules.applyAll],
 ];
 
 /** Why a server can apply an entry that the others never apply, or skip one. */

@@ -23,7 +23,6 @@ export const keysLeaderDown: Step<KeysHarness> = {
     const written = await old.put(key, ['before']);
     await harness.readMismatch(harness.otherThan(old), key, ['before']);
     const termBefore = (await old.status())?.term;
-    harness.addTrace(`server ${old.id}, the leader, is shut down`);
     await harness.cluster.kill(old.id);
     const next = await harness.leader();
     if (next === undefined) {
@@ -31,7 +30,7 @@ export const keysLeaderDown: Step<KeysHarness> = {
         'next-leader',
         `The leader, server ${old.id}, was shut down; ${seconds(ELECTION_MS * harness.allowance, 0)} later there is no new leader.`,
       );
-      throw new StepEnded('No new leader was elected after the leader was shut down.');
+      throw new StepEnded('No new leader was elected after the leader was shut down.', 'next-leader');
     }
     const term = (await next.leader.status())?.term;
     results.check(
@@ -139,7 +138,6 @@ export const keysMinority: Step<KeysHarness> = {
     const key = harness.newKey();
     await leader.put(key, ['stored']);
     for (const { id } of [other, leader]) {
-      harness.addTrace(`server ${id} is shut down`);
       await harness.cluster.kill(id);
     }
     const [left] = harness.up;
@@ -157,7 +155,6 @@ export const keysMinority: Step<KeysHarness> = {
     const last = await harness.settled();
     await last.put(key, ['stored']);
     for (const { id } of harness.up) if (id !== last.id) await harness.cluster.kill(id);
-    harness.addTrace(`both followers of server ${last.id} are shut down`);
     await checkAlone(harness, results, last, key);
   },
 };
@@ -177,7 +174,7 @@ async function checkAlone(
       ? `Server ${left.id} is the only running server of three; PUT gave ${answerText(put)}, APPEND ${answerText(append)}. A write must not be acknowledged before a majority has it. (Status 202 would mean that it is not done yet.)`
       : undefined,
     `PUT gave ${answerText(put)}, APPEND ${answerText(append)}.`,
-    provedIf(true),
+    provedIf(true, ...[put, append].filter(({ kind }) => kind === 'value')),
   );
   if (harness.consistency === 'linearizable') {
     const read = await left.get(key, WRITE_MS);
@@ -187,7 +184,7 @@ async function checkAlone(
         ? `Server ${left.id} is the only running server of three, and GET gave ${answerText(read)}.`
         : undefined,
       `GET gave ${answerText(read)}.`,
-      provedIf(true),
+      provedIf(true, read),
     );
   }
 }

@@ -5,19 +5,19 @@ import type { Consistency } from '../assertions/assertion.js';
 import { StepEnded } from '../steps/rpcHarness.js';
 import { until } from '../subject/subject.js';
 import { SubjectCluster, type SubjectClusterOptions } from '../subject/subjectCluster.js';
+import type { Trace } from '../timeline/trace.js';
 import { KeysServer, listOf, type AppendForm } from './keysServer.js';
 
 /** The assignment sets no limit: PySyncObj takes one or two seconds. */
 export const ELECTION_MS = 10_000;
 const POLL_INTERVAL_MS = 100;
-const TRACE_MAX = 14;
 
 /** Three servers of the key/value service, with the operations that steps perform on them. */
 export class KeysHarness {
   readonly servers: readonly KeysServer[];
+  readonly trace: Trace;
   /** Detected by the first APPEND. */
   appendForm: AppendForm = 'list';
-  private lines: string[] = [];
   private keys = 0;
 
   private constructor(
@@ -25,8 +25,10 @@ export class KeysHarness {
     readonly allowance: number,
     readonly consistency: Consistency,
   ) {
-    const trace = (line: string): void => void this.lines.push(line);
-    this.servers = cluster.servers.map(({ id, port }) => new KeysServer(id, port, trace, allowance));
+    this.trace = cluster.trace;
+    this.servers = cluster.servers.map(
+      ({ id, port }) => new KeysServer(id, port, cluster.timeline, allowance),
+    );
   }
 
   static async prepare(
@@ -46,23 +48,13 @@ export class KeysHarness {
     return this.servers.filter(({ id }) => this.cluster.process(id)?.isRunning === true);
   }
 
-  takeTrace(): string[] {
-    const lines = this.lines.slice(-TRACE_MAX);
-    this.lines = [];
-    return lines;
-  }
-
-  addTrace(line: string): void {
-    this.lines.push(line);
-  }
-
   /** The lists under a key at all running servers, once they are equal and have this length, or when the time is up. */
   async equalLists(key: string, length: number, withinMs: number): Promise<(readonly unknown[])[]> {
     let lists: (readonly unknown[])[] = [];
     await until(
       withinMs * this.allowance,
       async () => {
-        const replies = await Promise.all(this.up.map((server) => server.getUntraced(key)));
+        const replies = await Promise.all(this.up.map((server) => server.poll(key)));
         lists = replies.map((reply) => listOf(reply)?.list ?? []);
         return lists.every((list) => list.length >= length && sameList(list, lists[0] ?? [])) || undefined;
       },
@@ -94,7 +86,7 @@ export class KeysHarness {
       POLL_INTERVAL_MS,
     );
     if (leader !== undefined) return { leader, ms: Math.round(performance.now() - since) };
-    this.lines.push(...this.cluster.lastWords());
+    this.trace.note(...this.cluster.lastWords());
     return undefined;
   }
 
@@ -120,7 +112,7 @@ export class KeysHarness {
           : `All servers are running, but none became the leader within ${seconds(ELECTION_MS * this.allowance, 0)}.`,
       );
     }
-    this.takeTrace();
+    this.trace.restart();
     return found.leader;
   }
 
@@ -137,7 +129,7 @@ export class KeysHarness {
     withinMs = 2_000,
   ): Promise<string | undefined> {
     const isRight = async (): Promise<true | undefined> =>
-      sameList(listOf(await server.getUntraced(key))?.list, expected) ? true : undefined;
+      sameList(listOf(await server.poll(key))?.list, expected) ? true : undefined;
     const timeoutMs = this.consistency === 'linearizable' ? 0 : withinMs * this.allowance;
     if ((await until(timeoutMs, isRight, POLL_INTERVAL_MS)) === true) return undefined;
     const reply = await server.get(key);

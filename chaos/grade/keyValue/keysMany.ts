@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listed } from '../../../src/util/format.js';
-import { seconds } from '../../format.js';
 import {
   HistoryRecorder,
   isAnswered,
@@ -33,8 +32,7 @@ export function keysMany(seed: number): Step<KeysHarness> {
       const leader = await harness.settled();
       // The servers may have stored the keys of an earlier attempt.
       const keys = [harness.newKey(), harness.newKey()];
-      const since = performance.now();
-      const history = new HistoryRecorder(() => performance.now() - since);
+      const history = new HistoryRecorder(() => performance.now());
       const ending = new AbortController();
       const work = Promise.all(
         Array.from({ length: CLIENTS }, (_, number) =>
@@ -42,9 +40,6 @@ export function keysMany(seed: number): Step<KeysHarness> {
         ),
       );
       await sleep(BEFORE_MS);
-      harness.addTrace(
-        `server ${leader.id}, the leader, is shut down, and started again ${seconds(DOWN_MS)} later`,
-      );
       await harness.cluster.kill(leader.id);
       await sleep(DOWN_MS);
       await harness.cluster.start(leader.id);
@@ -66,17 +61,17 @@ async function client(
 ): Promise<void> {
   for (let number = 1; !ending.aborted; number += 1) {
     const key = prng.pick(keys);
-    const server = prng.pick(harness.servers);
+    const server = prng.pick(harness.servers).calledBy(name);
     if (prng.chance(GET_SHARE)) {
       const call = history.invoke(name, { kind: 'kvGet', key });
-      const reply = await server.getUntraced(key, CALL_MS * harness.allowance);
+      const reply = await server.get(key, CALL_MS * harness.allowance);
       const read = listOf(reply);
       if (read === undefined) call.unknown('no list');
       else call.ok(read.list.length === 0 ? {} : { value: read.list.map(String) });
     } else {
       const value = `${name}-${number}`;
       const call = history.invoke(name, { kind: 'kvAppend', key, value });
-      const reply = await server.appendUntraced(key, value, harness.appendForm, CALL_MS * harness.allowance);
+      const reply = await server.append(key, value, harness.appendForm, CALL_MS * harness.allowance);
       if (reply.kind === 'value') call.ok({});
       else if (isRefused(reply)) call.fail(REFUSED);
       else call.unknown(reply.text);
@@ -111,17 +106,23 @@ async function checkHistory(
   }
   const problems: string[] = [];
   const implausible: string[] = [];
+  const lostAppends: KvAppend[] = [];
+  const implausibleGets: KvGet[] = [];
+  const citeFirst = ([operation]: readonly (KvAppend | KvGet)[]) => ({
+    cites: [operation && harness.cluster.timeline.callOfOperation(operation, 0)],
+  });
   for (const key of keys) {
     const expected = acknowledged.filter((append) => append.key === key).map(({ value }) => textOf(value));
     const lists = await harness.equalLists(key, expected.length, EQUAL_MS);
     const list = (lists[0] ?? []).map(String);
     const other = lists.findIndex((each) => !sameList(each, list));
-    if (problems.length === 0) for (const line of comparedLists(lists, harness.up)) harness.addTrace(line);
+    if (problems.length === 0) harness.trace.note(...comparedLists(lists, harness.up));
     if (other > 0)
       problems.push(
         `in the end the servers have different lists under "${key}", with ${listed(lists.map(({ length }) => length))} strings`,
       );
     const lost = expected.filter((item) => lists.some((each) => !each.includes(item)));
+    lostAppends.push(...acknowledged.filter(({ value }) => textOf(value) === lost[0]));
     if (lost.length > 0)
       problems.push(
         `${lost.length} of ${expected.length} acknowledged strings are missing on at least one server, such as "${lost[0] ?? ''}"`,
@@ -135,10 +136,11 @@ async function checkHistory(
       );
     for (const get of gets.filter((each) => each.key === key && isAnswered(each))) {
       const read = get.outcome.status === 'ok' && Array.isArray(get.outcome.value) ? get.outcome.value : [];
-      if (!sameList(read, list.slice(0, read.length)))
-        implausible.push(
-          `a GET of "${key}" gave ${read.length} strings, ending in "${textOf(read.at(-1))}", which are not a prefix of the final list`,
-        );
+      if (sameList(read, list.slice(0, read.length))) continue;
+      implausibleGets.push(get);
+      implausible.push(
+        `a GET of "${key}" gave ${read.length} strings, ending in "${textOf(read.at(-1))}", which are not a prefix of the final list`,
+      );
     }
   }
   const figures = `${acknowledged.length} of ${appends.length} APPENDs were acknowledged, ${gets.filter(isAnswered).length} of ${gets.length} GETs answered`;
@@ -146,6 +148,7 @@ async function checkHistory(
     'nothing-lost',
     problems[0] === undefined ? undefined : `${figures}; ${problems[0]}.`,
     `${figures}; each acknowledged string is in its list exactly once.`,
+    citeFirst(lostAppends),
   );
   if (!gets.some(isAnswered)) results.notReached(['reads-plausible'], 'No GET was answered.');
   else
@@ -153,7 +156,8 @@ async function checkHistory(
       'reads-plausible',
       implausible[0] === undefined ? undefined : `${implausible[0]}.`,
       'Each list that was read is a prefix of the final list.',
+      citeFirst(implausibleGets),
     );
   if (harness.consistency === 'linearizable')
-    checkLinearizable(results, operations, (line) => harness.addTrace(line));
+    checkLinearizable(results, operations, harness.cluster.timeline);
 }

@@ -1,11 +1,12 @@
 import { inWords, type Reply } from '../subject/reply.js';
-import type { Trace } from '../subject/subject.js';
+import { GRADER, type TimedCall, type Timeline } from '../timeline/timeline.js';
 import { httpExchange, parsedJson, type Exchange } from './exchange.js';
 
 /** A call may be forwarded to the leader, and wait there for a majority. */
 const CALL_MS = 5_000;
 const STATUS_MS = 1_000;
 const TEXT_MAX = 200;
+const STATUS_PATH = '/admin/status';
 
 /** The text of the fault for a refused connection. */
 export const REFUSED = 'the connection was refused';
@@ -27,62 +28,73 @@ export class KeysServer {
   constructor(
     readonly id: number,
     private readonly port: number,
-    private readonly trace: Trace,
+    private readonly timeline: Timeline,
     /** The factor by which the default time limits are stretched on this machine. */
     private readonly allowance = 1,
+    private readonly client = GRADER,
   ) {}
 
+  /** The same server, called by one of many concurrent clients. */
+  calledBy(client: string): KeysServer {
+    return new KeysServer(this.id, this.port, this.timeline, this.allowance, client);
+  }
+
   put(key: string, value: readonly string[], timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
-    return this.post(key, { type: 'PUT', value }, timeoutMs);
+    return this.ask('call', pathOf(key), { type: 'PUT', value }, timeoutMs);
   }
 
   append(key: string, value: string, form: AppendForm, timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
-    return this.post(key, { type: 'APPEND', value: form === 'list' ? [value] : value }, timeoutMs);
+    return this.ask(
+      'call',
+      pathOf(key),
+      { type: 'APPEND', value: form === 'list' ? [value] : value },
+      timeoutMs,
+    );
   }
 
-  /** For one of many concurrent clients, whose calls are not traced. */
-  appendUntraced(key: string, value: string, form: AppendForm, timeoutMs: number): Promise<Reply> {
-    const body = { type: 'APPEND', value: form === 'list' ? [value] : value };
-    return this.ask('POST', `/keys/${encodeURIComponent(key)}`, body, timeoutMs);
+  get(key: string, timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
+    return this.ask('call', pathOf(key), undefined, timeoutMs);
   }
 
-  async get(key: string, timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
-    const reply = await this.getUntraced(key, timeoutMs);
-    this.addTrace(`GET /keys/${key}`, reply);
-    return reply;
+  /** A GET that is repeated until something is there. */
+  poll(key: string): Promise<Reply> {
+    return this.ask('poll', pathOf(key), undefined, CALL_MS * this.allowance);
   }
 
-  /** A GET that is not traced, because it is repeated until something is there. */
-  async getUntraced(key: string, timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
-    return this.ask('GET', `/keys/${encodeURIComponent(key)}`, undefined, timeoutMs);
+  statusReply(timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
+    return this.ask('call', STATUS_PATH, undefined, timeoutMs);
   }
 
-  async statusReply(timeoutMs = CALL_MS * this.allowance): Promise<Reply> {
-    const reply = await this.ask('GET', '/admin/status', undefined, timeoutMs);
-    this.addTrace('GET /admin/status', reply);
-    return reply;
-  }
-
-  /** Undefined: no answer, or not a status. It is polled very often, and is not traced. */
+  /** Undefined: no answer, or not a status. */
   async status(): Promise<RaftStatus | undefined> {
-    return statusOf(await this.ask('GET', '/admin/status', undefined, STATUS_MS * this.allowance));
+    return statusOf(await this.ask('statePoll', STATUS_PATH, undefined, STATUS_MS * this.allowance));
   }
 
-  private async post(key: string, body: object, timeoutMs: number): Promise<Reply> {
-    const reply = await this.ask('POST', `/keys/${encodeURIComponent(key)}`, body, timeoutMs);
-    this.addTrace(`POST /keys/${key} ${JSON.stringify(body)}`, reply);
+  /** Sends a POST if there is a body, and a GET otherwise. */
+  private async ask(
+    kind: TimedCall['kind'],
+    path: string,
+    body: object | undefined,
+    timeoutMs: number,
+  ): Promise<Reply> {
+    const { timeline, client, id: server, port } = this;
+    const method = body === undefined ? 'GET' : 'POST';
+    const text = `${method} ${path}${body === undefined ? '' : ` ${JSON.stringify(body)}`}`;
+    const call = timeline.begin({ client, server, text, kind });
+    const exchange = await httpExchange({ port, method, path, body, timeoutMs });
+    const reply = replyOf(exchange, performance.now() - call.sentAt);
+    const role = path === STATUS_PATH ? statusOf(reply)?.role : undefined;
+    timeline.end(call, reply, {
+      text: kind === 'statePoll' && role !== undefined ? `the state of a ${role}` : answerText(reply),
+      isResult: reply.kind === 'value',
+      leads: role && role === 'leader',
+    });
     return reply;
   }
+}
 
-  private async ask(method: 'GET' | 'POST', path: string, body: unknown, timeoutMs: number): Promise<Reply> {
-    const since = performance.now();
-    const exchange = await httpExchange({ port: this.port, method, path, body, timeoutMs });
-    return replyOf(exchange, performance.now() - since);
-  }
-
-  private addTrace(call: string, reply: Reply): void {
-    this.trace(`server ${this.id}: ${call} -> ${answerText(reply)} (${Math.round(reply.ms)} ms)`);
-  }
+function pathOf(key: string): string {
+  return `/keys/${encodeURIComponent(key)}`;
 }
 
 /** Any 2xx is success except 202, which means accepted but not yet done. */

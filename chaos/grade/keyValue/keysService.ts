@@ -22,9 +22,9 @@ export const keysStart: Step<KeysHarness> = {
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       const [summary = '', ...tail] = error.message.split('\n');
-      for (const line of tail) harness.addTrace(line);
+      harness.trace.note(...tail);
       results.fail('starts', `${summary}.`);
-      throw new StepEnded('Not all servers could be started.');
+      throw new StepEnded('Not all servers could be started.', 'starts');
     }
     results.pass('starts', 'Three servers listen on their ports.');
     const found = await harness.leader();
@@ -60,7 +60,7 @@ async function statusForm(harness: KeysHarness, results: StepResults): Promise<v
     results.fail(
       'status-form',
       `GET /admin/status at server ${server.id} ${problem}.`,
-      provedIf(reply.kind === 'value'),
+      provedIf(reply.kind === 'value', reply),
     );
     return;
   }
@@ -85,13 +85,13 @@ export const keysBasics: Step<KeysHarness> = {
     const leader = await harness.settled();
     await puts(harness, results, leader);
     await appends(harness, results, leader);
-    harness.takeTrace();
+    harness.trace.restart();
     await missing(harness, results);
-    harness.takeTrace();
+    harness.trace.restart();
     await reaches(harness, results, leader);
-    harness.takeTrace();
+    harness.trace.restart();
     await anyServer(harness, results);
-    harness.takeTrace();
+    harness.trace.restart();
     await moves(harness, results, leader);
   },
 };
@@ -121,9 +121,9 @@ async function puts(harness: KeysHarness, results: StepResults, leader: KeysServ
       : list.list.every((item) => typeof item === 'string')
         ? undefined
         : `GET gave ${answerText(read)}: not every item is a string.`;
-  results.check('get-form', form, `GET gave ${answerText(read)}.`, provedIf(read.kind === 'value'));
-  if (refused !== undefined) throw new StepEnded('The leader did not accept a PUT.');
-  if (isMisread) throw new StepEnded('The answer to GET could not be parsed as a list.');
+  results.check('get-form', form, `GET gave ${answerText(read)}.`, provedIf(read.kind === 'value', read));
+  if (refused !== undefined) throw new StepEnded('The leader did not accept a PUT.', 'put');
+  if (isMisread) throw new StepEnded('The answer to GET could not be parsed as a list.', 'get-form');
   await leader.put(key, ['cow']);
   const replaced = await harness.readMismatch(leader, key, ['cow']);
   results.check(
@@ -193,7 +193,12 @@ async function missing(harness: KeysHarness, results: StepResults): Promise<void
       'missing-key',
       `GET gave ${answerText(reply)}; the usual status for a missing key is 404.`,
     );
-  results.check('missing-key', problem, `GET gave ${answerText(reply)}.`, provedIf((list?.length ?? 0) > 0));
+  results.check(
+    'missing-key',
+    problem,
+    `GET gave ${answerText(reply)}.`,
+    provedIf((list?.length ?? 0) > 0, reply),
+  );
 }
 
 async function reaches(harness: KeysHarness, results: StepResults, leader: KeysServer): Promise<void> {
@@ -268,15 +273,16 @@ export const keysConcurrent: Step<KeysHarness> = {
       const replies = await Promise.all(
         items.map((item, client) => atServer(harness, client).append(key, item, harness.appendForm)),
       );
-      const refused = replies.find(({ kind }) => kind !== 'value');
+      const refused = replies.filter(({ kind }) => kind !== 'value');
       const lists = await harness.equalLists(key, items.length, SETTLE_MS);
       const [first = []] = lists;
       const sorted = [...first].sort();
-      if (refused !== undefined) problem = `one of ${AT_ONCE} gave ${answerText(refused)}`;
+      if (refused[0] !== undefined)
+        problem = `${refused.length} of them failed, the first with ${answerText(refused[0])}`;
       else if (!sameList(sorted, items)) problem = `the list is ${JSON.stringify(first)}`;
       else if (lists.some((list) => !sameList(list, first))) {
         problem = 'the servers have different lists';
-        for (const line of comparedLists(lists, harness.up)) harness.addTrace(line);
+        harness.trace.note(...comparedLists(lists, harness.up));
       }
     }
     results.check(

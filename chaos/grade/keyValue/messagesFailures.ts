@@ -23,10 +23,9 @@ export const messagesFailures: Step<MessagesHarness> = {
     let newest = -1;
     for (let value = 0; value < PUTS; value += 1)
       if ((await harness.put(often, String(value))).reply.kind === 'success') newest = value;
-    harness.takeTrace();
+    harness.trace.restart();
     await killFollower(harness, results);
     const first = await killLeader(harness);
-    harness.addTrace(`server ${first}, the presumed leader, was killed`);
     const put = await harness.put(harness.newKey(), 'after the leader');
     const waited = seconds(Math.min(put.ms, 2 * CALL_MS), 1);
     results.check(
@@ -35,9 +34,10 @@ export const messagesFailures: Step<MessagesHarness> = {
         ? undefined
         : `Server ${first}, the presumed leader, was killed; ${waited} later PUT gave ${messageText(put.reply)}.`,
       `Server ${put.server} accepted a PUT ${waited} after server ${first} was killed.`,
+      { cites: [put.reply] },
     );
     if (put.reply.kind !== 'success')
-      throw new StepEnded('No server accepted calls after the leader was killed.');
+      throw new StepEnded('No server accepted calls after the leader was killed.', 'new-leader');
     await kept(harness, results, written, often, newest);
     await minority(harness, results);
   },
@@ -47,7 +47,6 @@ async function killFollower(harness: MessagesHarness, results: StepResults): Pro
   const follower = harness.up.find(({ id }) => id !== harness.leader);
   if (follower === undefined) throw new StepEnded('Only one server is running.');
   await harness.cluster.kill(follower.id);
-  harness.addTrace(`server ${follower.id}, a follower, was killed`);
   const key = harness.newKey();
   const put = await harness.put(key, 'without a follower');
   const wrong =
@@ -89,7 +88,7 @@ async function kept(
     results.notReached(['newest-kept'], 'No PUT was acknowledged.');
     return;
   }
-  harness.takeTrace();
+  harness.trace.restart();
   const wrong = await stored(harness, often, String(newest));
   results.check(
     'newest-kept',
@@ -108,9 +107,8 @@ async function missingOf(harness: MessagesHarness, written: readonly string[]): 
 
 /** Three of five are left; then two. */
 async function minority(harness: MessagesHarness, results: StepResults): Promise<void> {
-  harness.takeTrace();
-  const second = await killLeader(harness);
-  harness.addTrace(`server ${second}, the presumed leader, was killed`);
+  harness.trace.restart();
+  await killLeader(harness);
   await checkNoSuccess(harness, results);
 }
 
@@ -130,6 +128,6 @@ export async function checkNoSuccess(harness: MessagesHarness, results: StepResu
       ? `PUT gave success at server ${put.server} ${left}, although no majority can have stored it.`
       : undefined,
     `PUT gave ${messageText(put.reply)} ${left}.`,
-    provedIf(true),
+    provedIf(true, put.reply),
   );
 }

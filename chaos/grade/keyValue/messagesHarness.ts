@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../subject/subject.js';
 import { SubjectCluster, type SubjectClusterOptions } from '../subject/subjectCluster.js';
+import type { Trace } from '../timeline/trace.js';
 import { knownWires, MessagesServer, type Message, type MessageReply, type Wire } from './messagesServer.js';
 
 /** "Either call can be delayed in the presence of failures." */
@@ -11,7 +12,6 @@ const PAUSE_MS = 100;
 const HOPS_MAX = 6;
 const FOLLOWED_MAX = 3;
 const PROBE_MS = 1_500;
-const TRACE_MAX = 14;
 
 /** The outcome of a call by a client that looks for a server that accepts it. */
 interface CallOutcome {
@@ -26,8 +26,8 @@ interface CallOutcome {
 /** Servers of JSON messages, and clients that follow redirects. */
 export class MessagesHarness {
   readonly servers: readonly MessagesServer[];
+  readonly trace: Trace;
   wire: Wire | undefined;
-  private lines: string[] = [];
   private keys = 0;
   /** The server at which a call last succeeded. */
   private presumedLeader = 0;
@@ -38,9 +38,9 @@ export class MessagesHarness {
     wire: Wire | undefined,
   ) {
     this.wire = wire;
-    const known = { ports: cluster.servers.map(({ port }) => port), peerPorts: cluster.peerPorts };
-    const trace = (line: string): void => void this.lines.push(line);
-    this.servers = cluster.servers.map(({ id }) => new MessagesServer(id, known, trace));
+    const known = { ports: cluster.servers.map(({ port }) => port), peerPorts: cluster.peerPortsOf(0) };
+    this.trace = cluster.trace;
+    this.servers = cluster.servers.map(({ id }) => new MessagesServer(id, known, cluster.timeline));
   }
 
   static async prepare(
@@ -97,7 +97,7 @@ export class MessagesHarness {
    */
   async call(
     message: Message,
-    { from = this.presumedLeader, withinMs = CALL_MS * this.allowance, isTraced = true }: CallOptions = {},
+    { from = this.presumedLeader, withinMs = CALL_MS * this.allowance }: CallOptions = {},
   ): Promise<CallOutcome> {
     const wire = this.wire ?? { kind: 'lines' };
     const since = performance.now();
@@ -111,7 +111,6 @@ export class MessagesHarness {
         message,
         wire,
         Math.max(100, Math.min(ATTEMPT_MS * this.allowance, left)),
-        isTraced,
       );
       const outcome = { reply, server: server.id, isAmbiguous, ms: performance.now() - since };
       if (reply.kind === 'success') {
@@ -126,16 +125,6 @@ export class MessagesHarness {
       at = target ?? server.id + 1;
       if (hops > 1 || reply.kind === 'refused') await sleep(PAUSE_MS);
     }
-  }
-
-  takeTrace(): string[] {
-    const lines = this.lines.slice(-TRACE_MAX);
-    this.lines = [];
-    return lines;
-  }
-
-  addTrace(line: string): void {
-    this.lines.push(line);
   }
 
   newKey(): string {
@@ -155,7 +144,6 @@ export class MessagesHarness {
 interface CallOptions {
   readonly from?: number | undefined;
   readonly withinMs?: number;
-  readonly isTraced?: boolean;
 }
 
 /** The value that a GET returned; undefined when there was none. */

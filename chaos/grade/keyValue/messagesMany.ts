@@ -31,9 +31,8 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
         (await harness.put('first', 'value')).reply.kind === 'success' ? true : undefined,
       );
       if (first === undefined) throw new StepEnded('No server accepted a PUT.');
-      harness.takeTrace();
-      const since = performance.now();
-      const work = new ManyClients(harness, new HistoryRecorder(() => performance.now() - since));
+      harness.trace.restart();
+      const work = new ManyClients(harness, new HistoryRecorder(() => performance.now()));
       const clients = Array.from({ length: CLIENTS }, (_, number) =>
         work.run(number, new Prng(seed).fork(number)),
       );
@@ -42,7 +41,6 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
       for (let leader = 0; leader < 2; leader += 1) {
         await sleep(BEFORE_MS);
         ended.push(work.leader);
-        harness.addTrace(`server ${work.leader}, the presumed leader, is killed`);
         await harness.cluster.kill(work.leader);
         const waited = await work.successAfter(CALL_MS * harness.allowance);
         if (waited === undefined) break;
@@ -62,13 +60,10 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
       work.checkCallsEnded(results);
       await work.checkNothingLost(results, waits.length === 2);
       if (consistency === 'linearizable')
-        checkLinearizable(results, work.history.operations(), (line) => harness.addTrace(line));
+        checkLinearizable(results, work.history.operations(), harness.cluster.timeline);
       const follower = harness.up.find(({ id }) => id !== harness.leader);
       if (waits.length < 2 || follower === undefined) return;
       await harness.cluster.kill(follower.id);
-      harness.addTrace(
-        `server ${follower.id} was killed, which leaves the presumed leader without a majority`,
-      );
       await checkNoSuccess(harness, results);
     },
   };
@@ -79,8 +74,10 @@ class ManyClients {
   private isOver = false;
   private at = 0;
   private successes = 0;
-  private hanging: string | undefined;
+  private hanging: { readonly text: string; readonly reply: MessageReply } | undefined;
   private sent = 0;
+  /** By key and value, for the evidence of a loss. */
+  private readonly putReplies = new Map<string, MessageReply>();
   /** The servers may have stored the keys of an earlier attempt. */
   private readonly prefix: string;
 
@@ -125,8 +122,9 @@ class ManyClients {
   checkCallsEnded(results: StepResults): void {
     results.check(
       'calls-end',
-      this.hanging,
+      this.hanging?.text,
       `Each of ${this.sent} calls ended with an answer, or because its server was killed.`,
+      { cites: [this.hanging?.reply] },
     );
   }
 
@@ -138,7 +136,7 @@ class ManyClients {
     }
     const puts = this.history.operations().filter((each): each is KvPut => each.kind === 'kvPut');
     const acknowledged = puts.filter(isAnswered);
-    const problems: string[] = [];
+    const problems: { readonly text: string; readonly cites: (object | undefined)[] }[] = [];
     for (const key of new Set(acknowledged.map((put) => put.key))) {
       const last = Math.max(
         ...acknowledged.filter((put) => put.key === key).map(({ value }) => Number(value)),
@@ -150,14 +148,18 @@ class ManyClients {
         (put) => put.key === key && Number(put.value) === found && put.outcome.status === 'unknown',
       );
       if (!(found >= last) && !isLate)
-        problems.push(
-          `a PUT of ${last} under "${key}" succeeded, but the final GET gave ${messageText(reply)}`,
-        );
+        problems.push({
+          text: `a PUT of ${last} under "${key}" succeeded, but the final GET gave ${messageText(reply)}`,
+          cites: [this.putReplies.get(`${key} ${last}`), reply],
+        });
     }
     const figures = `${acknowledged.length} of ${puts.length} PUTs succeeded while two leaders were killed`;
-    const problem = problems[0] === undefined ? undefined : `${figures}; ${problems[0]}.`;
+    const problem = problems[0] === undefined ? undefined : `${figures}; ${problems[0].text}.`;
     if (acknowledged.length === 0) results.notReached(['nothing-lost'], 'No PUT was acknowledged.');
-    else results.check('nothing-lost', problem, `${figures}; each key has the last of its values.`);
+    else
+      results.check('nothing-lost', problem, `${figures}; each key has the last of its values.`, {
+        cites: problems[0]?.cites ?? [],
+      });
     const { reply } = await this.harness.get('first');
     results.check(
       'second-leader',
@@ -165,6 +167,7 @@ class ManyClients {
         ? undefined
         : `Two leaders were killed, and GET of a key that was put earlier gave ${messageText(reply)}.`,
       'After two leaders were killed, an earlier value is still there, and calls succeed.',
+      { cites: [reply] },
     );
   }
 
@@ -175,7 +178,8 @@ class ManyClients {
     value: string,
   ): Promise<MessageReply> {
     const call = this.history.invoke(client, { kind: 'kvPut', key, value });
-    const reply = await this.send(server, { type: 'put', payload: { key, value } });
+    const reply = await this.send(server, client, { type: 'put', payload: { key, value } });
+    this.putReplies.set(`${key} ${value}`, reply);
     if (reply.kind === 'success') call.ok({});
     else if (reply.kind === 'refused' || reply.kind === 'redirect') call.fail(reply.kind);
     else call.unknown(reply.text);
@@ -184,7 +188,7 @@ class ManyClients {
 
   private async get(server: MessagesServer, client: string, key: string): Promise<MessageReply> {
     const call = this.history.invoke(client, { kind: 'kvGet', key });
-    const reply = await this.send(server, { type: 'get', payload: { key } });
+    const reply = await this.send(server, client, { type: 'get', payload: { key } });
     const value = valueOf(reply);
     if (reply.kind === 'success')
       call.ok(
@@ -194,16 +198,19 @@ class ManyClients {
     return reply;
   }
 
-  private async send(server: MessagesServer, message: Message): Promise<MessageReply> {
+  private async send(server: MessagesServer, client: string, message: Message): Promise<MessageReply> {
     const reply = await server.send(
       message,
       this.harness.wire ?? { kind: 'lines' },
       CALL_MS * this.harness.allowance,
-      false,
+      client,
     );
     this.sent += 1;
     if (reply.kind === 'silent' && this.harness.cluster.process(server.id)?.isRunning === true)
-      this.hanging ??= `${message.type.toUpperCase()} of "${message.payload.key}" at server ${server.id}, which is running, got no answer: ${reply.text}.`;
+      this.hanging ??= {
+        text: `${message.type.toUpperCase()} of "${message.payload.key}" at server ${server.id}, which is running, got no answer: ${reply.text}.`,
+        reply,
+      };
     return reply;
   }
 

@@ -1,5 +1,5 @@
 import { inWords } from '../subject/reply.js';
-import type { Trace } from '../subject/subject.js';
+import { GRADER, type Timeline } from '../timeline/timeline.js';
 import { httpExchange, lineExchange, parsedJson, type Exchange } from './exchange.js';
 
 /** How messages are carried: a line on a TCP connection, or the body of a POST to this path. */
@@ -47,17 +47,15 @@ export class MessagesServer {
   constructor(
     readonly id: number,
     private readonly known: Ports,
-    private readonly trace: Trace,
+    private readonly timeline: Timeline,
   ) {}
 
-  async send(message: Message, wire: Wire, timeoutMs: number, isTraced = true): Promise<MessageReply> {
-    const since = performance.now();
+  /** @param message any other value tests how the server takes what is not a message of the assignment */
+  async send(message: unknown, wire: Wire, timeoutMs: number, client = GRADER): Promise<MessageReply> {
+    const call = this.timeline.begin({ client, server: this.id, text: inWords(message), kind: 'call' });
     const exchange = await this.exchange(message, wire, timeoutMs);
-    const reply = replyOf(exchange, performance.now() - since, this.known);
-    if (isTraced)
-      this.trace(
-        `server ${this.id}: ${inWords(message)} -> ${messageText(reply)} (${Math.round(reply.ms)} ms)`,
-      );
+    const reply = replyOf(exchange, performance.now() - call.sentAt, this.known);
+    this.timeline.end(call, reply, { text: messageText(reply), isResult: reply.kind === 'success' });
     return reply;
   }
 
@@ -66,11 +64,6 @@ export class MessagesServer {
     const message: Message = { type: 'get', payload: { key: 'nothing is stored under this key' } };
     const exchange = await this.exchange(message, wire, timeoutMs);
     return exchange.kind === 'answer' && exchange.status !== 404 && isObject(parsedJson(exchange.text));
-  }
-
-  /** Sends something that is not a message of the assignment. */
-  async sendInvalid(body: unknown, wire: Wire, timeoutMs: number): Promise<void> {
-    await this.exchange(body, wire, timeoutMs);
   }
 
   private exchange(body: unknown, wire: Wire, timeoutMs: number): Promise<Exchange> {

@@ -23,7 +23,7 @@ export const messagesStart: Step<MessagesHarness> = {
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       const [summary = '', ...tail] = error.message.split('\n');
-      for (const line of tail) harness.addTrace(line);
+      harness.trace.note(...tail);
       results.fail('starts', `${summary}.`);
       return;
     }
@@ -57,13 +57,14 @@ export const messagesBasics: Step<MessagesHarness> = {
       problem === undefined ? undefined : `${problem}.`,
       `PUT gave success at server ${harness.leader}.`,
     );
-    if (problem !== undefined) throw new StepEnded('No server accepted a PUT.');
+    if (problem !== undefined) throw new StepEnded('No server accepted a PUT.', 'put');
     const { reply } = await harness.get(key);
     const value = valueOf(reply);
     results.check(
       'get',
       value === 'first' ? undefined : `"first" was put under "${key}", and GET gave ${messageText(reply)}.`,
       'GET gave the value that was put.',
+      { cites: [reply] },
     );
     const payload = reply.kind === 'success' ? reply.payload : undefined;
     const hasForm =
@@ -74,7 +75,7 @@ export const messagesBasics: Step<MessagesHarness> = {
       'get-form',
       hasForm ? undefined : `GET gave ${messageText(reply)}, without "key" and "value" in its payload.`,
       'The payload has key and value.',
-      provedIf(value === 'first'),
+      provedIf(value === 'first', reply),
     );
     await harness.put(key, 'second');
     const again = await stored(harness, key, 'second');
@@ -88,7 +89,7 @@ export const messagesBasics: Step<MessagesHarness> = {
 };
 
 async function forms(harness: MessagesHarness, results: StepResults): Promise<void> {
-  harness.takeTrace();
+  harness.trace.restart();
   const { reply: missing } = await harness.get('never put');
   const isNothing = missing.kind === 'success' && (valueOf(missing) ?? null) === null;
   if (isNothing)
@@ -99,7 +100,7 @@ async function forms(harness: MessagesHarness, results: StepResults): Promise<vo
       ? undefined
       : `GET of a key that was never put gave ${messageText(missing)}.`,
     `GET of a key that was never put gave ${messageText(missing)}.`,
-    provedIf(missing.kind === 'success'),
+    provedIf(missing.kind === 'success', missing),
   );
   let problem: string | undefined;
   for (const value of ['two words, "quoted"', 'äöü 木 \\ {}', 'x'.repeat(LONG)]) {
@@ -117,12 +118,12 @@ async function forms(harness: MessagesHarness, results: StepResults): Promise<vo
 }
 
 async function survivesInvalidMessages(harness: MessagesHarness, results: StepResults): Promise<void> {
-  harness.takeTrace();
+  harness.trace.restart();
   const server = harness.servers[harness.leader];
   const { wire } = harness;
   if (server === undefined || wire === undefined) return;
   for (const body of [{ type: 'no such type' }, { type: 'put' }, 'no object'])
-    await server.sendInvalid(body, wire, LATE_MS);
+    await server.send(body, wire, LATE_MS);
   const isRunning = harness.cluster.process(server.id)?.isRunning === true;
   const { reply } = await harness.put(harness.newKey(), 'after nonsense');
   results.check(
@@ -158,11 +159,11 @@ export const messagesSafety: Step<MessagesHarness> = {
   async perform(harness, results) {
     await harness.ready();
     await everyServer(harness, results);
-    harness.takeTrace();
+    harness.trace.restart();
     await sameAnswers(harness, results);
-    harness.takeTrace();
+    harness.trace.restart();
     await concurrentPuts(harness, results);
-    harness.takeTrace();
+    harness.trace.restart();
     await allSucceed(harness, results);
   },
 };

@@ -1,5 +1,13 @@
-import { notesOf, pointsText, remarksOf, rulesOf, statusWords, type GradeResult } from '../result.js';
-import type { Row } from '../scorecard.js';
+import {
+  costText,
+  notesOf,
+  pointsText,
+  remarksOf,
+  rulesOf,
+  statusWords,
+  type GradeResult,
+} from '../result.js';
+import type { Row } from '../score.js';
 
 /** Gradescope's `results.json`: https://gradescope-autograders.readthedocs.io/en/latest/specs/ */
 interface GradescopeResults {
@@ -33,11 +41,11 @@ export function gradescopeResults(result: GradeResult): GradescopeResults {
     output: notes.join('\n'),
     output_format: 'text',
     visibility: 'visible',
-    tests: rows.map(testOf),
+    tests: rows.map((row, place) => testOf(row, place, costText(row, result))),
   };
 }
 
-function testOf(row: Row, place: number): GradescopeTest {
+function testOf(row: Row, place: number, cost: string | undefined): GradescopeTest {
   const { assertion, status, summary, details, points, pointsMax } = row;
   const evidence =
     status === 'pass' ? [] : [...details, ...rulesOf(row), '', `From the assignment: ${assertion.source}`];
@@ -47,7 +55,12 @@ function testOf(row: Row, place: number): GradescopeTest {
     score: points,
     max_score: pointsMax,
     status: status === 'pass' || status === 'notMeasured' ? 'passed' : 'failed',
-    output: [`${statusWords[status]}: ${summary}`, ...remarksOf(row), ...evidence].join('\n'),
+    output: [
+      `${statusWords[status]}: ${summary}`,
+      ...(cost === undefined ? [] : [cost]),
+      ...remarksOf(row),
+      ...evidence,
+    ].join('\n'),
     output_format: 'text',
     visibility: 'visible',
     tags: [assertion.part, assertion.id],

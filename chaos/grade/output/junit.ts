@@ -1,6 +1,6 @@
 import { suiteXml } from '../../output/junit.js';
 import type { GradeResult } from '../result.js';
-import type { Row } from '../scorecard.js';
+import type { Row } from '../score.js';
 
 /** The assertions as JUnit test cases, for whatever shows those. An assertion that was not reached has failed. */
 export function gradeJunit({ name, startedAt, durationMs, rows, command }: GradeResult): string {

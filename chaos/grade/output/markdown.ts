@@ -1,4 +1,5 @@
 import {
+  costText,
   failuresByCost,
   notesOf,
   pointsText,
@@ -30,7 +31,7 @@ export function gradeMarkdown(result: GradeResult): string {
     lines.push(
       `### Must hold: ${assertion.title}`,
       '',
-      plain(summary),
+      [plain(summary), costText(row, result) ?? []].flat().join(' '),
       '',
       `From the assignment: *${assertion.source}*`,
       '',

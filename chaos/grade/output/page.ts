@@ -3,6 +3,8 @@ import { counted } from '../../../src/util/format.js';
 import { colours } from '../../report/styles.js';
 import { markup, trusted, type Markup } from '../../report/markup.js';
 import {
+  costOf,
+  costText,
   durationText,
   failuresByCost,
   notesOf,
@@ -13,7 +15,8 @@ import {
   triedText,
   type GradeResult,
 } from '../result.js';
-import type { Row, ScoredPart, Status } from '../scorecard.js';
+import type { Row, ScoredPart, Status } from '../score.js';
+import { diagramFigure, diagramStyles } from './diagram.js';
 import { gradeStyles } from './styles.js';
 
 const signs: Readonly<Record<Status, string>> = { pass: '✓', fail: '✗', notReached: '·', notMeasured: '–' };
@@ -28,7 +31,7 @@ export function gradePage(result: GradeResult): string {
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <title>${pointsText(points)} of ${pointsText(pointsMax)}: ${name}</title>
-<style>${trusted(colours + gradeStyles)}</style></head>
+<style>${trusted(colours + gradeStyles + diagramStyles)}</style></head>
 <body><main>
 ${head(result)}
 ${
@@ -66,16 +69,18 @@ function bar({ title, points, pointsMax }: ScoredPart): Markup {
 }
 
 /** All that a student needs for one mistake. */
-function failureCard(row: Row, { manyClients, preamble }: GradeResult): Markup {
-  const { assertion, summary, details, pointsMax, rules } = row;
+function failureCard(row: Row, result: GradeResult): Markup {
+  const { manyClients, preamble } = result;
+  const { assertion, summary, details, rules, diagram } = row;
+  const cost = costText(row, result);
   const { id, title, source, python } = assertion;
   const calls =
     details.length === 0
       ? undefined
-      : markup`<details open><summary>Calls and answers</summary><pre class="calls">${details.join('\n')}</pre></details>`;
-  return markup`<article id="${id}"><h3><span class="badge fail">✗ FAIL</span> <span class="must">must hold:</span> ${title} <small>${counted(pointsMax, 'point')}</small></h3>
-<p class="seen">${summary}</p>${remarksOf(row).map((remark) => markup`<p class="remark">${remark}</p>`)}
-${calls}${rules && markup`<p>${RULES_HEADING}</p><ul>${rules.map((rule) => markup`<li>${rule}</li>`)}</ul>`}${
+      : markup`<details open><summary>${diagram === undefined ? 'Details' : 'Calls, answers and faults'}</summary><pre class="calls">${details.join('\n')}</pre></details>`;
+  return markup`<article id="${id}"><h3><span class="badge fail">✗ FAIL</span> <span class="must">must hold:</span> ${title} <small>costs ${counted(costOf(row, result), 'point')}</small></h3>
+<p class="seen">${summary}</p>${cost && markup`<p class="remark">${cost}</p>`}${remarksOf(row).map((remark) => markup`<p class="remark">${remark}</p>`)}
+${calls}${diagram && diagramFigure(diagram)}${rules && markup`<p>${RULES_HEADING}</p><ul>${rules.map((rule) => markup`<li>${rule}</li>`)}</ul>`}${
     manyClients !== null && isOfMany(row)
       ? markup`<p><a href="${manyClients}#bad-history">A timeline of the operations that show this failure</a></p>`
       : undefined
@@ -93,8 +98,9 @@ function notReachedSection(rows: readonly Row[]): Markup | undefined {
   const cards = [...new Set(missed.map(({ summary }) => summary))].map((reason) => {
     const same = missed.filter(({ summary }) => summary === reason);
     const details = same.find((row) => row.details.length > 0)?.details.join('\n');
+    const remarks = [...new Set(same.flatMap(remarksOf))];
     return markup`<article class="notReached"><h3><span class="badge notReached">· not reached</span> ${counted(same.length, 'assertion')}</h3>
-<p class="seen">${reason}</p>${details === undefined ? undefined : markup`<pre class="calls">${details}</pre>`}</article>
+<p class="seen">${reason}</p>${remarks.map((remark) => markup`<p class="remark">${remark}</p>`)}${details === undefined ? undefined : markup`<pre class="calls">${details}</pre>`}</article>
 `;
   });
   if (cards.length === 0) return undefined;
@@ -104,7 +110,7 @@ function notReachedSection(rows: readonly Row[]): Markup | undefined {
 function logLinks({ logs = [] }: GradeResult): Markup | undefined {
   if (logs.length === 0) return undefined;
   const links = logs.map((log) => markup` <a href="${log}">${log.replace(/^.*logs\//, '')}</a>`);
-  return markup`<p class="more logs">What the servers printed:${links}</p>`;
+  return markup`<p class="more logs">What the submission printed:${links}</p>`;
 }
 
 /** Whether the part with many clients draws this failure. */

@@ -1,8 +1,10 @@
 import { seconds } from '../../format.js';
 import { coloured, wrapped } from '../../../src/cli/shared/table.js';
+import { counted } from '../../../src/util/format.js';
 import type { Assertion } from '../assertions/assertion.js';
 import type { GradingListener } from '../gradingRun.js';
 import {
+  costOf,
   doubtOf,
   durationText,
   failuresByCost,
@@ -14,17 +16,17 @@ import {
   triedText,
   type GradeResult,
 } from '../result.js';
-import type { AssertionResult, Status } from '../scorecard.js';
+import type { AssertionResult, Status } from '../score.js';
 
 const signs: Readonly<Record<Status, string>> = { pass: '✓', fail: '✗', notReached: '·', notMeasured: '-' };
 const colours = { pass: 'green', fail: 'red', notReached: 'yellow', notMeasured: 'gray' } as const;
 const WIDTH = 96;
-const CALLS_MAX = 6;
+const LINES_MAX = 12;
 
 /** Prints the result of each assertion on stdout as soon as it is known. */
 export class Terminal implements GradingListener {
   private reason: string | undefined;
-  /** The failures whose rules were printed. A failure that may follow from one of them does not repeat the rules. */
+  /** The failures whose rules were printed. A failure that shares evidence with one of them does not repeat the rules. */
   private readonly explained = new Set<string>();
 
   constructor(private readonly write: (text: string) => void) {}
@@ -69,11 +71,17 @@ export class Terminal implements GradingListener {
       `  ${coloured(colours[status], signs[status])} ${status === 'fail' ? 'must hold: ' : ''}${title}`,
     );
     // An assertion that was not reached often has the reason of the one before.
-    if (status !== 'pass' && !(status === 'notReached' && summary === this.reason)) {
+    if (status === 'notReached' && summary === this.reason) return;
+    if (status !== 'pass') {
       this.indented(summary);
-      // The calls of a proof are few, and each is needed.
-      const calls = result.provedBy === 'calls' ? details : details.slice(-CALLS_MAX);
-      for (const line of calls) this.line(coloured('gray', `      ${cut(line)}`));
+      // Each line of a proof is needed, and so are the first errors of a compiler.
+      const omitted =
+        result.provedBy === undefined && id !== 'starts' ? Math.max(0, details.length - LINES_MAX) : 0;
+      const lines = [
+        ...(omitted > 0 ? [`(${counted(omitted, 'earlier line')} in the report)`] : []),
+        ...details.slice(omitted),
+      ];
+      for (const line of lines) this.line(coloured('gray', `      ${cut(line)}`));
     }
     this.reason = status === 'notReached' ? summary : undefined;
     const rules = this.explained.has(result.mayFollowFrom ?? '') ? [] : rulesOf(result);
@@ -94,10 +102,10 @@ export class Terminal implements GradingListener {
     }
     for (const { title, points: earned, pointsMax: most } of result.parts)
       this.line(`${title.padEnd(18)}${pointsText(earned).padStart(6)} of ${pointsText(most)}`);
-    const failures = failuresByCost(result).map(({ assertion }) => assertion.id);
+    const failures = failuresByCost(result).map((row) => `${row.assertion.id} (${costOf(row, result)})`);
     const missed = rows.filter(({ status }) => status === 'notReached').length;
     for (const note of notesOf(result)) this.indented(note);
-    if (failures.length > 1) this.indented(`The failures, the most costly first: ${failures.join(', ')}.`);
+    if (failures.length > 0) this.indented(`What each failure costs, caps included: ${failures.join(', ')}.`);
     this.line(
       coloured('bold', `Score             ${pointsText(points).padStart(6)} of ${pointsText(pointsMax)}`) +
         `   ${failures.length} failed, ${missed} not reached, ${rows.length} in all, ${durationText(result)}`,

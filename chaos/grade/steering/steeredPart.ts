@@ -68,6 +68,7 @@ export class SteeredPart {
         if (this.isDecided) return;
         run.listener.onStep(scenario.title);
         this.judge(scenario, harness, await this.attempt(scenario, steering));
+        await run.card.drawDiagrams();
       }
     });
   }

@@ -60,6 +60,7 @@ export class Steering {
     await this.restore(...this.crashed);
     // A restored server with a later term causes another election, which may come at any point of the first attempt.
     const leader = await this.settle().catch(() => this.settle());
+    this.harness.trace.restart();
     // The history needs to know how these servers report a missing file.
     await leader.version(MISSING_FILE);
     const [second, third, ...others] = this.harness.followersOf(leader);

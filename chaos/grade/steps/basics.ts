@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { MISSING_VERSION, wholeNumber } from '../../calls/answers.js';
 import { listed } from '../../../src/util/format.js';
+import { rules } from '../history/rules.js';
 import {
   type Reply,
   entryOf,
@@ -50,15 +51,15 @@ export const basics: Step = {
     // On a busy machine the leader may have changed by now, and everything that follows needs it.
     const leader = await harness.settle();
     await firstUpdate(results, leader, file);
-    harness.takeTrace();
+    harness.trace.restart();
     await replicated(harness, results, leader, file);
-    harness.takeTrace();
+    harness.trace.restart();
     await versionsChecked(results, leader, file);
-    harness.takeTrace();
+    harness.trace.restart();
     await mapOf(harness, results, leader);
-    harness.takeTrace();
+    harness.trace.restart();
     await oneOfConcurrent(harness, results, leader);
-    harness.takeTrace();
+    harness.trace.restart();
     const lost = await otherLeader(harness, leader.id, 0);
     if (lost === undefined) return;
     harness.noteLoss(`server ${leader.id} was the leader while one client read and wrote, and ${lost}`);
@@ -80,7 +81,7 @@ async function missingFile(harness: RpcHarness, results: StepResults): Promise<v
       ? undefined
       : `Server ${wrong} was asked for the version of a file that was never written, and gave ${replyText(reply)}.`,
     `All servers gave ${[...new Set(replies.map(replyText))].join(' or ')} for a file that was never written.`,
-    provedIf(reply?.kind !== 'silent'),
+    provedIf(reply?.kind !== 'silent', reply),
   );
 }
 
@@ -99,6 +100,7 @@ async function firstUpdate(results: StepResults, leader: Subject, file: string):
     'first-update',
     problem,
     `The leader, server ${leader.id}, applied version ${before + 1} in ${Math.round(reply.ms)} ms.`,
+    { cites: [reply] },
   );
   const isBoolean = asTruth(reply) !== undefined;
   if (isBoolean && reply.kind === 'value' && typeof reply.value !== 'boolean')
@@ -107,7 +109,7 @@ async function firstUpdate(results: StepResults, leader: Subject, file: string):
     'update-form',
     isBoolean ? undefined : `updatefile gave ${replyText(reply)}, neither True nor False.`,
     `updatefile gave ${replyText(reply)}.`,
-    provedIf(reply.kind === 'value'),
+    provedIf(reply.kind === 'value', reply),
   );
   results.check(
     'version-form',
@@ -115,11 +117,12 @@ async function firstUpdate(results: StepResults, leader: Subject, file: string):
       ? `tester_getversion gave ${replyText(versionReply)}, not a whole number.`
       : undefined,
     `tester_getversion gave ${replyText(versionReply)}.`,
-    provedIf(versionReply.kind === 'value' && asVersion(versionReply) === undefined),
+    provedIf(versionReply.kind === 'value' && asVersion(versionReply) === undefined, versionReply),
   );
-  if (problem !== undefined) throw new StepEnded('The leader did not accept the first version of a file.');
+  if (problem !== undefined)
+    throw new StepEnded('The leader did not accept the first version of a file.', 'first-update');
   if (version === undefined)
-    results.notReached(['versions-count'], 'This needs a version from tester_getversion.');
+    results.notReached(['versions-count'], 'This needs a version from tester_getversion.', 'version-form');
   else
     results.check(
       'versions-count',
@@ -127,7 +130,7 @@ async function firstUpdate(results: StepResults, leader: Subject, file: string):
         ? `After updatefile("${file}", ${before + 1}, ...) the leader has version ${version}.`
         : undefined,
       `After one update the leader has version ${version}.`,
-      provedIf(version > before + 1),
+      provedIf(version > before + 1, reply, versionReply),
     );
 }
 
@@ -145,6 +148,7 @@ async function replicated(
     versions = await Promise.all(harness.subjects.map((subject) => subject.version(file)));
     return versions.every((each) => each !== undefined && each >= version) ? true : undefined;
   });
+  const behind = harness.subjects.filter(({ id }) => (versions[id] ?? 0) < version);
   const seen = versions.map((each) => each ?? '?').join(', ');
   results.check(
     'replicated',
@@ -152,6 +156,7 @@ async function replicated(
       ? undefined
       : `The update of "${file}" to version ${version} gave ${replyText(reply)}; ${limitText(harness, REPLICATED_MS)} later the servers have versions ${seen}.`,
     `All servers had version ${version} after ${Math.round(performance.now() - since)} ms.`,
+    { cites: [reply, ...behind.map((subject) => subject.latest('tester_getversion'))] },
   );
 }
 
@@ -166,6 +171,12 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
   const stored = entryOf(await leader.map(), file);
   let problem: string | undefined;
   let proof: string | undefined;
+  /** By the text of each problem, the replies that show it. */
+  const shownBy = new Map<string | undefined, (Reply | undefined)[]>();
+  const cite = (text: string, ...replies: (Reply | undefined)[]): string => {
+    shownBy.set(text, replies);
+    return text;
+  };
   for (const each of wrong) {
     const reply = await leader.update(file, each, ['wrong']);
     if (reply.kind === 'fault')
@@ -174,30 +185,46 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
         `An update with a wrong version gave ${replyText(reply)}; it should return False.`,
       );
     if (updateSays(reply) === 'applied' || reply.kind === 'silent') {
-      const text = `"${file}" has version ${version}, and an update to version ${each} gave ${replyText(reply)}.`;
+      const text = cite(
+        `"${file}" has version ${version}, and an update to version ${each} gave ${replyText(reply)}.`,
+        reply,
+      );
       if (reply.kind === 'value') proof ??= text;
       problem ??= text;
     }
     const now = await leader.version(file);
     if (now !== version)
-      problem ??= `"${file}" had version ${version}; after an update to version ${each} it has ${now === undefined ? 'no version' : `version ${now}`}.`;
+      problem ??= cite(
+        `"${file}" had version ${version}; after an update to version ${each} it has ${now === undefined ? 'no version' : `version ${now}`}.`,
+        reply,
+        leader.latest('tester_getversion'),
+      );
     // A delayed update can raise the version by one, but not to a wrong one.
     if (now === each && now !== version) proof ??= problem;
     if (stored === undefined || problem !== undefined) continue;
-    const kept = entryOf(await leader.map(), file);
+    const map = await leader.map();
+    const kept = entryOf(map, file);
     if (kept !== undefined && !isDeepStrictEqual(kept.hashList, stored.hashList))
-      problem = `updatefile("${file}", ${each}, ["wrong"]) was refused, and changed the hash list from ${inWords(stored.hashList)} to ${inWords(kept.hashList)}: a refused update must change nothing.`;
+      problem = cite(
+        `updatefile("${file}", ${each}, ["wrong"]) was refused, and changed the hash list from ${inWords(stored.hashList)} to ${inWords(kept.hashList)}: a refused update must change nothing.`,
+        reply,
+        map,
+      );
     if (isDeepStrictEqual(kept?.hashList, ['wrong'])) proof ??= problem;
   }
   const right = await leader.update(file, version + 1, ['d4']);
   const now = await leader.version(file);
   if (now !== version + 1)
-    problem ??= `"${file}" had version ${version}; an update to version ${version + 1} gave ${replyText(right)}, and the file has version ${now ?? '?'} now.`;
+    problem ??= cite(
+      `"${file}" had version ${version}; an update to version ${version + 1} gave ${replyText(right)}, and the file has version ${now ?? '?'} now.`,
+      right,
+      leader.latest('tester_getversion'),
+    );
   results.check(
     'versions-checked',
     proof ?? problem,
     `With version ${version} stored, versions ${listed(wrong)} were refused and ${version + 1} was applied.`,
-    provedIf(proof !== undefined),
+    provedIf(proof !== undefined, ...(shownBy.get(proof ?? problem) ?? [])),
   );
 }
 
@@ -208,8 +235,8 @@ async function mapOf(harness: RpcHarness, results: StepResults, leader: Subject)
   const reply = await leader.map();
   if (reply.kind === 'silent' || reply.kind === 'fault') {
     const summary = `getfileinfomap at the leader, server ${leader.id}, gave ${replyText(reply)}.`;
-    results.fail('map-form', summary);
-    results.fail('hashes-returned', summary);
+    results.fail('map-form', summary, { cites: [reply] });
+    results.fail('hashes-returned', summary, { cites: [reply] });
     return;
   }
   const form = mapProblem(reply.value);
@@ -220,12 +247,13 @@ async function mapOf(harness: RpcHarness, results: StepResults, leader: Subject)
     'map-form',
     form === undefined || isListProblem ? undefined : `The answer of getfileinfomap ${form}.`,
     'getfileinfomap gave name -> [version, hash list].',
-    provedIf(true),
+    provedIf(true, reply),
   );
   if (form !== undefined && !isListProblem) {
     results.ruleOut(
       ['hashes-returned'],
       'The hash lists cannot be read, because the map has the wrong form.',
+      'map-form',
     );
     return;
   }
@@ -233,7 +261,7 @@ async function mapOf(harness: RpcHarness, results: StepResults, leader: Subject)
     'hashes-returned',
     isListProblem ? `The answer of getfileinfomap ${form}.` : wrong[0],
     'Hash lists of strings and of numbers came back as they were written.',
-    provedIf(isListProblem || files.every((file) => entryOf(reply, file) !== undefined)),
+    provedIf(isListProblem || files.every((file) => entryOf(reply, file) !== undefined), reply),
   );
 }
 
@@ -248,35 +276,52 @@ function wrongEntry(reply: Reply, file: string, list: readonly unknown[]): strin
 async function oneOfConcurrent(harness: RpcHarness, results: StepResults, leader: Subject): Promise<void> {
   let problem: string | undefined;
   let isProved = false;
+  let cites: (Reply | undefined)[] = [];
   const refusals = new Set<Reply['kind']>();
   for (let round = 0; round < ROUNDS && problem === undefined; round += 1) {
     const file = harness.newFile();
     const replies = await Promise.all(
       Array.from({ length: AT_ONCE }, (_, client) => leader.update(file, 1, [`client${client}`])),
     );
-    const applied = replies.filter((reply) => updateSays(reply) === 'applied').length;
+    const applied = replies.filter((reply) => updateSays(reply) === 'applied');
     const unclear = replies.filter((reply) => updateSays(reply) === 'unclear');
     const version = await leader.version(file);
     // A fault may refuse a version, but the update that is applied must return a result.
-    const unanswered = unclear.find(({ kind }) => kind === 'silent' || (kind === 'fault' && applied === 0));
+    const unanswered = unclear.filter(
+      ({ kind }) => kind === 'silent' || (kind === 'fault' && applied.length === 0),
+    );
     for (const reply of replies) if (updateSays(reply) !== 'applied') refusals.add(reply.kind);
-    isProved = applied > 1;
-    if (applied > 1)
-      problem = `${applied} of ${AT_ONCE} updates of "${file}" to version 1 at the same moment were answered True: check the version when the log entry is applied, not when the call arrives.`;
-    else if (version !== 1)
-      problem = `After ${AT_ONCE} updates of "${file}" to version 1 at the same moment, the leader has version ${version ?? '?'}.`;
-    else if (applied === 0 && unclear.length === 0)
-      problem = `None of ${AT_ONCE} updates of "${file}" to version 1 at the same moment was answered True.`;
-    else if (unanswered !== undefined)
-      problem = `Of ${AT_ONCE} updates of "${file}" at the same moment, one gave ${replyText(unanswered)}.`;
+    const updates = `${AT_ONCE} updates of "${file}" to version 1 at the same moment`;
+    isProved = applied.length > 1;
+    if (isProved) {
+      problem = `${applied.length} of ${updates} were answered True.`;
+      cites = applied;
+    } else if (version !== 1) {
+      problem = `After ${updates}, the leader has version ${version ?? '?'}.`;
+      cites = [...applied, leader.latest('tester_getversion')];
+    } else if (applied.length === 0 && unclear.length === 0) {
+      problem = `None of ${updates} was answered True.`;
+      cites = replies;
+    } else if (unanswered.length > 0) {
+      problem = `Of ${updates}, ${countReplies(unanswered)}.`;
+      cites = unanswered;
+    }
   }
   if (refusals.has('fault') && refusals.has('value')) problem ??= await findStrayFault(harness, leader);
   results.check(
     'one-of-concurrent',
     problem,
     `In ${ROUNDS} rounds of ${AT_ONCE} updates at the same moment, exactly one was applied each time.`,
-    provedIf(isProved),
+    { ...provedIf(isProved, ...cites), ...(isProved && { rules: [rules.checkVersion] }) },
   );
+}
+
+/** For example `5 gave a fault: busy; 1 gave no answer: within 5 s`. */
+function countReplies(replies: readonly Reply[]): string {
+  const texts = replies.map(replyText);
+  return [...new Set(texts)]
+    .map((text) => `${texts.filter((each) => each === text).length} gave ${text}`)
+    .join('; ');
 }
 
 /** If only some refusals are faults, they may be errors instead. Then updates that must be applied end in faults too. */
@@ -313,7 +358,7 @@ export const unknownMethod: Step = {
           ? undefined
           : `After a call of surfstore.noSuchMethod, isCrashed at server 0 gave ${replyText(after)}.`,
       `surfstore.noSuchMethod gave ${replyText(reply)}, and the server kept running.`,
-      provedIf(!isRunning),
+      provedIf(!isRunning, after),
     );
   },
 };

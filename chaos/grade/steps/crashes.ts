@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { asTruth, asVersion, replyText, updateSays } from '../subject/reply.js';
+import { rules } from '../history/rules.js';
+import { asTruth, asVersion, replyText, updateSays, type Reply } from '../subject/reply.js';
 import type { Subject } from '../subject/subject.js';
 import { checkCatchUp, deposeLeader } from './formerLeader.js';
 import { RoleChecks, roleIds } from './roles.js';
@@ -65,7 +66,7 @@ export const followerCrash: Step = {
           ? undefined
           : `Server ${follower.id} was crashed with version ${before ?? '?'} of "${file}", and tester_getversion gave ${replyText(shown)} while it was crashed.`,
         `Server ${follower.id} kept version ${before ?? '?'} while the leader acknowledged version 2.`,
-        provedIf(during === 2 || (before === 1 && during !== undefined)),
+        provedIf(during === 2 || (before === 1 && during !== undefined), shown),
       );
     else
       results.notReached(
@@ -78,6 +79,7 @@ export const followerCrash: Step = {
       results.ruleOut(
         ['catches-up'],
         `This needs a server that missed an update, and server ${follower.id} had version 2 while it was crashed.`,
+        'stands-still',
       );
     else await catchesUp(harness, results, checks, file);
     await isQuiet(harness, results);
@@ -91,14 +93,15 @@ async function crashed(results: StepResults, follower: Subject, checks: RoleChec
       results.fail(
         'hooks-form',
         `${method} gave ${replyText(reply)}, neither True nor False.`,
-        provedIf(reply.kind !== 'silent'),
+        provedIf(reply.kind !== 'silent', reply),
       );
     else if (typeof reply.value !== 'boolean')
       results.remark('hooks-form', `${method} gave ${replyText(reply)}; it should return True or False.`);
   }
   const wrong = await checks.crashes(CRASHED_FOLLOWER);
   results.pass('hooks-form', 'isLeader and isCrashed gave truth values, and crash answered.');
-  if (wrong !== undefined) throw wrong.isProved ? new RuledOut(wrong.text) : new StepEnded(wrong.text);
+  if (wrong !== undefined)
+    throw wrong.isProved ? new RuledOut(wrong.text, 'crash-state') : new StepEnded(wrong.text, 'crash-state');
   results.pass('crash-state', 'isCrashed was True and isLeader False, and a second crash changed nothing.');
 }
 
@@ -144,7 +147,8 @@ async function isQuiet(harness: RpcHarness, results: StepResults): Promise<void>
   }
   results.fail(
     'restored-is-quiet',
-    `Each of ${QUIET_TRIES} times that a follower was crashed and restored, the leader was replaced: its term grew or its election timer ran while it was crashed (${changes.join('; ')}).`,
+    `Each of ${QUIET_TRIES} times that a follower was crashed and restored, the leader was lost: ${changes.join('; ')}.`,
+    { rules: [rules.crashedTimer] },
   );
 }
 
@@ -169,9 +173,9 @@ export const leaderCrash: Step = {
         `The leader, server ${old.id}, was crashed; no other server became the leader within ${limitText(harness)}.`,
       );
       await old.call('restore');
-      throw new StepEnded('No new leader was elected after the leader was crashed.');
+      throw new StepEnded('No new leader was elected after the leader was crashed.', 'next-leader');
     }
-    if (updateSays(written) === 'applied') await survives(harness, results, next.leader, file);
+    if (updateSays(written) === 'applied') await survives(harness, results, next.leader, file, written);
     else results.notReached(['survives-leader'], unacknowledgedText(file, old, written));
     if (isCrashed) {
       await checks.refusesWhileCrashed(CRASHED_LEADER, (before ?? 0) > 0 ? file : undefined);
@@ -180,7 +184,7 @@ export const leaderCrash: Step = {
         results.fail(
           'stands-still',
           `The leader, server ${old.id}, was crashed with version 1 of "${file}", and tester_getversion gave ${replyText(shown)} while it was crashed.`,
-          provedIf(true),
+          provedIf(true, shown),
         );
     }
     // A restored leader that wrongly carries on stops once it hears of its successor, so the others are crashed first.
@@ -195,7 +199,10 @@ export const leaderCrash: Step = {
         ? undefined
         : `The leader, server ${old.id}, was crashed, and server ${next.leader.id} took over. Server ${old.id} was then restored while all others were crashed, and claimed to be the leader.`,
       `The leader, server ${old.id}, was crashed, and was no longer the leader when it came back.`,
-      provedIf(crashes.every(({ kind }) => kind !== 'silent')),
+      provedIf(
+        crashes.every(({ kind }) => kind !== 'silent'),
+        old.latest('isLeader'),
+      ),
     );
     if (isCrashed && led === undefined) await checks.refuses('a restored former leader');
     for (const other of others) await other.call('restore');
@@ -212,6 +219,7 @@ async function survives(
   results: StepResults,
   next: Subject,
   file: string,
+  written: Reply,
 ): Promise<void> {
   // An entry of the old term may only be committed with the first one of the new term.
   const { reply: other } = await harness.writeAndLook(next, 'first of the new leader');
@@ -225,10 +233,12 @@ async function survives(
         : other.kind !== 'value'
           ? `The first update at the next leader, server ${next.id}, gave ${replyText(other)}.`
           : undefined;
+  const failed = updateSays(reply) === 'applied' ? other : reply;
+  const cites = version === 1 ? [failed] : [written, next.latest('tester_getversion')];
   results.check(
     'survives-leader',
     problem,
     `The next leader, server ${next.id}, had version 1 and accepted version 2.`,
-    { isSafe: !showsLoss(version, other) },
+    { isSafe: !showsLoss(version, other), cites },
   );
 }

@@ -33,7 +33,6 @@ export async function deposeLeader(harness: RpcHarness, results: StepResults, ol
   void old.update(harness.newFile(), 1, ['waits'], WAITING_MS);
   await sleep(APPEND_MS * allowance);
   await cluster.pause(old.id);
-  harness.addTrace(`server ${old.id} is paused until another server leads`);
   await Promise.all(others.map((other) => other.call('restore')));
   const id = await until(ELECTION_MS * allowance, async () => (await harness.leaders(others))[0]);
   await cluster.resume(old.id);

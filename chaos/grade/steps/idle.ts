@@ -48,7 +48,7 @@ export function idle(limits: IdleLimits): Step {
       });
       const rpcs = most(rates, ({ rpcs: rate }) => rate);
       for (const { id, rpcs: rate } of rates)
-        harness.addTrace(`server ${id} received ${rate.toFixed(1)} calls a second`);
+        harness.trace.note(`server ${id} received ${rate.toFixed(1)} calls a second`);
       results.check(
         'few-rpcs',
         rpcs.value > limits.rpcsPerSecond
@@ -56,11 +56,10 @@ export function idle(limits: IdleLimits): Step {
           : undefined,
         `At most ${rpcs.value.toFixed(1)} calls a second to one server; ${limits.rpcsPerSecond} are allowed.`,
       );
-      harness.takeTrace();
+      harness.trace.takeNotes();
       await checkProcessorUse(harness, results, use);
       const lines = most(rates, ({ lines: rate }) => rate);
-      if (lines.value > LINES_MAX)
-        for (const line of harness.cluster.log(lines.id).tail(5)) harness.addTrace(line);
+      if (lines.value > LINES_MAX) harness.trace.note(...harness.cluster.log(lines.id).tail(5));
       results.check(
         'little-log',
         lines.value > LINES_MAX

@@ -1,11 +1,17 @@
 import { join } from 'node:path';
 import { createFolder, writeRun } from '../../output/files.js';
+import type { ObservedServer } from '../../calls/server.js';
+import type { Cluster } from '../../cluster/cluster.js';
 import { runChaos } from '../../run.js';
-import type { CheckResult, VerdictName } from '../../../lab/kit/runRecord.js';
+import type { CheckResult, RunRecord, VerdictName } from '../../../lab/kit/runRecord.js';
 import type { Step as ScenarioStep } from '../../scenarios/scenario.js';
 import type { GradingRun } from '../gradingRun.js';
 import { lossRules, rules } from '../history/rules.js';
 import type { Finding } from '../scorecard.js';
+import { recordCall } from '../subject/rpcCalls.js';
+import type { SubjectCluster } from '../subject/subjectCluster.js';
+import { Excerpt } from '../timeline/excerpt.js';
+import { GRADER, type Timeline } from '../timeline/timeline.js';
 import type { Step } from './step.js';
 
 const CLIENTS = 6;
@@ -82,7 +88,8 @@ export function manyClients(run: GradingRun): Step {
       if (run.concurrent?.checks.some(isProof) !== true) run.concurrent = undefined;
       for (const { id } of harness.subjects) await harness.cluster.start(id);
       await harness.leader();
-      const { record } = await runChaos(harness.cluster, {
+      const origin = performance.now();
+      const { record } = await runChaos(withRecordedCalls(harness.cluster), {
         program: 'surfstore grade',
         scenario: 'many clients under faults',
         shows:
@@ -110,9 +117,49 @@ export function manyClients(run: GradingRun): Step {
         writeRun(folder, record);
         run.concurrent = record;
       }
-      results.recordTogether(judgeChecks(record.checks, harness.cluster.lastWords()));
+      const { cluster } = harness;
+      const excerptFor = (check: CheckResult): Excerpt => excerptOf(check, record, cluster.timeline, origin);
+      results.recordTogether(judgeChecks(record.checks, cluster.lastWords(), excerptFor));
     },
   };
+}
+
+/** The same cluster, but each call of the chaos monkey goes into its timeline. */
+function withRecordedCalls(cluster: SubjectCluster): Cluster {
+  const { timeline, dialect, allowance, durable } = cluster;
+  const servers = cluster.servers.map((address): ObservedServer => ({
+    ...address,
+    observerFor:
+      (client = GRADER) =>
+      (name, params, outcome) => {
+        const method = name.replace(/^surfstore\./, '');
+        const isPoll = method !== 'updatefile' && method !== 'getfileinfomap';
+        recordCall(timeline, { client, server: address.id, method, params, isPoll }, outcome);
+      },
+  }));
+  return {
+    ...{ servers, dialect, allowance, durable, processes: cluster },
+    messageCounts: () => cluster.messageCounts(),
+    close: () => cluster.close(),
+  };
+}
+
+/**
+ * A check that names neither operations nor a period has judged the state after the last step, which heals all faults.
+ *
+ * @param origin the moment from which the record counts its times
+ */
+function excerptOf(check: CheckResult, record: RunRecord, timeline: Timeline, origin: number): Excerpt {
+  const ids = check.operations ?? check.evidence?.operations ?? [];
+  const calls = record.operations
+    .filter(({ id }) => ids.includes(id))
+    .flatMap((operation) => timeline.callOfOperation(operation, origin) ?? []);
+  const { from, to } = check.evidence?.period ?? {
+    from: record.steps.at(-1)?.at ?? 0,
+    to: record.durationMs,
+  };
+  const period = calls.length > 0 ? undefined : { from: origin + from, to: origin + to };
+  return new Excerpt(timeline, { calls, marked: calls, period, origin });
 }
 
 /**
@@ -123,9 +170,14 @@ export function manyClients(run: GradingRun): Step {
 export function judgeChecks(
   checks: readonly CheckResult[],
   lastWords: readonly string[],
+  excerptFor: (check: CheckResult) => Excerpt | undefined,
 ): Map<string, Finding> {
   const isProved = checks.some((check) => check.name === 'linearizable' && isProof(check));
-  return new Map(checks.flatMap((check) => findingsOf(check, lastWords, isProved)));
+  return new Map(
+    checks.flatMap((check) =>
+      findingsOf(check, lastWords, isProved, check.verdict === 'fail' ? excerptFor(check) : undefined),
+    ),
+  );
 }
 
 function isProof({ name, verdict }: Pick<CheckResult, 'name' | 'verdict'>): boolean {
@@ -136,13 +188,18 @@ function findingsOf(
   { name, verdict, summary, details }: CheckResult,
   lastWords: readonly string[],
   isProved: boolean,
+  excerpt: Excerpt | undefined,
 ): (readonly [id: string, finding: Finding])[] {
-  const evidence = [...details.slice(0, DETAILS_MAX), ...(name === 'a leader within 5 s' ? lastWords : [])];
+  const evidence = [
+    ...(excerpt?.lines() ?? details.slice(0, DETAILS_MAX)),
+    ...(name === 'a leader within 5 s' ? lastWords : []),
+  ];
   const status = verdict === 'unknown' ? 'notReached' : verdict;
   const finding: Finding = {
     status,
     summary,
     details: verdict === 'pass' ? [] : evidence,
+    ...(excerpt && { excerpt }),
     ...(isProof({ name, verdict }) && { provedBy: 'manyClients' }),
     ...(verdict === 'fail' && isProved && proofs[name]),
   };

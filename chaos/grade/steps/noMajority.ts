@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { seconds } from '../../format.js';
+import { rules } from '../history/rules.js';
 import { entryOf, mapProblem, replyText, updateSays, type Reply } from '../subject/reply.js';
 import { until, type Subject } from '../subject/subject.js';
 import { ELECTION_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
@@ -71,7 +72,7 @@ export const noMajority: Step = {
         `${name} still waited after ${seconds(WAIT_MS)} with ${harness.subjects.length - down.length} of ${harness.subjects.length} servers up.`,
         {
           isSafe: reply?.kind !== 'value',
-          ...provedIf(reply?.kind === 'value' || (reply?.kind === 'fault' && stillLeads)),
+          ...provedIf(reply?.kind === 'value' || (reply?.kind === 'fault' && stillLeads), reply),
         },
       );
     }
@@ -133,7 +134,8 @@ async function othersServed(
   if (silent !== undefined)
     results.fail(
       'others-served',
-      `While an update waited for a majority, ${silent[0]} gave ${replyText(silent[1])}: a waiting call must not hold a lock that other calls need.`,
+      `While an update waited for a majority, ${silent[0]} gave ${replyText(silent[1])}.`,
+      { cites: [silent[1]], rules: [rules.releaseLock] },
     );
 }
 
@@ -149,14 +151,14 @@ async function checkNotShown(
     results.fail(
       'others-served',
       `Server ${id} reports version ${versions[id] ?? 0} of "${file}", which no majority has: tester_getversion must return the committed version.`,
-      provedIf(true),
+      provedIf(true, harness.subject(id).latest('tester_getversion')),
     );
 }
 
 /** An assertion is not reached because these calls have ended. A delay can explain a fault, but not a result. */
 function skip(results: StepResults, id: string, calls: readonly BlockedCall[], summary: string): void {
-  if (calls.every(({ reply }) => reply?.kind === 'value')) results.ruleOut([id], summary);
-  else results.notReached([id], summary);
+  if (calls.every(({ reply }) => reply?.kind === 'value')) results.ruleOut([id], summary, 'update-waits');
+  else results.notReached([id], summary, 'update-waits');
 }
 
 interface BlockedState {
@@ -195,7 +197,8 @@ async function ending(
     );
   for (const call of waiting) {
     const problem = endProblem(harness, call, { file, stored, hasSameLeader: later === leader.id });
-    if (problem !== undefined) results.fail('waiting-ends', problem, provedIf(call.reply?.kind === 'value'));
+    if (problem !== undefined)
+      results.fail('waiting-ends', problem, provedIf(call.reply?.kind === 'value', call.reply));
   }
   results.pass('waiting-ends', `The calls that waited were answered ${ms} ms after a majority was back.`);
 }

@@ -34,12 +34,12 @@ export const oldTerms: Step = {
     if (second === undefined || others.length !== 3) throw new StepEnded('Figure 8 needs five servers.');
     const [fileA, fileB] = [harness.newFile(), harness.newFile()];
 
-    harness.addTrace('1. the first leader reaches one other server only');
+    // 1. The first leader reaches one other server only.
     await crash(others);
     await leaveUncommitted(harness, first, fileA);
     await crash([first, second]);
 
-    harness.addTrace('2. one of the others becomes the leader, and its entry reaches no other server');
+    // 2. One of the others becomes the leader, and its entry reaches no other server.
     await restore(others);
     const third = (await harness.leader((id) => others.some((other) => other.id === id)))?.leader;
     if (third === undefined) throw noneLed(harness, others);
@@ -51,19 +51,16 @@ export const oldTerms: Step = {
     await sleep(300);
     await crash([third]);
 
-    harness.addTrace(
-      '3. a server with the entry of the first leader becomes the leader, and the entry reaches a majority',
-    );
+    // 3. A server with the entry of the first leader becomes the leader, and the entry reaches a majority.
     await restore([first, second, fourth]);
     const again = await harness.leader((id) => [first.id, second.id, fourth.id].includes(id));
     if (again === undefined) throw noneLed(harness, [first, second, fourth]);
     await sleep(SETTLE_MS);
     const holders = await withVersion(harness, fileA);
     if (holders.length === 0) return checkHeldBack(harness, results, again.leader, fileA);
+    const shown = holders.map((id) => harness.subject(id).latest('tester_getversion'));
 
-    harness.addTrace(
-      '4. the servers with that entry are crashed, and the server with the later term becomes the leader',
-    );
+    // 4. The servers with that entry are crashed, and the server with the later term becomes the leader.
     await crash([first, second, fourth]);
     await restore([third, fourth, fifth]);
     const last = await harness.leader((id) => [third.id, fourth.id, fifth.id].includes(id));
@@ -78,7 +75,7 @@ export const oldTerms: Step = {
         ? undefined
         : `${holders.length === 1 ? 'Server' : 'Servers'} ${listed(holders)} reported version 1 of "${fileA}", so it was committed; the next leader, server ${last.leader.id}, has version ${version ?? '?'}.`,
       'An entry of an earlier term was committed, and survived the next change of leader.',
-      { rules: divergenceRules },
+      { rules: divergenceRules, cites: [...shown, last.leader.latest('tester_getversion')] },
     );
   },
 };

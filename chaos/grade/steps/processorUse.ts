@@ -73,11 +73,13 @@ export async function checkProcessorUse(
   let uses = first;
   for (let sample = 0; uses !== undefined; sample += 1) {
     const busyShare = processorShare();
-    if (busyShare < BUSY_SHARE_MIN) {
+    // The servers' own loops may be what keeps the machine busy. Their whole use tells, however little a loop gets.
+    const isTooBusy = busyShare < BUSY_SHARE_MIN;
+    const problem = processorProblem(uses, isTooBusy ? Infinity : busyShare);
+    if (isTooBusy && problem === undefined) {
       results.notMeasured('little-cpu', 'This machine is too busy to measure CPU use.');
       return;
     }
-    const problem = processorProblem(uses, busyShare);
     if (problem === undefined || sample === LATER_SAMPLES) {
       const most = Math.max(...uses.map(({ share }) => share));
       results.check('little-cpu', problem, `At most ${percent(most)} of a processor for one server.`);

@@ -39,7 +39,7 @@ export class RoleChecks {
     this.results.fail(
       'followers-refuse',
       found.text,
-      provedIf(found.reply.kind === 'value' && !leads.includes(undefined)),
+      provedIf(found.reply.kind === 'value' && !leads.includes(undefined), found.reply),
     );
   }
 
@@ -56,7 +56,7 @@ export class RoleChecks {
         results.fail(
           'hooks-form',
           `${this.describe('crash', role, crash)}.`,
-          provedIf(crash.kind === 'fault'),
+          provedIf(crash.kind === 'fault', crash),
         );
       for (const [method, expected] of [
         ['isCrashed', true],
@@ -66,7 +66,7 @@ export class RoleChecks {
         if (asTruth(reply) === expected) continue;
         const text = `${this.describe(method, role, reply)}${when}.`;
         const isProved = crash.kind !== 'silent' && reply.kind !== 'silent';
-        results.fail('crash-state', text, provedIf(isProved));
+        results.fail('crash-state', text, provedIf(isProved, reply));
         return { text, isProved };
       }
     }
@@ -83,13 +83,13 @@ export class RoleChecks {
     if ((await server.isCrashed()) === false) return;
     const found = await this.findUnrefused(role, harness.newFile(), OWN_CALL_MS * harness.allowance);
     if (found !== undefined)
-      results.fail('crashed-refuses', found.text, provedIf(found.reply.kind === 'value'));
+      results.fail('crashed-refuses', found.text, provedIf(found.reply.kind === 'value', found.reply));
     const reply = await server.call('tester_getversion', [shown ?? MISSING_FILE]);
     if (reply.kind === 'value' || (shown === undefined && asVersion(reply) === MISSING_VERSION)) return;
     results.fail(
       'crashed-refuses',
       `${this.describe('tester_getversion', role, reply)}.`,
-      provedIf(reply.kind === 'fault'),
+      provedIf(reply.kind === 'fault', reply),
     );
   }
 
@@ -101,13 +101,13 @@ export class RoleChecks {
       this.results.fail(
         'restored-answers',
         `${this.describe('restore', role, restore)}.`,
-        provedIf(restore.kind === 'fault'),
+        provedIf(restore.kind === 'fault', restore),
       );
     else if (asTruth(first) !== false)
       this.results.fail(
         'restored-answers',
         `Server ${this.server.id}, ${role}, was restored, and the first call after it, isCrashed, gave ${replyText(first)}.`,
-        provedIf(first.kind !== 'silent'),
+        provedIf(first.kind !== 'silent', first),
       );
   }
 
@@ -122,7 +122,7 @@ export class RoleChecks {
       this.results.fail(
         'catches-up',
         `After ${limitText(harness, withinMs)}, ${this.describe(`tester_getversion("${file}")`, role, own)}; the others have versions ${listed(others.map((each) => String(each ?? '?')))}.`,
-        { rules: [rules.lowerNextIndex, rules.followCommit] },
+        { rules: [rules.lowerNextIndex, rules.followCommit], cites: [own] },
       );
     return false;
   }

@@ -3,12 +3,14 @@ import { majorityOf } from '../../../src/raft/config.js';
 import { listed } from '../../../src/util/format.js';
 import { updatesIn } from '../history/answers.js';
 import { CallHistory } from '../history/callHistory.js';
+import { excerptOf } from '../history/evidence.js';
 import { findEarlyAnswer, findProofs } from '../history/proofs.js';
 import type { Proof } from '../scorecard.js';
 import { CallLimit } from '../subject/callLimit.js';
 import { asTruth, replyText, updateSays, type Reply } from '../subject/reply.js';
 import { Subject, until } from '../subject/subject.js';
 import { SubjectCluster, type SubjectClusterOptions } from '../subject/subjectCluster.js';
+import type { Trace } from '../timeline/trace.js';
 
 /** "One of those nodes should be elected as leader within 5 seconds." */
 export const ELECTION_MS = 5_000;
@@ -18,11 +20,18 @@ export const ELECTION_MS = 5_000;
 export const NO_LEADER_MS = 2_500;
 const POLL_INTERVAL_MS = 80;
 const SETTLED_MS = 150;
-const TRACE_MAX = 14;
 
 /** A precondition for the rest of a step was not met. */
 export class StepEnded extends Error {
   override readonly name = 'StepEnded';
+
+  /** @param failedId the assertion whose failure has ended the step, if there is one */
+  constructor(
+    message: string,
+    readonly failedId?: string,
+  ) {
+    super(message);
+  }
 }
 
 /** A wrong answer, which no delay explains, has made the rest of a step impossible. */
@@ -34,8 +43,8 @@ export class RuledOut extends StepEnded {}
  */
 export class RpcHarness {
   readonly subjects: readonly Subject[];
+  readonly trace: Trace;
   private readonly history: CallHistory;
-  private lines: string[] = [];
   private files = 0;
   private hasBeenStuck = false;
   private losses: string[] = [];
@@ -48,11 +57,17 @@ export class RpcHarness {
     readonly allowance: number,
     private readonly isSteered: boolean,
   ) {
-    const trace = (line: string): void => void this.lines.push(line);
+    this.trace = cluster.trace;
     this.history = new CallHistory(() => cluster.epoch);
     this.subjects = cluster.servers.map(
       (address) =>
-        new Subject(address, trace, this.history, allowance, isSteered ? new CallLimit() : undefined),
+        new Subject(
+          address,
+          cluster.timeline,
+          this.history,
+          allowance,
+          isSteered ? new CallLimit() : undefined,
+        ),
     );
   }
 
@@ -72,17 +87,6 @@ export class RpcHarness {
     const subject = this.subjects[id];
     if (subject === undefined) throw new Error(`there is no server ${id}`);
     return subject;
-  }
-
-  /** Returns the latest calls with their answers, and clears them. */
-  takeTrace(): string[] {
-    const lines = this.lines.slice(-TRACE_MAX);
-    this.lines = [];
-    return lines;
-  }
-
-  addTrace(line: string): void {
-    this.lines.push(line);
   }
 
   /**
@@ -117,10 +121,12 @@ export class RpcHarness {
   }
 
   findProofs(): Proof[] {
-    return this.history.histories.flatMap((calls) => [
-      ...findProofs(calls),
-      ...findEarlyAnswer(calls, this.subjects.length),
-    ]);
+    return this.history.histories
+      .flatMap((calls) => [...findProofs(calls), ...findEarlyAnswer(calls, this.subjects.length)])
+      .map(([id, { summary, evidence, rules }]) => {
+        const excerpt = excerptOf(evidence, this.cluster.timeline);
+        return [id, { status: 'fail', summary, details: excerpt.lines(), excerpt, rules, provedBy: 'calls' }];
+      });
   }
 
   /** Those of these servers that claim to be the leader. */
@@ -139,11 +145,10 @@ export class RpcHarness {
     const since = performance.now();
     const id = await until(withinMs, async () => (await this.leaders()).find(isAcceptable), POLL_INTERVAL_MS);
     if (id === undefined) {
-      this.lines.push(...this.cluster.lastWords());
+      this.trace.note(...this.cluster.lastWords());
       return undefined;
     }
     const ms = Math.round(performance.now() - since);
-    this.addTrace(`server ${id} is the leader after ${ms} ms`);
     return { leader: this.subject(id), ms };
   }
 
@@ -172,8 +177,10 @@ export class RpcHarness {
     }
     const leader = await this.oneLeader();
     const found = leader === undefined || (await this.isStuck(leader)) ? await this.afterRestart() : leader;
-    this.takeTrace();
-    if (found !== undefined) return found;
+    if (found !== undefined) {
+      this.trace.restart();
+      return found;
+    }
     this.noLeaderReason = `This needs one leader. With all ${this.subjects.length} servers restarted, ${await this.leadershipText()}.`;
     throw this.withoutLeader(this.noLeaderReason);
   }
@@ -194,7 +201,7 @@ export class RpcHarness {
   }
 
   private withoutLeader(reason: string): StepEnded {
-    this.lines.push(...this.cluster.lastWords());
+    this.trace.note(...this.cluster.lastWords());
     return new StepEnded(reason);
   }
 

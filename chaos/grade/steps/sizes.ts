@@ -19,7 +19,7 @@ export const fourServers: Step = {
       results.fail(
         'even-number',
         `Servers 0 and 1 of four are running, and server ${wrong} claims to be the leader: a majority of 4 is 3.`,
-        provedIf(true),
+        provedIf(true, harness.subject(wrong).latest('isLeader')),
       );
     else if ((await harness.leader()) === undefined) {
       results.fail(
@@ -52,7 +52,10 @@ async function halfCrashed(harness: RpcHarness, results: StepResults): Promise<v
       ? `With two of four servers crashed, an update gave ${replyText(reply)}: a majority of 4 is 3.`
       : undefined,
     'With two of four servers crashed, an update was not acknowledged.',
-    provedIf(crashes.every(({ kind }) => kind !== 'silent')),
+    provedIf(
+      crashes.every(({ kind }) => kind !== 'silent'),
+      reply,
+    ),
   );
 }
 
@@ -80,7 +83,9 @@ export const oneServer: Step = {
     const file = harness.newFile();
     const reply = await first.leader.update(file, 1, ['alone']);
     if (reply.kind !== 'value' || updateSays(reply) === 'refused') {
-      results.fail('one-of-one-updates', `An update at a single server gave ${replyText(reply)}.`);
+      results.fail('one-of-one-updates', `An update at a single server gave ${replyText(reply)}.`, {
+        cites: [reply],
+      });
       return;
     }
     await reelected(harness);
@@ -93,6 +98,7 @@ export const oneServer: Step = {
         ? undefined
         : `A single server was crashed and restored, and has version ${version ?? '?'} instead of 1.`,
       'The server took an update, and still had it after it was crashed and restored.',
+      { cites: [reply, first.leader.latest('tester_getversion')] },
     );
   },
 };

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { seconds } from '../../format.js';
 import { listed } from '../../../src/util/format.js';
 import { ClusterError } from '../../cluster/cluster.js';
+import { rules } from '../history/rules.js';
 import { asTruth, replyText } from '../subject/reply.js';
 import { ELECTION_MS, NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { provedIf, type Step, type StepResults } from './step.js';
@@ -18,10 +19,10 @@ export const starts: Step = {
       await harness.cluster.start(0);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      for (const line of error.message.split('\n').slice(1)) harness.addTrace(line);
+      harness.trace.note(...error.message.split('\n').slice(1));
       const summary = error.message.split('\n')[0] ?? '';
       results.fail('starts', `${summary}.`);
-      throw new StepEnded('No server could be started.');
+      throw new StepEnded('No server could be started.', 'starts');
     }
     results.pass('starts', 'Server 0 listens on its port from the config file.');
     await staysWithout(harness, results, 'alone', 1);
@@ -37,7 +38,8 @@ export const starts: Step = {
     else await isAlone(harness, results, first.leader.id, first.ms);
     await harness.cluster.start(3);
     await harness.cluster.start(4);
-    if (first === undefined) throw new StepEnded('No leader was elected before the fourth one was started.');
+    if (first === undefined)
+      throw new StepEnded('No leader was elected before the fourth one was started.', 'third-elects');
     await remains(harness, results, first.leader.id);
   },
 };
@@ -57,16 +59,22 @@ async function staysWithout(
     leader === undefined
       ? undefined
       : `${who}, and server ${leader} claims to be the leader: a majority of 5 is 3.`;
+  const claim = leader === undefined ? undefined : harness.subject(leader).latest('isLeader');
   // A server that does not answer is not a leader either, and must not pass for that reason.
   const says = await harness.subject(0).call('isLeader');
   if (problem === undefined && asTruth(says) === undefined)
     results.fail(
       id,
       `Server 0 does not say whether it is the leader: isLeader gave ${replyText(says)}.`,
-      provedIf(says.kind !== 'silent'),
+      provedIf(says.kind !== 'silent', says),
     );
   else
-    results.check(id, problem, `${who}; there was no leader for ${seconds(NO_LEADER_MS)}.`, provedIf(true));
+    results.check(
+      id,
+      problem,
+      `${who}; there was no leader for ${seconds(NO_LEADER_MS)}.`,
+      provedIf(true, claim),
+    );
 }
 
 /** Tried twice if necessary: starting processes may keep a busy machine from running the others. */
@@ -93,8 +101,9 @@ async function remains(harness: RpcHarness, results: StepResults, leader: number
     'leader-remains',
     again === undefined
       ? undefined
-      : `Server ${leader} was the leader, servers 3 and 4 were started, and ${once}. In a second attempt, server ${second.id} was the leader, servers ${listed(others.map(({ id }) => id))} were restarted, and ${again}. A server that starts must wait a whole election timeout for a heartbeat, and the leader must keep calling servers that did not answer.`,
+      : `Server ${leader} was the leader, servers 3 and 4 were started, and ${once}. In a second attempt, server ${second.id} was the leader, servers ${listed(others.map(({ id }) => id))} were restarted, and ${again}.`,
     `Server ${second.id} remained the leader when two more servers were started.`,
+    { rules: [rules.newcomer] },
   );
 }
 
@@ -107,6 +116,7 @@ async function isAlone(harness: RpcHarness, results: StepResults, leader: number
     'third-elects',
     problem,
     `Server ${leader} became the leader ${ms} ms after server 2 was started.`,
+    { cites: all.map((id) => harness.subject(id).latest('isLeader')) },
   );
 }
 

@@ -1,24 +1,20 @@
+import { availableParallelism } from 'node:os';
 import { ClusterError } from '../../cluster/cluster.js';
 import { replyText, type Reply } from '../subject/reply.js';
-import {
-  STALL_REMARK,
-  type AssertionResult,
-  type Finding,
-  type Proof,
-  type Scorecard,
-} from '../scorecard.js';
+import type { AssertionResult } from '../score.js';
+import { STALL_REMARK, type Finding, type Proof, type Scorecard } from '../scorecard.js';
 import { RuledOut, StepEnded, type RpcHarness } from './rpcHarness.js';
 import type { Subject } from '../subject/subject.js';
 import { isFromLog, type SubjectCluster } from '../subject/subjectCluster.js';
 
 const ERRORS_MAX = 6;
 const ATTEMPTS_MAX = 3;
+/** Servers that use this share of the processors leave too little for the grader. */
+const BUSY_SHARE = 0.75;
 
-/** Provides the calls that were made, and what the servers wrote. */
+/** A cluster, with the operations that steps perform on it. */
 export interface Harness {
   readonly cluster: SubjectCluster;
-  /** Returns the latest calls with their answers, and clears them. */
-  takeTrace(): string[];
   /** Kills all servers; a step that is performed after this starts those that it needs. */
   reset(): Promise<void>;
   /** The failures that the calls so far prove, by assertion, if the harness keeps a history of them. */
@@ -45,23 +41,29 @@ export interface RetryPolicy {
   onRepeat(stallMs: number, lostMs: number): void;
 }
 
-type FailureKind = Pick<Finding, 'isSafe' | 'rules' | 'provedBy'>;
+interface FailureKind extends Pick<Finding, 'isSafe' | 'rules' | 'provedBy'> {
+  /** The replies that are wrong, or that contradict each other. Their calls are marked in the excerpt. */
+  readonly cites?: readonly (object | undefined)[];
+}
 
 /** Marks a failure as final if it rests on an answer that is wrong however long anything was delayed. */
-export function provedIf(isProved: boolean): FailureKind {
-  return isProved ? { provedBy: 'calls' } : {};
+export function provedIf(isProved: boolean, ...cites: readonly (object | undefined)[]): FailureKind {
+  return { cites, ...(isProved && { provedBy: 'calls' }) };
 }
 
 /** The assertion results of one attempt at a step. */
 export class StepResults {
   /** Failures that count only if they recur, and the results that were recorded together with them. */
-  readonly provisional = new Map<string, AssertionResult>();
+  readonly provisional = new Map<string, Finding & Pick<AssertionResult, 'remarks'>>();
+  /** The assertion that failed last in this attempt. */
+  lastFailedId: string | undefined;
   private readonly remarks = new Map<string, string[]>();
 
   constructor(
     private readonly card: Scorecard,
     private readonly harness: Harness,
-    private readonly hasStalled: () => boolean,
+    /** Returns the remark on a failure if the machine has stalled during this attempt. */
+    private readonly stallRemark: () => string | undefined,
     /** The assertions whose results were provisional in the previous attempt: only these are checked again. */
     private readonly open: ReadonlyMap<string, AssertionResult> | undefined,
   ) {}
@@ -70,9 +72,9 @@ export class StepResults {
     this.record(id, { status: 'pass', summary, details: [] });
   }
 
-  /** The calls since the last result serve as evidence. */
-  fail(id: string, summary: string, kind: FailureKind = {}): void {
-    this.record(id, { status: 'fail', summary, details: this.evidence(), ...kind });
+  /** The latest calls of the trace serve as evidence. */
+  fail(id: string, summary: string, { cites, ...kind }: FailureKind = {}): void {
+    this.record(id, { status: 'fail', summary, ...this.evidence(cites), ...kind });
   }
 
   /** Passes unless there is a problem. */
@@ -91,21 +93,21 @@ export class StepResults {
   }
 
   /** Marks all assertions without a result as not reached, for this reason. */
-  notReached(ids: readonly string[], summary: string, more: readonly string[] = []): void {
+  notReached(ids: readonly string[], summary: string, failedId?: string): void {
     const left = ids.filter((id) => !this.card.hasResult(id));
     if (left.length === 0) return;
-    const details = [...this.evidence(), ...more];
-    for (const id of left) this.record(id, { status: 'notReached', summary, details });
+    const finding = this.unreached(summary, failedId);
+    for (const id of left) this.record(id, finding);
   }
 
   /** A wrong answer keeps these assertions from being reached, so a stall is no reason for another attempt. */
-  ruleOut(ids: readonly string[], summary: string): void {
-    const details = this.evidence();
-    for (const id of ids)
-      if (!this.provisional.has(id)) this.enter(id, { status: 'notReached', summary, details }, false);
+  ruleOut(ids: readonly string[], summary: string, failedId?: string): void {
+    const finding = this.unreached(summary, failedId);
+    for (const id of ids) if (!this.provisional.has(id)) this.enter(id, finding, false);
   }
 
   record(id: string, finding: Finding): void {
+    if (finding.status === 'fail') this.lastFailedId = id;
     if (!isProof(finding) && (this.provisional.has(id) || this.open?.has(id) === false)) return;
     this.enter(id, finding, this.isProvisional(id, finding));
   }
@@ -126,26 +128,39 @@ export class StepResults {
   /** An assertion that does not count, or has failed for good, is not worth another attempt. */
   private isProvisional(id: string, finding: Finding): boolean {
     const isOpen = !['notMeasured', 'fail'].includes(this.card.statusOf(id) ?? '');
-    return isFailure(finding) && !isProof(finding) && isOpen && this.hasStalled();
+    return isFailure(finding) && !isProof(finding) && isOpen && this.stallRemark() !== undefined;
   }
 
   private enter(id: string, finding: Finding, isProvisional: boolean): void {
     const remarks = [...(this.remarks.get(id) ?? [])];
     const before = this.open?.get(id);
     if (isFailure(finding)) {
-      if (isProvisional) remarks.push(STALL_REMARK);
+      if (isProvisional) remarks.push(this.stallRemark() ?? STALL_REMARK);
     } else if (before !== undefined && isFailure(before))
       remarks.push(`In an earlier attempt, during which the machine stalled: ${before.summary}`);
     if (isProvisional) this.provisional.set(id, { ...finding, remarks });
     else this.card.record(id, { ...finding, remarks });
   }
 
-  private evidence(): string[] {
+  private unreached(summary: string, failedId: string | undefined): Finding {
+    const { details } = this.evidence();
+    return {
+      status: 'notReached',
+      summary,
+      details,
+      ...(failedId !== undefined && { mayFollowFrom: failedId }),
+    };
+  }
+
+  private evidence(cites: FailureKind['cites'] = []): Pick<Finding, 'details' | 'excerpt'> {
     const { cluster } = this.harness;
-    const trace = this.harness.takeTrace();
-    // If no server started or became leader, the trace already has the end of a server's log.
-    const hasLogLines = trace.some(isFromLog);
-    return [...trace, ...cluster.deaths(), ...(hasLogLines ? [] : cluster.lastErrors().slice(-ERRORS_MAX))];
+    const excerpt = cluster.trace.excerpt(
+      cites.flatMap((reply) => (reply && cluster.timeline.callOf(reply)) ?? []),
+    );
+    const notes = cluster.trace.takeNotes();
+    // If no server started or became leader, the notes already have the end of a server's log.
+    const errors = notes.some(isFromLog) ? [] : cluster.lastErrors().slice(-ERRORS_MAX);
+    return { details: [...(excerpt?.lines() ?? []), ...notes, ...cluster.deaths(), ...errors], excerpt };
   }
 }
 
@@ -171,7 +186,14 @@ export async function performStep<W extends Harness>(
   let provisional: StepResults['provisional'] | undefined;
   for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt += 1) {
     const since = performance.now();
-    const results = new StepResults(card, harness, () => retryPolicy.stalledSince(since) > 0, provisional);
+    const usedMs = harness.cluster.processorMs();
+    const stallRemark = (): string | undefined => {
+      if (retryPolicy.stalledSince(since) === 0) return undefined;
+      const processors = (harness.cluster.processorMs() - usedMs) / (performance.now() - since);
+      return stallRemarkOf(processors, card.statusOf('little-cpu') === 'fail');
+    };
+    const results = new StepResults(card, harness, stallRemark, provisional);
+    harness.cluster.trace.restart();
     await perform(step, harness, results);
     results.recordProofs();
     ({ provisional } = results);
@@ -183,18 +205,32 @@ export async function performStep<W extends Harness>(
   for (const [id, result] of provisional ?? []) card.record(id, result);
 }
 
+/**
+ * Servers that keep the machine busy themselves would stall it in another attempt too.
+ *
+ * @param processors how many processors the servers have used on average
+ * @param spinsWhenIdle whether they are known to have busy loops. A container may have fewer processors than it shows.
+ */
+function stallRemarkOf(processors: number, spinsWhenIdle: boolean): string {
+  if (processors < BUSY_SHARE * (spinsWhenIdle ? 1 : availableParallelism())) return STALL_REMARK;
+  return `The machine stalled while the servers themselves kept ${processors.toFixed(1)} processors busy.`;
+}
+
 async function perform<W extends Harness>(step: Step<W>, harness: W, results: StepResults): Promise<void> {
   try {
     await step.perform(harness, results);
     results.notReached(
       step.assertionIds,
-      'The step ended before this could be tested: see the failure before it.',
+      'The step ended before this could be tested.',
+      results.lastFailedId,
     );
   } catch (error) {
     if (!(error instanceof StepEnded) && !(error instanceof ClusterError)) throw error;
     const [reason = '', ...more] = error.message.split('\n');
-    if (error instanceof RuledOut) results.ruleOut(step.assertionIds, reason);
-    else results.notReached(step.assertionIds, error instanceof StepEnded ? reason : `${reason}.`, more);
+    harness.cluster.trace.note(...more);
+    if (error instanceof RuledOut) results.ruleOut(step.assertionIds, reason, error.failedId);
+    else if (error instanceof StepEnded) results.notReached(step.assertionIds, reason, error.failedId);
+    else results.notReached(step.assertionIds, `${reason}.`);
   }
 }
 

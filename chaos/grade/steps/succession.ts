@@ -27,6 +27,7 @@ export const succession: Step = {
       results.notReached(
         ['no-majority-no-leader'],
         'There was no leader to be crashed before the majority was gone.',
+        'next-leader',
       );
     } else {
       results.pass(
@@ -40,6 +41,7 @@ export const succession: Step = {
         'no-majority-no-leader',
         leader === undefined ? undefined : `${up}, and server ${leader} claims to be the leader.`,
         `${up}; there was no leader for ${seconds(NO_LEADER_MS)}.`,
+        { cites: leader === undefined ? [] : [harness.subject(leader).latest('isLeader')] },
       );
     }
     for (const subject of harness.subjects) await subject.call('crash');
@@ -63,7 +65,10 @@ export const succession: Step = {
       'keeps-all',
       problem,
       'All servers were crashed and restored, and the leader has what was acknowledged.',
-      { isSafe: !showsLoss(version, again) },
+      {
+        isSafe: !showsLoss(version, again),
+        cites: version === 1 ? [again] : [written, next.leader.latest('tester_getversion')],
+      },
     );
   },
 };
@@ -123,6 +128,7 @@ export const killedLeaders: Step = {
       'killed-leaders',
       wrong === undefined ? undefined : `${up}, and server ${wrong} claims to be the leader.`,
       `Successors were elected after ${listed(times)} ms; with ${left.length} processes left, there was no leader.`,
+      { cites: wrong === undefined ? [] : [harness.subject(wrong).latest('isLeader')] },
     );
     if (wrong !== undefined) return;
     // These servers campaign in vain. They are asked last, because a call that hangs may block a server for good.

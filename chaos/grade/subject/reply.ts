@@ -72,11 +72,6 @@ export function replyText(reply: Reply): string {
   return reply.kind === 'fault' ? `a fault: ${reply.text}` : `no answer: ${reply.text}`;
 }
 
-/** For example `server 2: updatefile("a", 1, ["h"])`. */
-export function callText(server: number, method: string, params: readonly unknown[]): string {
-  return `server ${server}: ${method}(${params.map(inWords).join(', ')})`;
-}
-
 const TEXT_MAX = 160;
 
 /** In Python's notation, which students know. */

@@ -7,6 +7,8 @@ import { ProxiedCluster } from '../../cluster/proxiedCluster.js';
 import type { ServerId } from '../../../lab/kit/runRecord.js';
 import { UsageError } from '../../flags.js';
 import { MachineError } from '../../prerequisites.js';
+import { Timeline } from '../timeline/timeline.js';
+import { Trace } from '../timeline/trace.js';
 import { requireNoListener } from './ports.js';
 import { scriptAdvice } from './scripts.js';
 import { FLUSH_HINT, isErrorLine, ServerLog } from './serverLog.js';
@@ -27,7 +29,7 @@ export interface SubjectClusterOptions {
   /** The factor by which all time limits are stretched on this machine. */
   readonly allowance: number;
   /**
-   * Whether servers reach each other through proxies that count what they send. Without proxies, each gets a second
+   * Whether servers reach each other through proxies that count and record what they send. Without proxies, each gets a second
    * port for its peers.
    */
   readonly counts?: boolean;
@@ -39,42 +41,55 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   readonly dialect = 'assignment';
   /** Changes before a process is killed or started. */
   epoch = 0;
+  readonly timeline: Timeline;
+  readonly trace: Trace;
   private readonly deathReports: string[] = [];
   private readonly memoryWatch: MemoryWatch | undefined;
+  private killedProcessorMs = 0;
   private isClosed = false;
 
   private constructor(
     private readonly options: SubjectClusterOptions,
     ports: readonly number[],
-    /** The ports of the proxies, or those on which the servers talk to each other. */
-    readonly peerPorts: readonly number[],
+    /** By caller and callee: the ports of the proxies, or those on which the servers talk to each other. */
+    private readonly routes: readonly (readonly number[])[],
   ) {
     const folder = mkdtempSync(join(tmpdir(), 'surfstore-grade-'));
-    const proxyPorts = options.counts === false ? [] : peerPorts;
-    super(ports, proxyPorts, { host: 'localhost', folder, dataRoot: undefined }, options.logDir);
+    const route =
+      options.counts === false ? undefined : (from: number, to: number) => routes[from]?.[to] ?? 0;
+    super(ports, route, { host: 'localhost', folder, dataRoot: undefined }, options.logDir);
+    this.timeline = new Timeline(options.size);
+    this.trace = new Trace(this.timeline);
     const { memoryMb } = options.submission.confinement;
     if (memoryMb !== undefined) this.memoryWatch = new MemoryWatch(() => this.latest.values(), memoryMb);
   }
 
   /** Prepares everything; no server is running yet. @throws MachineError when a port is taken */
   static async prepare(options: SubjectClusterOptions): Promise<SubjectCluster> {
-    const { size, logDir, submission } = options;
+    const { size, logDir, submission, counts = true } = options;
     mkdirSync(logDir, { recursive: true });
-    const ports = await freePorts(2 * size);
+    const ports = await freePorts(size + (counts ? size * size : size));
     const own = submission.ports?.slice(0, size) ?? ports.slice(0, size);
     if (own.length < size)
       throw new UsageError(`--ports names ${own.length} ports, and ${size} servers are started`);
     await Promise.all(own.map(requireNoListener));
-    const cluster = new SubjectCluster(options, own, ports.slice(size));
+    // Each ordered pair of servers has a proxy of its own, so that the sender of a message is known.
+    const routes = own.map((_, from) => ports.slice(size * (counts ? from + 1 : 1)).slice(0, size));
+    const cluster = new SubjectCluster(options, own, routes);
     // The traceback of an earlier run must not explain a failure of this one.
     for (const id of cluster.ids) rmSync(cluster.log(id).file, { force: true });
     letRead(cluster.layout.folder, submission.confinement);
-    await cluster.startProxies();
+    if (counts) await cluster.startProxies();
     return cluster;
   }
 
   get allowance(): number {
     return this.options.allowance;
+  }
+
+  /** The ports at which this server reaches its peers, by id. */
+  peerPortsOf(server: ServerId): readonly number[] {
+    return this.routes[server] ?? [];
   }
 
   process(server: ServerId): SubjectProcess | undefined {
@@ -97,17 +112,22 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
       id: server,
       configFile: this.writeConfigOf(server),
       ports: this.ports,
-      peerPorts: this.peerPorts,
+      peerPorts: this.peerPortsOf(server),
       dir: home,
     });
     const started = SubjectProcess.start(line, { cwd, home, confinement, logFile: this.log(server).file });
     if (!started.wasSpawned)
       throw new MachineError(`the system could not start a process for server ${server} in ${cwd}`);
     this.latest.set(server, started);
+    this.timeline.recordFault(server, 'start');
+    void started.ended.then(() => {
+      if (started.deathCause !== undefined) this.timeline.recordFault(server, 'exit');
+    });
     const problem = await started.listens(this.ports[server] ?? 0, this.options.startMs);
     if (problem === undefined) return;
     // A process that exits by itself flushes its output.
     const hints = started.deathCause?.startsWith('exit') === true ? [] : [FLUSH_HINT];
+    this.recordIfRunning(server, 'kill');
     await started.kill();
     this.latest.delete(server);
     const lines = this.log(server).tail(12);
@@ -121,7 +141,25 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   override kill(server: ServerId): Promise<void> {
     this.epoch += 1;
     this.noteDeaths();
+    this.recordIfRunning(server, 'kill');
+    this.killedProcessorMs += this.latest.get(server)?.processorTime()?.totalMs ?? 0;
     return super.kill(server);
+  }
+
+  override pause(server: ServerId): Promise<void> {
+    this.recordIfRunning(server, 'pause');
+    return super.pause(server);
+  }
+
+  override resume(server: ServerId): Promise<void> {
+    this.recordIfRunning(server, 'resume');
+    return super.resume(server);
+  }
+
+  /** The CPU time that all servers have used so far; 0 where the system does not report it. */
+  processorMs(): number {
+    const running = [...this.latest.values()].map((process) => process.processorTime()?.totalMs ?? 0);
+    return running.reduce((sum, ms) => sum + ms, this.killedProcessorMs);
   }
 
   deaths(): readonly string[] {
@@ -165,6 +203,18 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     rmSync(this.layout.folder, { recursive: true, force: true, maxRetries: 5 });
   }
 
+  private async startProxies(): Promise<void> {
+    for (const caller of this.ids)
+      for (const [callee, port] of this.peerPortsOf(caller).entries())
+        await this.startProxy(callee, port, (...chunk) =>
+          this.timeline.traffic.record({ caller, callee }, ...chunk),
+        );
+  }
+
+  private recordIfRunning(server: ServerId, kind: 'kill' | 'pause' | 'resume'): void {
+    if (this.latest.get(server)?.isRunning === true) this.timeline.recordFault(server, kind);
+  }
+
   private noteDeaths(): void {
     for (const [server, process] of this.latest) {
       const { deathCause } = process;
@@ -202,7 +252,7 @@ function requirePrograms(start: string, written: readonly string[]): void {
     );
 }
 
-/** Whether a line of a trace is one that a server wrote. */
+/** Whether a note of a trace is one that a server wrote. */
 export function isFromLog(line: string): boolean {
   return /^server \d+ wrote: /.test(line);
 }

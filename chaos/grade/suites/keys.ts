@@ -15,9 +15,9 @@ export async function keysSuite(run: GradingRun): Promise<void> {
   const preparing = KeysHarness.prepare(run.clusterOptions(SERVERS, 'servers'), run.allowance, consistency);
   await run.withHarness(preparing, async (harness) => {
     await run.perform(keysStart, harness);
-    if (run.hasFailed('starts')) return;
+    if (run.isStoppedBy('starts')) return;
     await run.perform(keysBasics, harness);
-    if (run.hasFailed('put')) return;
+    if (run.isStoppedBy('put')) return;
     for (const step of [keysConcurrent, keysLeaderDown, keysMany(seed), keysMinority])
       await run.perform(step, harness);
   });

@@ -15,15 +15,15 @@ export async function messagesSuite(run: GradingRun): Promise<void> {
     MessagesHarness.prepare(run.clusterOptions(SERVERS, name), run.allowance, found);
   await run.withHarness(harnessOf('one-client'), async (harness) => {
     await run.perform(messagesStart, harness);
-    if (run.hasFailed('starts')) return;
+    if (run.isStoppedBy('starts')) return;
     await harness.findWire();
     found = harness.wire;
     await run.perform(messagesBasics, harness);
-    if (run.hasFailed('put')) return;
+    if (run.isStoppedBy('put')) return;
     await run.perform(messagesSafety, harness);
     await run.perform(messagesFailures, harness);
   });
-  if (run.hasFailed('starts') || run.hasFailed('put')) return;
+  if (run.isStoppedBy('starts') || run.isStoppedBy('put')) return;
   await run.withHarness(harnessOf('many-clients'), (harness) =>
     run.perform(messagesMany(seed, consistency), harness),
   );

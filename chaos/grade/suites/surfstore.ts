@@ -31,12 +31,12 @@ const served: readonly Step[] = [
 export async function surfstoreSuite(run: GradingRun): Promise<void> {
   await run.withHarness(harnessOf(run, 5, 'five'), async (harness) => {
     await run.perform(starts, harness);
-    if (run.hasFailed('starts')) return;
+    if (run.isStoppedBy('starts')) return;
     if (run.options.consistency === 'eventual')
       run.notMeasured(['linearizable'], 'Not asked for: --consistency eventual.');
     for (const step of [idle(run.options.limits), ...served]) await run.perform(step, harness);
   });
-  if (run.hasFailed('starts')) return;
+  if (run.isStoppedBy('starts')) return;
   await performSeparately(run, 4, 'of-4', fourServers);
   await performSeparately(run, 1, 'of-1', oneServer);
   run.oneClientMs = run.elapsedMs;
@@ -62,6 +62,7 @@ async function concurrently(run: GradingRun, hasTime: boolean): Promise<void> {
     run.notReached(
       step.assertionIds,
       'This is not tested until a single client can write a file (first-update).',
+      'first-update',
     );
   else if (!hasTime) run.notReached(step.assertionIds, NO_TIME_LEFT);
   else await performSeparately(run, 3, 'many-clients', step);

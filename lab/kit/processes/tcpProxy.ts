@@ -9,6 +9,8 @@ interface ProxyOptions {
   readonly delayMs?: number;
   /** Limits the bandwidth: each chunk is held until the returned promise resolves. */
   readonly throttle?: (bytes: number, isRequest: boolean) => Promise<void>;
+  /** Sees each chunk when it is forwarded. */
+  readonly onChunk?: (chunk: Buffer, isRequest: boolean, connection: ProxyConnection) => void;
 }
 
 /** Sees each chunk before it is forwarded, and returns the bytes to forward in its place. */
@@ -27,6 +29,11 @@ export class ProxyConnection {
     private readonly filter: Filter,
   ) {
     for (const socket of [caller, this.callee]) socket.setNoDelay(true).on('error', () => undefined);
+  }
+
+  /** Whether the caller has sent its FIN, or is gone. */
+  get hasCallerClosed(): boolean {
+    return this.caller.readableEnded || this.caller.destroyed;
   }
 
   /** Connects to the target, and resolves when both ends are closed. */
@@ -58,7 +65,7 @@ export class ProxyConnection {
 
   private forward(from: Socket, to: Socket): Promise<void> {
     const isRequest = from === this.caller;
-    const { delayMs = 0, throttle } = this.options;
+    const { delayMs = 0, throttle, onChunk } = this.options;
     const afterHold = (action: () => void): unknown => (this.held ? this.held.push(action) : action());
     const afterDelay = (action: () => void): unknown =>
       delayMs > 0 ? setTimeout(action, delayMs) : action();
@@ -66,6 +73,7 @@ export class ProxyConnection {
       transform: (chunk: Buffer, _encoding, next): void => {
         const send = (): void => {
           const bytes = this.filter(chunk, isRequest, this);
+          onChunk?.(bytes, isRequest, this);
           this.last = isRequest ? 'request' : 'answer';
           afterDelay(() => link.push(bytes));
           next();

@@ -18,7 +18,7 @@ type Exchange = readonly [
 /** One call after the other, unless a call lasts beyond so many of the following ones. */
 function historyOf(...exchanges: readonly Exchange[]): Call[] {
   return exchanges.map(([server, method, params, value, lasts = 0], at) => ({
-    ...{ server, method, params, invokedAt: at, returnedAt: at + lasts + 0.5 },
+    ...{ id: at, server, method, params, invokedAt: at, returnedAt: at + lasts + 0.5 },
     reply: value === FAULT ? { kind: 'fault', text: 'no', ms: 1 } : { kind: 'value', value, ms: 1 },
   }));
 }
@@ -64,13 +64,8 @@ describe('grade: the history of the calls', () => {
     );
     const [lost, disorder] = findProofs(history);
     expect([lost?.[0], disorder?.[0]]).to.deep.equal(['nothing-lost', 'linearizable']);
-    expect(lost?.[1].details).to.deep.equal([
-      'server 2 is crashed',
-      'server 0: updatefile("f", 1, ["f"]) -> True',
-      'crash 0, restore 2, crash and restore 1 repeatedly',
-      'server 2: updatefile("g", 1, ["g"]) -> True',
-      'server 2: getfileinfomap() -> a map with "g": [1, ["g"]] and no "f"',
-    ]);
+    expect(lost?.[1].evidence.contradicting).to.deep.equal([history[2], history.at(-1)]);
+    expect(lost?.[1].evidence.supporting).to.include(history.at(-2)).and.not.include(history[0]);
     expect(lost?.[1].rules).to.include(rules.compareLogs).and.not.include(rules.waitingCalls);
   });
 
@@ -109,7 +104,7 @@ describe('grade: the history of the calls', () => {
     ];
     const [lost] = findProofs(historyOf(...[1, 5, 0].flatMap(write)));
     expect(lost?.[1].summary).to.contain('After an update to version 0, which must be refused');
-    expect(lost?.[1].details).to.include('server 0: updatefile("f", 0, ["h"]) -> True');
+    expect(lost?.[1].evidence.contradicting.map(({ params }) => params)).to.deep.include(['f', 0, ['h']]);
   });
 
   it('reads a fault as a missing file once the servers have used it in that sense', () => {
@@ -179,10 +174,14 @@ describe('grade: the history of the calls', () => {
   it('ends when a process is killed or started', () => {
     let epoch = 0;
     const history = new CallHistory(() => epoch);
-    const answer = history.begin(0, 'updatefile', ['f', 1, []]);
+    const answer = history.begin({ id: 0, server: 0, method: 'updatefile', params: ['f', 1, []] });
     epoch += 1;
     answer({ kind: 'value', value: true, ms: 1 });
-    history.begin(0, 'getfileinfomap', [])({ kind: 'value', value: {}, ms: 1 });
+    history.begin({ id: 1, server: 0, method: 'getfileinfomap', params: [] })({
+      kind: 'value',
+      value: {},
+      ms: 1,
+    });
     expect(history.histories.map((calls) => calls.map(({ reply }) => reply?.kind))).to.deep.equal([
       [undefined],
       ['value'],

@@ -10,9 +10,10 @@ import { gradeMarkdown } from '../../../chaos/grade/output/markdown.js';
 import { gradePage } from '../../../chaos/grade/output/page.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
-import { consequences } from '../../../chaos/grade/assertions/causes.js';
 import { failuresByCost } from '../../../chaos/grade/result.js';
 import { NO_TIME_LEFT, STALL_REMARK } from '../../../chaos/grade/scorecard.js';
+import { Excerpt } from '../../../chaos/grade/timeline/excerpt.js';
+import { GRADER, Timeline } from '../../../chaos/grade/timeline/timeline.js';
 import { sampleGrade } from './support/sample.js';
 
 const broken = sampleGrade('group <7> | a', {
@@ -141,29 +142,46 @@ describe('grade: outputs', () => {
     expect(text.match(/Nobody leads\./g)).to.have.length(1);
   });
 
-  it('a failure notes that it may follow from an earlier one only if that one can cause it', () => {
-    const fail = { status: 'fail' } as const;
+  it('"fix that first" names only a failure with the same marked call, or one that prevented the test', () => {
+    const timeline = new Timeline(3);
+    const calls = [0, 1].map((server) =>
+      timeline.begin({ client: GRADER, server, text: 'f()', kind: 'call' }),
+    );
+    const failOn = (id: number) =>
+      ({
+        status: 'fail',
+        excerpt: new Excerpt(timeline, { calls, marked: calls.slice(id, id + 1) }),
+      }) as const;
     const result = sampleGrade('a', {
-      'little-log': fail,
-      'next-leader': fail,
-      'keeps-all': fail,
-      'map-form': fail,
-      linearizable: { ...fail, provedBy: 'calls' },
+      'next-leader': failOn(0),
+      'no-majority-no-leader': { status: 'notReached', mayFollowFrom: 'next-leader' },
+      'killed-leaders': { status: 'notReached', mayFollowFrom: 'stable' },
+      'keeps-all': failOn(1),
+      linearizable: failOn(1),
     });
     const later = result.rows.filter(({ mayFollowFrom }) => mayFollowFrom !== undefined);
     expect(later.map(({ assertion, mayFollowFrom }) => [assertion.id, mayFollowFrom])).to.deep.equal([
-      ['keeps-all', 'next-leader'],
+      ['no-majority-no-leader', 'next-leader'],
       ['linearizable', 'keeps-all'],
     ]);
     for (const text of [gradePage(result), gradeMarkdown(result), JSON.stringify(gradescopeResults(result))])
-      expect(text.match(/may follow from an earlier failure, next-leader/g)).to.have.length(1);
+      expect(text.match(/The failure of [^:]*: fix that first/g)).to.have.members([
+        'The failure of next-leader has prevented this test: fix that first',
+        'The failure of keeps-all rests on one of the same calls: fix that first',
+      ]);
   });
 
-  it('the table of causes names only assertions that exist', () => {
-    for (const { name, assertions } of Object.values(assignments))
-      expect(assertions.map(({ id }) => id)).to.include.members(
-        consequences[name].flatMap(({ of, are }) => [...of, ...are]),
+  it('a failure shows what it costs through caps, and through the assertions that it kept from being tested', () => {
+    const result = sampleGrade('a', {
+      'update-waits': { status: 'fail' },
+      'others-served': { status: 'notReached', mayFollowFrom: 'update-waits' },
+      'nothing-lost': { status: 'fail' },
+    });
+    for (const text of [gradePage(result), gradeMarkdown(result), JSON.stringify(gradescopeResults(result))])
+      expect(text).to.contain(
+        'This failure costs 5.33 points: 0.44 of its own, 0.29 of 1 assertion that it kept from being tested and 4.6 through the cap on Replication (also capped by nothing-lost).',
       );
+    expect(gradePage(result)).to.contain('<small>costs 5.33 points');
   });
 
   it('the failure that costs most comes first, counting its cap, and names the rules', () => {

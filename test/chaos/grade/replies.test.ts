@@ -14,6 +14,7 @@ import {
 } from '../../../chaos/grade/subject/reply.js';
 import { Subject } from '../../../chaos/grade/subject/subject.js';
 import { checkTemplate, shellLine } from '../../../chaos/grade/subject/template.js';
+import { Timeline } from '../../../chaos/grade/timeline/timeline.js';
 import { UsageError } from '../../../chaos/flags.js';
 
 const value = (given: unknown): Reply => ({ kind: 'value', value: given, ms: 1 });
@@ -62,13 +63,13 @@ describe('grade: answers', () => {
     await once(server, 'listening');
     try {
       const { port } = server.address() as AddressInfo;
-      const lines: string[] = [];
+      const timeline = new Timeline(3);
       const address = { id: 2, label: 'metadata2', host: '127.0.0.1', port };
-      const subject = new Subject(address, (line) => void lines.push(line), new CallHistory(() => 0));
+      const subject = new Subject(address, timeline, new CallHistory(() => 0));
       expect(replyText(await subject.call('isLeader', [], 50))).to.equal('no answer: within 0.05 s');
-      expect(lines.join()).to.match(/^server 2: isLeader\(\) -> no answer: within 0\.05 s \(\d+ ms\)$/);
+      expect(timeline.calls[0]?.answer).to.include({ text: 'no answer: within 0.05 s', isResult: false });
       const allowance = 0.01;
-      const scaled = new Subject(address, () => undefined, new CallHistory(() => 0), allowance);
+      const scaled = new Subject(address, timeline, new CallHistory(() => 0), allowance);
       const replies = await Promise.all([scaled.call('crash'), scaled.map(), scaled.update('a', 1, [])]);
       expect(replies.map(replyText), 'the default limits, times the allowance').to.deep.equal(
         [0.02, 0.05, 0.05].map((limit) => `no answer: within ${limit} s`),

@@ -9,7 +9,8 @@ import {
   rubricText,
   type Rubric,
 } from '../../../chaos/grade/rubric.js';
-import { Scorecard, type AssertionResult, type Status } from '../../../chaos/grade/scorecard.js';
+import type { AssertionResult, Status } from '../../../chaos/grade/score.js';
+import { Scorecard } from '../../../chaos/grade/scorecard.js';
 import { UsageError } from '../../../chaos/flags.js';
 import { root } from '../../../lab/cluster/program.js';
 import { readLink } from '../../../lab/playground/model/permalink.js';
@@ -158,6 +159,22 @@ describe('grade: the score', () => {
       expect(pointsBy(parsed('version: 2\npoints: {replication: 60}'))).to.deep.equal([7.5, 15]);
       expect(pointsBy(parsed(''))[1]).to.be.above(7);
     });
+
+  it('ranks servers under the same cap if the rubric scales, and applies only the strictest cap', () => {
+    const scaling = parsed('version: 2\ncapMode: scale');
+    const replicationBy = (rubric: Rubric, ...failed: string[]): number | undefined =>
+      cardWith(Object.fromEntries(failed.map((id) => [id, 'fail'])), 'pass', rubric).score().parts[1]?.points;
+    const failures = [
+      ['nothing-lost'],
+      ['nothing-lost', 'map-waits'],
+      ['nothing-lost', 'map-waits', 'linearizable'],
+    ];
+    expect(failures.map((ids) => replicationBy(usual, ...ids))).to.deep.equal([1.87, 1.87, 1.87]);
+    expect(failures.map((ids) => replicationBy(scaling, ...ids))).to.deep.equal([1.79, 1.72, 1.57]);
+    expect(replicationBy(scaling, 'linearizable')).to.equal(replicationBy(usual, 'linearizable'));
+    expect(parsed(rubricText(scaling))).to.deep.equal(scaling);
+    expect(() => parsed('capMode: true')).to.throw(UsageError, 'capMode must be limit or scale, not true');
+  });
 
   it('is not capped at a quarter unless a wrong answer was seen', () => {
     const card = cardWith({ 'nothing-lost': 'notReached' });

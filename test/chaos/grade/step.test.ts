@@ -11,8 +11,22 @@ import { judgeChecks } from '../../../chaos/grade/steps/manyClients.js';
 import type { RpcHarness } from '../../../chaos/grade/steps/rpcHarness.js';
 import { otherLeader } from '../../../chaos/grade/steps/starts.js';
 import { performStep, type RetryPolicy, type Step, type Harness } from '../../../chaos/grade/steps/step.js';
+import { Timeline } from '../../../chaos/grade/timeline/timeline.js';
+import { Trace } from '../../../chaos/grade/timeline/trace.js';
 
-const cluster = { deaths: () => [], lastErrors: () => [] } as unknown as Harness['cluster'];
+/** A cluster whose servers use this many processors. */
+function clusterUsing(processors: number): Harness['cluster'] {
+  const timeline = new Timeline(3);
+  const processorMs = () => processors * performance.now();
+  const cluster = {
+    timeline,
+    trace: new Trace(timeline),
+    processorMs,
+    deaths: () => [],
+    lastErrors: () => [],
+  };
+  return cluster as unknown as Harness['cluster'];
+}
 
 /** A step whose assertions have these results at each attempt; the machine stalls during some of them. */
 function perform(
@@ -22,7 +36,14 @@ function perform(
     hasTime = true,
     isTogether = false,
     proofs = [],
-  }: { stallMs?: readonly number[]; hasTime?: boolean; isTogether?: boolean; proofs?: readonly Proof[] } = {},
+    processors = 0,
+  }: {
+    stallMs?: readonly number[];
+    hasTime?: boolean;
+    isTogether?: boolean;
+    proofs?: readonly Proof[];
+    processors?: number;
+  } = {},
 ): Promise<{ readonly card: Scorecard; readonly events: readonly string[] }> {
   const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);
   const events: string[] = [];
@@ -49,8 +70,7 @@ function perform(
     },
   };
   const harness: Harness = {
-    cluster,
-    takeTrace: () => [],
+    cluster: clusterUsing(processors),
     findProofs: () => (attempt === 0 ? proofs : []),
     reset: () => Promise.resolve(void events.push('reset')),
   };
@@ -143,6 +163,17 @@ describe('grade: a step that fails', () => {
     expect(rowOf(card, 'stable').remarks.join()).to.contain('grade again');
   });
 
+  it('does not blame the machine for a stall if the servers themselves kept it busy', async () => {
+    const { card } = await perform([{ stable: false }], {
+      stallMs: [400],
+      hasTime: false,
+      processors: 1_000,
+    });
+    expect(rowOf(card, 'stable').remarks.join())
+      .to.contain('the servers themselves')
+      .and.not.contain('grade again');
+  });
+
   it('is not retried when there is no time left', async () => {
     const { card, events } = await perform([{ stable: false }], { stallMs: [400], hasTime: false });
     expect(events).to.deep.equal(['performed']);
@@ -157,7 +188,7 @@ describe('grade: a proof', () => {
         { name: 'nothing acknowledged is lost', verdict: 'fail', summary: '8 losses.', details: [] },
         { name: 'linearizable', verdict, summary: '', details: [] },
       ] as const;
-      return judgeChecks(checks, []).get('nothing-lost');
+      return judgeChecks(checks, [], () => undefined).get('nothing-lost');
     };
     expect(lossWith('pass')).to.deep.equal({ status: 'fail', summary: '8 losses.', details: [] });
     expect(lossWith('fail')).to.include({ status: 'fail', provedBy: 'manyClients' });
@@ -170,7 +201,9 @@ describe('grade: a proof', () => {
       summary: '',
       details: [],
     } as const;
-    expect(judgeChecks([check], []).get('no-early-answers')).to.include({ provedBy: 'manyClients' });
+    expect(judgeChecks([check], [], () => undefined).get('no-early-answers')).to.include({
+      provedBy: 'manyClients',
+    });
   });
 
   it('replaces every result but an earlier failure, and one that was not asked for', () => {
@@ -237,7 +270,7 @@ describe('grade: the budget', () => {
       },
     };
     const nothing = (): Promise<void> => Promise.resolve();
-    await run.perform(step, { cluster, takeTrace: () => [], reset: nothing, close: nothing });
+    await run.perform(step, { cluster: clusterUsing(0), reset: nothing, close: nothing });
     run.end('over');
     return run;
   }

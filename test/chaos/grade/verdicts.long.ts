@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { doubtOf, type GradeResult } from '../../../chaos/grade/result.js';
-import type { Row } from '../../../chaos/grade/scorecard.js';
+import type { Row } from '../../../chaos/grade/score.js';
 import { stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
 import { Program, root } from '../../../lab/cluster/program.js';
 import { until } from '../../../lab/cluster/waiting.js';

@@ -1,14 +1,15 @@
 import { assignments } from '../../../../chaos/grade/assertions/assignments.js';
 import { resultOf, type GradeResult } from '../../../../chaos/grade/result.js';
 import { defaultRubric } from '../../../../chaos/grade/rubric.js';
-import { Scorecard, type AssertionResult } from '../../../../chaos/grade/scorecard.js';
+import type { AssertionResult } from '../../../../chaos/grade/score.js';
+import { Scorecard, type Finding } from '../../../../chaos/grade/scorecard.js';
 
 const { surfstore } = assignments;
 
 /** The result of a submission of this name in which everything holds except what is given. */
 export function sampleGrade(
   name: string,
-  changes: Readonly<Record<string, Partial<AssertionResult>>> = {},
+  changes: Readonly<Record<string, Partial<AssertionResult & Finding>>> = {},
 ): GradeResult {
   const card = new Scorecard(defaultRubric(surfstore), () => undefined);
   for (const { id, title } of surfstore.assertions)

@@ -1,0 +1,149 @@
+import { listed } from '../../../src/util/format.js';
+import { duration } from '../../format.js';
+import { callEvents, faultText, mergeEvents, serversText, timeText, type CallEvent } from './events.js';
+import { conditionsAt, GRADER, type Fault, type TimedCall, type Timeline } from './timeline.js';
+
+export interface Period {
+  readonly from: number;
+  readonly to: number;
+}
+
+interface Selection {
+  /** Calls of the timeline, or copies of them with a more telling text. */
+  readonly calls: readonly TimedCall[];
+  /** Those of the calls that are wrong, or that contradict each other. */
+  readonly marked?: readonly TimedCall[];
+  /** The excerpt covers this period as well as its calls, and shows what the grader's polls found in it. */
+  readonly period?: Period | undefined;
+  /** The moment from which times are counted. @default the timeline's origin */
+  readonly origin?: number;
+}
+
+/** The evidence for a failure: some calls of a timeline, with every fault and every new leader between them. */
+export class Excerpt implements Period {
+  readonly from: number;
+  readonly to: number;
+  readonly origin: number;
+  /** The ids of the marked calls. */
+  readonly marked: ReadonlySet<number>;
+  /** Everything that is shown, in the order in which it was sent. */
+  readonly calls: readonly TimedCall[];
+
+  constructor(
+    readonly timeline: Timeline,
+    { calls, marked = [], period, origin = timeline.origin }: Selection,
+  ) {
+    const moments = calls.flatMap(({ sentAt, answer }) => [sentAt, answer?.at ?? sentAt]);
+    this.from = Math.min(period?.from ?? Infinity, ...moments);
+    this.to = Math.max(period?.to ?? -Infinity, ...moments);
+    this.origin = origin;
+    this.marked = new Set(marked.map(({ id }) => id));
+    const polls = period === undefined ? [] : changedPolls(timeline, period);
+    // Of two calls with the same id the later one stays, which is the one that was selected.
+    const byId = new Map(
+      [...contextCalls(timeline, this), ...polls, ...calls].map((call) => [call.id, call]),
+    );
+    this.calls = [...byId.values()]
+      .filter((call) => !isShownAsFault(call))
+      .sort((one, other) => one.id - other.id);
+  }
+
+  /** One line for each event, after a line on the state of the servers at the beginning. */
+  lines(): string[] {
+    const { from, to, origin } = this;
+    const faults = faultsIn(this.timeline, this);
+    const calls = callEvents(
+      this.calls,
+      faults.map(({ at }) => at),
+      to,
+    );
+    const events = mergeEvents(faults, calls);
+    if (events.length === 0) return [];
+    const line = (at: number, text: string): string => `${timeText(at - origin)}  ${text}`;
+    return [
+      line(from, stateText(this.timeline, from)),
+      ...events.map((event) =>
+        line(event.at, event.type === 'fault' ? faultText(event, origin) : callLine(event)),
+      ),
+    ];
+  }
+
+  /** Whether the same call is marked in both. */
+  sharesEvidenceWith(other: Excerpt): boolean {
+    return this.timeline === other.timeline && [...this.marked].some((id) => other.marked.has(id));
+  }
+}
+
+export function faultsIn({ faults }: Timeline, { from, to }: Period): Fault[] {
+  return faults.filter(({ at }) => at >= from && at <= to);
+}
+
+/** The calls that every excerpt of this period shows: hooks without a result, and polls that found a change of leader. */
+export function contextCalls(timeline: Timeline, { from, to }: Period): TimedCall[] {
+  const failedHooks = timeline.calls.filter((call) => isHook(call) && !isShownAsFault(call));
+  return [...failedHooks, ...leaderChanges(timeline)].filter(({ sentAt }) => sentAt >= from && sentAt <= to);
+}
+
+/** For example `server 2 was last seen to lead; servers 0 and 1 are crashed`. */
+export function stateText(timeline: Timeline, moment: number): string {
+  const { faults, size } = timeline;
+  const conditions = conditionsAt(moment, faults, size);
+  const clauses = (['crashed', 'paused', 'not running'] as const).flatMap((condition) => {
+    const servers = conditions.flatMap((each, server) => (each === condition ? [server] : []));
+    return servers.length === 0
+      ? []
+      : [`${serversText(servers)} ${servers.length === 1 ? 'is' : 'are'} ${condition}`];
+  });
+  const last = leaderChanges(timeline).findLast(
+    ({ answer }) => answer?.leads === true && answer.at <= moment,
+  );
+  const leader = last === undefined ? '' : `; the last leader that was seen is server ${last.server}`;
+  return (clauses.length === 0 ? 'all servers are up' : listed(clauses)) + leader;
+}
+
+function isHook({ kind }: TimedCall): boolean {
+  return kind === 'crash' || kind === 'restore';
+}
+
+function isShownAsFault(call: TimedCall): boolean {
+  return isHook(call) && call.answer?.isResult !== false;
+}
+
+/** The polls in which a server began to claim that it is the leader, or ceased to although it had no fault. */
+function leaderChanges({ calls, faults }: Timeline): TimedCall[] {
+  const claimedAt = new Map<number, number>();
+  return calls.filter(({ server, sentAt, answer }) => {
+    if (answer?.leads === undefined) return false;
+    const since = claimedAt.get(server);
+    if (answer.leads) claimedAt.set(server, sentAt);
+    else claimedAt.delete(server);
+    if (since === undefined) return answer.leads;
+    const wasInterrupted = faults.some(
+      (fault) =>
+        fault.server === server &&
+        (fault.kind === 'crash' || fault.kind === 'start') &&
+        fault.at > since &&
+        fault.at < answer.at,
+    );
+    return wasInterrupted ? answer.leads : !answer.leads;
+  });
+}
+
+/** The first of each of the grader's polls in the period, and each whose answer differs from the one before. */
+function changedPolls({ calls }: Timeline, { from, to }: Period): TimedCall[] {
+  const answers = new Map<string, string>();
+  return calls.filter(({ kind, client, server, text, sentAt, answer }) => {
+    if (kind !== 'poll' || client !== GRADER || answer === undefined || sentAt < from || sentAt > to)
+      return false;
+    const isChanged = answers.get(`${server} ${text}`) !== answer.text;
+    answers.set(`${server} ${text}`, answer.text);
+    return isChanged;
+  });
+}
+
+function callLine({ call: { client, server, text, sentAt, answer }, part }: CallEvent): string {
+  const call = `${client === GRADER ? '' : `client ${client}, `}server ${server}: ${text}`;
+  if (part === 'sent' || answer === undefined) return `${call} is sent`;
+  const waited = duration(answer.at - sentAt);
+  return `${call} -> ${answer.text} (${part === 'answer' ? `sent ${waited} before` : waited})`;
+}

@@ -1,0 +1,50 @@
+import { Excerpt } from './excerpt.js';
+import { GRADER, type TimedCall, type Timeline } from './timeline.js';
+
+const CALLS_MAX = 14;
+/** If a failure cites calls, this many calls before the first of them are shown too. */
+const EARLIER_CALLS = 3;
+
+/** The part of a timeline that belongs to the check in progress, and the notes that the check has added. */
+export class Trace {
+  /** Observations that are not events, such as the end of a log. */
+  private notes: string[] = [];
+
+  constructor(private readonly timeline: Timeline) {}
+
+  /** Begins another check, for which the events so far are no evidence. */
+  restart(): void {
+    this.timeline.checkStarts.push(performance.now());
+    this.notes = [];
+  }
+
+  note(...lines: readonly string[]): void {
+    this.notes.push(...lines);
+  }
+
+  /** Returns the notes, and clears them. */
+  takeNotes(): string[] {
+    return this.notes.splice(0);
+  }
+
+  /**
+   * The latest calls of this check; undefined if no server has been called yet.
+   *
+   * @param cited the calls that the failure rests on, which are marked
+   */
+  excerpt(cited: readonly TimedCall[]): Excerpt | undefined {
+    const { timeline } = this;
+    const since = timeline.checkStarts.at(-1) ?? timeline.origin;
+    if (timeline.calls.length === 0) return undefined;
+    const own = timeline.calls.filter(
+      ({ kind, client, sentAt }) => kind === 'call' && client === GRADER && sentAt >= since,
+    );
+    const firstCited = Math.min(...cited.map(({ id }) => id));
+    const earlier = cited.length === 0 ? 0 : own.filter(({ id }) => id < firstCited).length - EARLIER_CALLS;
+    const skipped = Math.max(0, own.length - CALLS_MAX, earlier);
+    const calls = own.slice(skipped);
+    const from = skipped === 0 ? since : (calls[0]?.sentAt ?? since);
+    const period = { from, to: performance.now() };
+    return new Excerpt(timeline, { calls: [...calls, ...cited], marked: cited, period });
+  }
+}
