@@ -13,6 +13,8 @@ import type { Wire } from './keyValue/messagesServer.js';
 export interface GradeFlags {
   readonly start?: string;
   readonly startLines?: string;
+  readonly build?: string;
+  readonly buildLimit?: number;
   readonly cwd?: string;
   readonly submissions?: string;
   readonly assignment: AssignmentName;
@@ -36,6 +38,7 @@ export interface GradeFlags {
 /** "O(10) RPC calls per second": more than twice as many counts as well above that. */
 const IDLE_RPCS_MAX = 24;
 const BUDGET_MS = 240_000;
+export const BUILD_LIMIT_MS = 120_000;
 
 export function addGradeFlags(command: Command): Command {
   return command
@@ -44,6 +47,12 @@ export function addGradeFlags(command: Command): Command {
       '--start-lines <file>',
       'with --submissions: start lines that override --start for individual submissions, as NAME: LINE or as CSV',
     )
+    .option(
+      '--build <command>',
+      "the command that compiles a submission before it is started, as in 'make -B'",
+      buildCommand,
+    )
+    .option('--build-limit <time>', 'time limit for --build, in addition to --budget (default: 2m)', time)
     .option('--cwd <dir>', 'folder in which the start line runs (default: the current folder)')
     .option(
       '--submissions <dir>',
@@ -121,6 +130,13 @@ export function checkIds(ids: readonly string[] | undefined, { assertions, name 
   const known = assertions.map(({ id }) => id).join(', ');
   throw new UsageError(
     `--only: There is no assertion ${/^[\w-]+$/.test(unknown) ? unknown : shown(unknown)} for --assignment ${name}; the assertions are ${known}`,
+  );
+}
+
+function buildCommand(text: string): string {
+  if (text.trim() !== '' && !/(?<!\$)\{(?:config|id)\}/.test(text)) return text;
+  throw new InvalidArgumentError(
+    "Give one command for all servers, without {config} or {id}, as in 'make -B'.",
   );
 }
 

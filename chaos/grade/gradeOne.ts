@@ -1,7 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { createFolder } from '../output/files.js';
+import { failedBuildOutcome } from './failedBuild.js';
 import { runGrading, type GradingOutcome } from './runGrading.js';
 import type { GradingListener, GradingOptions } from './gradingRun.js';
 import { gradescopeResults } from './output/gradescope.js';
@@ -10,9 +11,15 @@ import { gradeMarkdown } from './output/markdown.js';
 import { gradePage } from './output/page.js';
 import { resultOf, startFailureOf, type GradeResult } from './result.js';
 import { Scorecard } from './scorecard.js';
+import { runBuild, type Build } from './subject/build.js';
 import { explainThreadLimit, killAllAtExit, killAllOf, type Confinement } from './subject/confinement.js';
 import { fixScript } from './subject/scripts.js';
-import { enclosedFolder, SubmissionError, SubmissionFolder } from './subject/submissionFolder.js';
+import {
+  enclosedFolder,
+  removeFolder,
+  SubmissionError,
+  SubmissionFolder,
+} from './subject/submissionFolder.js';
 import { wordsOf } from './subject/template.js';
 
 interface GradeOutput {
@@ -26,6 +33,8 @@ interface GradeOneOptions {
   readonly gradescope: string | undefined;
   /** The most runs, each with its own seed. The best one counts. */
   readonly bestOf: number;
+  /** Runs before the first of them. */
+  readonly build: Build | undefined;
   /** The servers run in a copy of this folder, into which they may write; undefined: in the submission's own. */
   readonly copyOf: Buffer | undefined;
 }
@@ -39,9 +48,10 @@ interface GradeOneOptions {
 export async function gradeOne(
   name: string,
   options: GradingOptions,
-  { gradescope, bestOf, copyOf }: GradeOneOptions,
+  how: GradeOneOptions,
   listener: GradingListener,
 ): Promise<GradeOutput> {
+  const { gradescope, copyOf } = how;
   createFolder(options.out);
   const { confinement, cwd, start } = options.submission;
   const about = aboutOf(name, start, options);
@@ -50,7 +60,7 @@ export async function gradeOne(
   const onExit = (): void => {
     killAllOf(confinement);
     watchdog?.dismiss();
-    if (copy !== undefined) removeCopy(copy);
+    if (copy !== undefined) removeFolder(copy);
   };
   process.once('exit', onExit);
   let result: GradeResult;
@@ -58,8 +68,7 @@ export async function gradeOne(
     const digest =
       copy === undefined || copyOf === undefined ? undefined : copySubmission(copy, copyOf, confinement);
     const submission = { ...options.submission, cwd: copy ?? cwd };
-    const run = copy === undefined ? bestRun : runWhereItStarts;
-    const { best, seed, seeds } = await run({ ...options, submission }, bestOf, listener);
+    const { best, seed, seeds } = await runWhereItStarts({ ...options, submission }, how, listener);
     const logs = best.logs.map((file) => relative(options.out, file));
     const limitNote = explainThreadLimit(confinement, best.logs);
     result = resultOf(best, {
@@ -109,39 +118,48 @@ function copySubmission(copy: string, original: Buffer, confinement: Confinement
   return folder.digest();
 }
 
-/** A server may have created read-only folders, as Go does: that is no reason to lose its grade. */
-function removeCopy(copy: string): void {
-  try {
-    rmSync(copy, { recursive: true, force: true, maxRetries: 5 });
-  } catch (error) {
-    process.stderr.write(`grade: the copy ${copy} could not be removed: ${String(error)}\n`);
-  }
-}
-
 /**
- * Zip files often wrap a project in one folder. The grader descends into it, unless the start line works outside it or
- * names it.
+ * Zip files often wrap a project in one folder. In a copy, the grader descends into it, unless the build and the start
+ * line work outside it or name it.
+ *
+ * @param buildUsedMs the time that the build has taken in the enclosing folders
  */
 async function runWhereItStarts(
   options: GradingOptions,
-  bestOf: number,
+  how: GradeOneOptions,
   listener: GradingListener,
+  buildUsedMs = 0,
 ): Promise<BestRun> {
-  const { submission, budgetMs } = options;
+  const { submission, budgetMs, seed, interrupted } = options;
+  const { build, bestOf, copyOf } = how;
+  // Check this before the build and the servers write beside it.
+  const enclosed = copyOf === undefined ? undefined : enclosedFolder(submission.cwd);
+  const logFile = join(options.out, 'logs', 'build.log');
+  const buildSince = performance.now();
+  if (build !== undefined) listener.onStep(`The submission is built: ${build.command}`);
+  const failure =
+    build && (await runBuild({ ...submission, ...build, usedMs: buildUsedMs, logFile, interrupted }));
   const since = performance.now();
-  // Check this before the servers write beside it.
-  const enclosed = enclosedFolder(submission.cwd);
-  const run = await bestRun(options, bestOf, listener);
+  const buildMs = buildUsedMs + since - buildSince;
+  const run =
+    failure === undefined
+      ? await bestRun(options, bestOf, listener)
+      : {
+          best: failedBuildOutcome(failure, { logFile, durationMs: buildMs }, options, listener),
+          seed,
+          seeds: [{ seed, points: 0 }],
+        };
   const hasFailedToStart = startFailureOf(run.best.score) !== undefined && run.best.endedEarly === undefined;
-  if (!hasFailedToStart || enclosed === undefined || isNamedIn(submission.start, enclosed)) return run;
+  if (!hasFailedToStart || enclosed === undefined || failure?.mayBeWrongFolder === false) return run;
+  if (isNamedIn(`${submission.start} ${build?.command ?? ''}`, enclosed)) return run;
   listener.onEnclosed(enclosed);
   const inner = { ...submission, cwd: join(submission.cwd, enclosed) };
   const leftMs = budgetMs - (performance.now() - since);
-  return runWhereItStarts({ ...options, submission: inner, budgetMs: leftMs }, bestOf, listener);
+  return runWhereItStarts({ ...options, submission: inner, budgetMs: leftMs }, how, listener, buildMs);
 }
 
-function isNamedIn(start: string, folder: string): boolean {
-  return start.includes(`${folder}/`) || wordsOf(start).includes(folder);
+function isNamedIn(line: string, folder: string): boolean {
+  return line.includes(`${folder}/`) || wordsOf(line).includes(folder);
 }
 
 interface BestRun {

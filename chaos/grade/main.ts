@@ -13,7 +13,7 @@ import { disableDebuggerSignal } from '../../src/process/signals.js';
 import { gradeCourse } from './course/course.js';
 import { parseStartLines } from './course/startLines.js';
 import { courseIn } from './course/submissions.js';
-import { addGradeFlags, checkIds, type GradeFlags } from './flags.js';
+import { addGradeFlags, BUILD_LIMIT_MS, checkIds, type GradeFlags } from './flags.js';
 import { gradeOne } from './gradeOne.js';
 import { readInputFile } from './inputFile.js';
 import { Terminal } from './output/terminal.js';
@@ -65,17 +65,19 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
   checkIds(flags.only, assignment);
   if (flags.startLines !== undefined && flags.submissions === undefined)
     throw new UsageError('--start-lines requires --submissions');
-  if (flags.printRubric === true) return void process.stdout.write(rubricText(rubric));
-  if (start === undefined)
-    throw new UsageError(
-      `--start is required: give the command that starts one server, as in --start 'python3 server.py {config} {id}'`,
-    );
   if (assignment.name === 'surfstore' && ports !== undefined)
     throw new UsageError(
       '--ports requires --assignment keys or messages: for surfstore, the config file names the ports',
     );
   if (assignment.name !== 'messages' && flags.wire !== undefined)
     throw new UsageError('--wire requires --assignment messages');
+  if (flags.buildLimit !== undefined && flags.build === undefined)
+    throw new UsageError('--build-limit requires --build');
+  if (flags.printRubric === true) return void process.stdout.write(rubricText(rubric));
+  if (start === undefined)
+    throw new UsageError(
+      `--start is required: give the command that starts one server, as in --start 'python3 server.py {config} {id}'`,
+    );
   const cwd = resolve(flags.cwd ?? '.');
   if (!isFolder(cwd)) throw new UsageError(`--cwd: there is no folder ${cwd}`);
   const folder = flags.submissions === undefined ? undefined : resolve(flags.submissions);
@@ -105,6 +107,11 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
     command: commandOf(words),
     interrupted: interruption(),
   };
+  const build =
+    flags.build === undefined
+      ? undefined
+      : { command: flags.build, limitMs: flags.buildLimit ?? BUILD_LIMIT_MS };
+  const commands = [start, flags.build ?? ''];
   const out = resolve(flags.out ?? join('grade-results', dateText(new Date())));
   const write = (text: string): void => void process.stdout.write(text);
   if (isConfined) write(`${confinementText(confinement)}\n`);
@@ -115,10 +122,10 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
       flags,
       submissions.map(({ name }) => name),
     );
-    const setupWarning = unreachableText([start, ...startLines.values()], confinement);
+    const setupWarning = unreachableText([...commands, ...startLines.values()], confinement);
     write(setupWarning);
     const course = {
-      ...{ submissions, archives, start, startLines, ports, confinement, out, bestOf, setupWarning },
+      ...{ submissions, archives, start, startLines, build, ports, confinement, out, bestOf, setupWarning },
       ...{ again: flags.again === true, rulesCommand: commandOf(words.filter(isOfRules)) },
       hasRubricFile: flags.rubric !== undefined,
     };
@@ -126,14 +133,14 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
     return;
   }
   if (gradescope !== undefined) createFolder(dirname(gradescope));
-  write(unreachableText([start], confinement));
+  write(unreachableText(commands, confinement));
   const terminal = new Terminal(write);
   write(`surfstore grade: ${start}\n`);
   const submission = { start, cwd, confinement, ports };
   const { result, files } = await gradeOne(
     basename(cwd),
     { ...options, submission, out },
-    { gradescope, bestOf, copyOf: isConfined ? Buffer.from(cwd) : undefined },
+    { gradescope, bestOf, build, copyOf: isConfined ? Buffer.from(cwd) : undefined },
     terminal,
   );
   terminal.onResult(result, files);

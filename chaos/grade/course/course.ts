@@ -7,6 +7,7 @@ import { MachineError } from '../../prerequisites.js';
 import type { GradingListener, GradingOptions } from '../gradingRun.js';
 import { gradeOne, ungraded } from '../gradeOne.js';
 import { doubtOf, startFailureOf, wasGraded, type GradeResult } from '../result.js';
+import type { Build } from '../subject/build.js';
 import { requireNoListener } from '../subject/ports.js';
 import { SubmissionFolder } from '../subject/submissionFolder.js';
 import type { Submission } from '../subject/template.js';
@@ -19,6 +20,7 @@ import type { Course, CourseFolder } from './submissions.js';
 interface CourseOptions extends Course, Omit<Submission, 'cwd'> {
   /** The start lines of the submissions for which `start` does not work, by name. */
   readonly startLines: ReadonlyMap<string, string>;
+  readonly build: Build | undefined;
   readonly out: string;
   readonly bestOf: number;
   /** Whether submissions that already have a result are graded again. */
@@ -141,9 +143,9 @@ async function gradeFolder(
   entry: CourseFolder,
   out: string,
 ): Promise<GradeResult> {
-  const { ports, confinement, bestOf } = course;
+  const { ports, confinement, bestOf, build } = course;
   const submission = { start: startOf(course, entry), ports, confinement, cwd: entry.folder.toString() };
-  const how = { gradescope: undefined, bestOf, copyOf: entry.folder };
+  const how = { gradescope: undefined, bestOf, build, copyOf: entry.folder };
   return (await gradeOne(entry.name, { ...options, submission, out }, how, quiet)).result;
 }
 

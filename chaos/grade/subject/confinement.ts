@@ -96,7 +96,8 @@ export function confinedEnvironment({ user }: Confinement, home: string): NodeJS
   // The servers' config files differ, so without a name our own server would take them for different clusters.
   const own = { PYTHONUNBUFFERED: '1', SURFSTORE_CLUSTER_NAME: 'graded' };
   if (user === undefined) return { ...process.env, ...own };
-  const { PATH, LANG, JAVA_HOME, TZ } = process.env;
+  // Containers set no locale, and javac 17 then refuses every character that is not ASCII, even in a comment.
+  const { PATH, LANG = 'C.UTF-8', JAVA_HOME, TZ } = process.env;
   return { PATH, LANG, JAVA_HOME, TZ, HOME: home, TMPDIR: home, ...own };
 }
 

@@ -7,7 +7,7 @@ const TAIL_BYTES = MIB;
 const LINE_LENGTH_MAX = 300;
 const LAST_WORDS = 5;
 /** A course has hundreds of logs, and they share one disk. */
-const KEPT_BYTES_MAX = 16 * MIB;
+export const KEPT_BYTES_MAX = 16 * MIB;
 const NEWLINE = 10;
 
 /** The line that web servers write for each request: `127.0.0.1 - - [...] "POST /RPC2 HTTP/1.1" 200 -`. */
@@ -45,6 +45,11 @@ export class ServerLog {
     return undefined;
   }
 
+  /** The lines of the first MiB, fit to be shown. */
+  head(): string[] {
+    return this.linesFrom(0).map(plain);
+  }
+
   /** The last lines, fit to be shown. */
   tail(count: number): string[] {
     return this.lastLines().slice(-count).map(plain);
@@ -77,7 +82,11 @@ export class ServerLog {
   }
 
   private lastLines(): string[] {
-    const text = this.read(Math.max(0, this.size - TAIL_BYTES), TAIL_BYTES).toString('utf8');
+    return this.linesFrom(Math.max(0, this.size - TAIL_BYTES));
+  }
+
+  private linesFrom(position: number): string[] {
+    const text = this.read(position, TAIL_BYTES).toString('utf8');
     return text
       .split('\n')
       .map((line) => line.slice(0, LINE_LENGTH_MAX).trimEnd())

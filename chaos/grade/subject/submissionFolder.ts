@@ -12,6 +12,7 @@ import {
   readdirSync,
   readlinkSync,
   readSync,
+  rmSync,
   statfsSync,
   symlinkSync,
   type Stats,
@@ -157,6 +158,15 @@ export function enclosedFolder(folder: string): string | undefined {
   if (only?.isDirectory() !== true || more.length > 0) return undefined;
   // No process can be started in a folder whose name is not UTF-8.
   return existsSync(join(folder, only.name)) ? only.name : undefined;
+}
+
+/** A submission may have created read-only folders, as Go does: that is no reason to lose its grade. */
+export function removeFolder(folder: string): void {
+  try {
+    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  } catch (error) {
+    process.stderr.write(`grade: the temporary folder ${folder} could not be removed: ${String(error)}\n`);
+  }
 }
 
 /** The owner may write to the copy, so it can be removed, whatever the original allows. */
