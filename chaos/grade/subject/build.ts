@@ -14,7 +14,7 @@ const POLL_MS = 50;
 const EXCERPT_LINES = 30;
 /** An error of GCC, Clang, the linker, javac, Maven, Rust or Go; not `-Werror`, or a warning about `runtime_error`. */
 const ERROR_LINE =
-  /(?:^|: |^\[)(?:fatal )?error[:[\]]|undefined reference|multiple definition|^\S+\.go:\d+:/i;
+  /(?:^|: |^\[)(?:fatal )?error[:[\]]|undefined reference|multiple definition|\/ld:(?!.*(?:warning|in function))|^\S+\.go:\d+:/i;
 const SOURCE_LOCATION = /^[^:]+\.\w+:\d+:/;
 /** How a shell reports a missing program. Permission is denied if PATH has a folder that its user cannot read. */
 const NOT_FOUND = /: ([\w.+-]+): (?:(?:command )?not found|Permission denied)$/;

@@ -96,6 +96,12 @@ describe('grade --build', function () {
     expect(read(cwd, 'logs/build.log')).to.contain('missing39');
   });
 
+  it('takes the message of the linker for the first error, and not its exit status', async () => {
+    const cwd = folderWith({ 'server.cc': 'int main() {}\n' });
+    await grade(cwd, '--build', 'g++ server.cc -lno-such-library');
+    expect(resultIn(cwd).rows[0]?.summary).to.contain('cannot find -lno-such-library');
+  });
+
   for (const { limit, command, flags, reason } of [
     { limit: 'time', command: 'wait', flags: ['--build-limit', '5s'], reason: 'longer than the 5 s' },
     { limit: 'output', command: 'yes', flags: [], reason: 'printed more than 16 MiB' },
