@@ -110,7 +110,8 @@ source=$autograder/source
 results=$autograder/results
 mkdir -p "$results"
 export LANG=${LANG:-C.UTF-8}
-mapfile -d '' -t flags <"$source/flags"
+flags=()
+while IFS= read -r -d '' flag; do flags+=("$flag"); done <"$source/flags"
 [ ! -f "$source/rubric.yaml" ] || flags+=(--rubric "$source/rubric.yaml")
 node "$source/surfstore/dist/chaos/grade/main.js" "${flags[@]}" --confine --cwd "$autograder/submission" \
   --gradescope "$results/results.json" --out "$results/report" 2>"$results/stderr"
