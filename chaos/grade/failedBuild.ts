@@ -20,7 +20,7 @@ export function failedBuildOutcome(
   for (const { id } of rubric.assignment.assertions)
     if (only?.includes(id) === false)
       card.record(id, { status: 'notMeasured', summary: NOT_ASKED, details: [], remarks: [] });
-  card.close(endedEarly ?? 'This was not tested, because the build failed.');
+  card.close(endedEarly ?? 'This was not tested, because the build failed.', 'starts');
   return {
     score: card.score(),
     allowance: 1,

@@ -6,7 +6,7 @@ import { ClusterError, type Cluster, type Processes } from '../../cluster/cluste
 import { ProxiedCluster } from '../../cluster/proxiedCluster.js';
 import type { ServerId } from '../../../lab/kit/runRecord.js';
 import { UsageError } from '../../flags.js';
-import { MachineError } from '../../prerequisites.js';
+import { MachineError, requireShell } from '../../prerequisites.js';
 import { Timeline } from '../timeline/timeline.js';
 import { Trace } from '../timeline/trace.js';
 import { requireNoListener } from './ports.js';
@@ -250,6 +250,9 @@ function requirePrograms(start: string, written: readonly string[]): void {
     throw new MachineError(
       `the start line needs ${missing}, which was not found on this machine: install it, or correct the start line`,
     );
+  // A shell reports a missing program in this way if PATH has a folder that its user cannot read.
+  const denied = written.flatMap((line) => /: ([\w.+-]+): Permission denied$/.exec(line)?.[1] ?? []);
+  requireShell('the start line', ...denied.filter((name) => wordsOf(start).includes(name)));
 }
 
 /** Whether a note of a trace is one that a server wrote. */

@@ -122,7 +122,7 @@ describe('grade: a proof agrees with the log of the server', function () {
       also: ',survives-leader',
       shows: 'pause',
     },
-    { server: 'mistakes.py honest/counts-crashed-followers', id: 'update-waits', shows: 'are crashed' },
+    { server: 'mistakes.py honest/counts-crashed-followers', id: 'update-waits', shows: 'crash servers' },
     { server: 'variants.py loses-log-at-restore', id: 'keeps-all', shows: 'restore' },
     { server: 'variants.py check-at-receipt', id: 'one-of-concurrent', shows: 'is sent' },
   ])
