@@ -3,7 +3,7 @@ import xmlrpc from 'xmlrpc';
 import type { Credentials } from '../../src/wire/net/credentials.js';
 import { lookupOptions } from '../../src/wire/net/lookup.js';
 import { agentFor, headersFor, isSecure } from './agent.js';
-import { errorOfExchange, GaveUpError, NOT_ALLOWED, RpcFault } from './outcome.js';
+import { errorOfExchange, GaveUpError, NoAnswerError, NOT_ALLOWED, RpcFault } from './outcome.js';
 
 /** A parameter of a call. The package writes whole numbers as int and strings as string. */
 export type RpcParameter = string | number | boolean | readonly RpcParameter[];
@@ -22,6 +22,7 @@ export type CallObserver = (
 export class RpcClient {
   private readonly client: xmlrpc.Client;
   private readonly agent: Agent;
+  private hangUps = 0;
 
   constructor(
     host: string,
@@ -47,6 +48,7 @@ export class RpcClient {
    * @throws RpcFault, NotSentError, NoAnswerError
    */
   call(method: string, params: readonly RpcParameter[], timeoutMs: number): Promise<unknown> {
+    const { hangUps } = this;
     const outcome = new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         reject(new GaveUpError(timeoutMs));
@@ -57,7 +59,8 @@ export class RpcClient {
       this.client.methodCall(method, [...params], (error: unknown, value: unknown) => {
         clearTimeout(timer);
         if (isAbsent(error)) resolve(value);
-        else reject(errorOf(error));
+        else
+          reject(hangUps === this.hangUps ? errorOf(error) : new NoAnswerError('the client stopped waiting'));
       });
     });
     this.observer?.(method, params, outcome);
@@ -66,6 +69,7 @@ export class RpcClient {
 
   /** Closes the connection, which aborts any call in flight. */
   hangUp(): void {
+    this.hangUps += 1;
     this.agent.destroy();
   }
 }

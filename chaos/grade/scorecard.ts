@@ -53,6 +53,8 @@ export class Scorecard {
   private readonly results = new Map<string, AssertionResult>();
   /** In the order in which they were found. */
   private readonly failures = new Map<string, Excerpt | undefined>();
+  /** By assertion, the one that has prevented its test. That failure may be recorded later, or not be asked for. */
+  private readonly preventers = new Map<string, string>();
   private readonly diagrams = new Map<string, Promise<void>>();
   private isClosed = false;
 
@@ -103,6 +105,8 @@ export class Scorecard {
       ...(cause === undefined ? {} : { mayFollowFrom: cause }),
     };
     if (result.status === 'fail') this.failures.set(id, excerpt);
+    if (mayFollowFrom === undefined) this.preventers.delete(id);
+    else this.preventers.set(id, mayFollowFrom);
     this.results.set(id, entered);
     if (isAsked(result)) this.onAssertion(assertion, entered);
   }
@@ -119,7 +123,7 @@ export class Scorecard {
     const draw = async (id: string, excerpt: Excerpt): Promise<void> => {
       const diagram = await drawDiagram(excerpt);
       const result = this.results.get(id);
-      if (diagram !== undefined && result !== undefined) this.results.set(id, { ...result, diagram });
+      if (result !== undefined) this.results.set(id, { ...result, diagram });
     };
     for (const [id, excerpt] of this.failures) {
       if (excerpt !== undefined && !this.diagrams.has(id)) this.diagrams.set(id, draw(id, excerpt));
@@ -129,6 +133,12 @@ export class Scorecard {
 
   /** The points as they stand. An assertion that was not checked earns nothing. */
   score(): Score {
-    return computeScore(this.rubric, (id) => this.results.get(id) ?? NOT_YET);
+    return computeScore(this.rubric, (id) => {
+      const mayFollowFrom = this.preventers.get(id) ?? '';
+      return {
+        ...(this.results.get(id) ?? NOT_YET),
+        ...(this.failures.has(mayFollowFrom) && { mayFollowFrom }),
+      };
+    });
   }
 }

@@ -1,5 +1,6 @@
 import { majorityOf } from '../../../src/raft/config.js';
 import { sentence } from '../../format.js';
+import { WAITED_MS } from '../timeline/timeline.js';
 import { isHook, isSameVersion, updatesIn } from './answers.js';
 import type { Call } from './callHistory.js';
 import type { Evidence } from './evidence.js';
@@ -102,7 +103,8 @@ function rulesFor({ lost, isAtLeader }: Loss, history: readonly Call[]): readonl
   const wasAcknowledged = updatesIn(history).some(
     (update) => isSameVersion(update, lost) && update.outcome === 'applied',
   );
-  if (wasCrashedDuring(lost.call, history)) return [rules.waitingCalls, ...lossRules];
+  const hasWaited = lost.call.returnedAt - lost.call.invokedAt > WAITED_MS;
+  if (hasWaited || wasCrashedDuring(lost.call, history)) return [rules.waitingCalls, ...lossRules];
   return wasAcknowledged ? lossRules : [...new Set([...divergenceRules, ...lossRules])];
 }
 

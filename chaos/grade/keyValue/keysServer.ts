@@ -6,6 +6,7 @@ import { httpExchange, parsedJson, type Exchange } from './exchange.js';
 const CALL_MS = 5_000;
 const STATUS_MS = 1_000;
 const TEXT_MAX = 200;
+const ITEMS_SHOWN = 8;
 const STATUS_PATH = '/admin/status';
 
 /** The text of the fault for a refused connection. */
@@ -85,12 +86,22 @@ export class KeysServer {
     const reply = replyOf(exchange, performance.now() - call.sentAt);
     const role = path === STATUS_PATH ? statusOf(reply)?.role : undefined;
     timeline.end(call, reply, {
-      text: kind === 'statePoll' && role !== undefined ? `the state of a ${role}` : answerText(reply),
+      text:
+        kind === 'statePoll' && role !== undefined
+          ? `the state of a ${role}`
+          : (listEndText(reply) ?? answerText(reply)),
       isResult: reply.kind === 'value',
       leads: role && role === 'leader',
     });
     return reply;
   }
+}
+
+/** Lists grow at their end, so that is what tells long ones apart. Undefined for any other answer. */
+function listEndText(reply: Reply): string | undefined {
+  const list = listOf(reply)?.list ?? [];
+  if (list.length <= ITEMS_SHOWN) return undefined;
+  return `${list.length} items, of which the last are ${inWords(list.slice(-ITEMS_SHOWN))}`;
 }
 
 function pathOf(key: string): string {

@@ -44,6 +44,7 @@ export const basics: Step = {
   async perform(harness, results) {
     const first = await harness.settle();
     await missingFile(harness, results);
+    harness.trace.restart();
     const file = harness.newFile();
     for (const follower of harness.followersOf(first))
       await new RoleChecks(harness, results, follower).refuses('a follower', file);
@@ -173,6 +174,7 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
   let proof: string | undefined;
   /** By the text of each problem, the replies that show it. */
   const shownBy = new Map<string | undefined, (Reply | undefined)[]>();
+  const accepted: Reply[] = [];
   const cite = (text: string, ...replies: (Reply | undefined)[]): string => {
     shownBy.set(text, replies);
     return text;
@@ -189,13 +191,16 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
         `"${file}" has version ${version}, and an update to version ${each} gave ${replyText(reply)}.`,
         reply,
       );
-      if (reply.kind === 'value') proof ??= text;
+      if (reply.kind === 'value') {
+        proof ??= text;
+        accepted.push(reply);
+      }
       problem ??= text;
     }
     const now = await leader.version(file);
     if (now !== version)
       problem ??= cite(
-        `"${file}" had version ${version}; after an update to version ${each} it has ${now === undefined ? 'no version' : `version ${now}`}.`,
+        `"${file}" had version ${version}; after an update to version ${each} it has ${leader.latestVersionText}.`,
         reply,
         leader.latest('tester_getversion'),
       );
@@ -216,7 +221,7 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
   const now = await leader.version(file);
   if (now !== version + 1)
     problem ??= cite(
-      `"${file}" had version ${version}; an update to version ${version + 1} gave ${replyText(right)}, and the file has version ${now ?? '?'} now.`,
+      `"${file}" had version ${version}; an update to version ${version + 1} gave ${replyText(right)}, and the file now has ${leader.latestVersionText}.`,
       right,
       leader.latest('tester_getversion'),
     );
@@ -224,7 +229,7 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
     'versions-checked',
     proof ?? problem,
     `With version ${version} stored, versions ${listed(wrong)} were refused and ${version + 1} was applied.`,
-    provedIf(proof !== undefined, ...(shownBy.get(proof ?? problem) ?? [])),
+    provedIf(proof !== undefined, ...(shownBy.get(proof ?? problem) ?? []), ...accepted),
   );
 }
 
@@ -297,8 +302,8 @@ async function oneOfConcurrent(harness: RpcHarness, results: StepResults, leader
       problem = `${applied.length} of ${updates} were answered True.`;
       cites = applied;
     } else if (version !== 1) {
-      problem = `After ${updates}, the leader has version ${version ?? '?'}.`;
-      cites = [...applied, leader.latest('tester_getversion')];
+      problem = `Of ${updates}, ${countReplies(replies)}. Then server ${leader.id} had ${leader.latestVersionText}.`;
+      cites = [...replies, leader.latest('tester_getversion')];
     } else if (applied.length === 0 && unclear.length === 0) {
       problem = `None of ${updates} was answered True.`;
       cites = replies;

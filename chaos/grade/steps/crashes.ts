@@ -227,7 +227,7 @@ async function survives(
   const reply = await next.update(file, 2, ['after the crash']);
   const problem =
     version !== 1
-      ? `Version 1 of "${file}" was answered True; the next leader, server ${next.id}, has version ${version ?? '?'}.`
+      ? `Version 1 of "${file}" was answered True; the next leader, server ${next.id}, has ${next.latestVersionText}.`
       : updateSays(reply) !== 'applied'
         ? `Version 2 of "${file}" at the next leader, server ${next.id}, gave ${replyText(reply)}.`
         : other.kind !== 'value'

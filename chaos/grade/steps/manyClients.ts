@@ -159,7 +159,14 @@ function excerptOf(check: CheckResult, record: RunRecord, timeline: Timeline, or
     to: record.durationMs,
   };
   const period = calls.length > 0 ? undefined : { from: origin + from, to: origin + to };
-  return new Excerpt(timeline, { calls, marked: calls, period, origin });
+  // The polls ask for versions, which say nothing about leaders.
+  return new Excerpt(timeline, {
+    calls,
+    marked: calls,
+    period,
+    origin,
+    showsPolls: !check.name.includes('leader'),
+  });
 }
 
 /**

@@ -73,7 +73,7 @@ export const oldTerms: Step = {
       'old-terms',
       version === 1
         ? undefined
-        : `${holders.length === 1 ? 'Server' : 'Servers'} ${listed(holders)} reported version 1 of "${fileA}", so it was committed; the next leader, server ${last.leader.id}, has version ${version ?? '?'}.`,
+        : `${holders.length === 1 ? 'Server' : 'Servers'} ${listed(holders)} reported version 1 of "${fileA}", so it was committed; the next leader, server ${last.leader.id}, has ${last.leader.latestVersionText}.`,
       'An entry of an earlier term was committed, and survived the next change of leader.',
       { rules: divergenceRules, cites: [...shown, last.leader.latest('tester_getversion')] },
     );

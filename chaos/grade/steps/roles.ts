@@ -118,11 +118,15 @@ export class RoleChecks {
     const own = await server.call('tester_getversion', [file]);
     if (asVersion(own) === version) return true;
     const others = await Promise.all(harness.followersOf(server).map((other) => other.version(file)));
-    if (others.includes(version))
+    const holder = harness.followersOf(server)[others.indexOf(version)];
+    if (holder !== undefined)
       this.results.fail(
         'catches-up',
         `After ${limitText(harness, withinMs)}, ${this.describe(`tester_getversion("${file}")`, role, own)}; the others have versions ${listed(others.map((each) => String(each ?? '?')))}.`,
-        { rules: [rules.lowerNextIndex, rules.followCommit], cites: [own] },
+        {
+          rules: [rules.lowerNextIndex, rules.followCommit],
+          cites: [own, holder.latest('tester_getversion')],
+        },
       );
     return false;
   }

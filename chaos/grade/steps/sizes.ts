@@ -96,7 +96,7 @@ export const oneServer: Step = {
       'one-of-one-updates',
       version === 1
         ? undefined
-        : `A single server was crashed and restored, and has version ${version ?? '?'} instead of 1.`,
+        : `A single server was crashed and restored, and has ${first.leader.latestVersionText} instead of version 1.`,
       'The server took an update, and still had it after it was crashed and restored.',
       { cites: [reply, first.leader.latest('tester_getversion')] },
     );

@@ -60,7 +60,7 @@ export const succession: Step = {
         ? updateSays(again) === 'unclear' && again.kind !== 'value'
           ? `All servers were crashed and restored; an update at the leader, server ${next.leader.id}, then gave ${replyText(again)}.`
           : undefined
-        : `"${file}" was acknowledged with version 1. All servers were crashed and restored, and the leader, server ${next.leader.id}, has version ${version ?? '?'}.`;
+        : `"${file}" was acknowledged with version 1. All servers were crashed and restored, and the leader, server ${next.leader.id}, has ${next.leader.latestVersionText}.`;
     results.check(
       'keeps-all',
       problem,

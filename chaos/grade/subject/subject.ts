@@ -6,7 +6,7 @@ import { isHook } from '../history/answers.js';
 import type { CallHistory } from '../history/callHistory.js';
 import { GRADER, type Timeline } from '../timeline/timeline.js';
 import type { CallLimit } from './callLimit.js';
-import { asTruth, asVersion, type Reply } from './reply.js';
+import { asTruth, asVersion, replyText, type Reply } from './reply.js';
 import { recordCall } from './rpcCalls.js';
 
 /** The time limit for calls that need a majority. */
@@ -48,6 +48,14 @@ export class Subject {
   /** The latest reply to a method, by which a failure can cite a poll. */
   latest(method: 'tester_getversion' | 'isLeader'): Reply | undefined {
     return this.latestReplies.get(method);
+  }
+
+  /** What the latest poll for a version has found, as in `version 2`. */
+  get latestVersionText(): string {
+    const reply = this.latest('tester_getversion');
+    const version = reply?.kind === 'value' ? asVersion(reply) : undefined;
+    if (version !== undefined) return `version ${version}`;
+    return `no version${reply === undefined ? '' : ` (tester_getversion gave ${replyText(reply)})`}`;
   }
 
   update(

@@ -5,7 +5,7 @@ import { callEvents, faultText, mergeEvents, timeText, type CallEvent, type Peer
 import { contextCalls, faultsIn, stateText, type Excerpt, type Period } from './excerpt.js';
 import { readPeerCalls, type PeerCall } from './peerCalls.js';
 import { mentionTests, rankPeerCalls } from './ranking.js';
-import { conditionsAt, GRADER, type Condition, type TimedCall } from './timeline.js';
+import { conditionsAt, GRADER, WAITED_MS, type Condition, type TimedCall } from './timeline.js';
 
 /**
  * The vote or the append that went wrong often precedes the first call that shows its effect. So a diagram begins with its
@@ -74,9 +74,7 @@ interface PeerRow extends PeerEvent {
   repeats?: Repeats;
 }
 
-/** Undefined if the excerpt has no event. */
-export async function drawDiagram(excerpt: Excerpt): Promise<Diagram | undefined> {
-  if (excerpt.lines().length === 0) return undefined;
+export async function drawDiagram(excerpt: Excerpt): Promise<Diagram> {
   const { timeline, origin, to } = excerpt;
   const { faults, size } = timeline;
   const period = { from: beginningOf(excerpt), to };
@@ -86,11 +84,10 @@ export async function drawDiagram(excerpt: Excerpt): Promise<Diagram | undefined
     mentions.some((test) => test(text)),
   );
   const shownFaults = faultsIn(timeline, period);
-  const faultTimes = shownFaults.map(({ at }) => at);
-  const openEvents = callEvents(open, faultTimes, to);
+  const openEvents = callEvents(open, shownFaults, to);
   const room = Math.max(OPEN_PEER_CALLS_MIN, OPEN_ARROWS - openEvents.length);
   const { rows: peerRows, omitted: omittedPeerCalls } = foldPeerCalls(peerCalls, excerpt, room);
-  const closedEvents = closed.flatMap((call) => callEvents([call], faultTimes, to));
+  const closedEvents = closed.flatMap((call) => callEvents([call], shownFaults, to));
   const base = (at: number): Omit<RowBase, 'isOpen'> => ({
     ms: Math.round(at - origin),
     conditions: conditionsAt(at, faults, size),
@@ -222,7 +219,7 @@ function callArrow({ call, part }: CallEvent, { marked }: Excerpt): ArrowContent
     caller: client,
     callee: server,
     text,
-    answer: answer && `${answer.text}${waitedMs > 100 ? `, after ${duration(waitedMs)}` : ''}`,
+    answer: answer && `${answer.text}${waitedMs > WAITED_MS ? `, after ${duration(waitedMs)}` : ''}`,
     hasFailed: answer?.isResult === false,
     isMarked: marked.has(id),
   };

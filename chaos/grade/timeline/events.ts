@@ -3,7 +3,7 @@ import type { ServerId } from '../../../lab/kit/runRecord.js';
 import { listed } from '../../../src/util/format.js';
 import { seconds } from '../../format.js';
 import type { PeerCall } from './peerCalls.js';
-import type { Fault, TimedCall } from './timeline.js';
+import { WAITED_MS, type Fault, type TimedCall } from './timeline.js';
 
 /** Faults of one kind are shown together if they happen within this time. */
 const TOGETHER_MS = 100;
@@ -18,12 +18,13 @@ interface FaultEvent {
   readonly times: number;
 }
 
-/** A call has two events if another event of the excerpt happened while it waited. */
+/** A call has two events if a fault happened while it waited, or if it waited long while other calls went on. */
 export interface CallEvent {
   readonly type: 'call';
   readonly at: number;
   readonly call: TimedCall;
-  readonly part: 'whole' | 'sent' | 'answer';
+  /** `concurrent`: the whole of a short call that overlaps another one. */
+  readonly part: 'whole' | 'concurrent' | 'sent' | 'answer';
 }
 
 export interface PeerEvent extends PeerCall {
@@ -33,16 +34,18 @@ export interface PeerEvent extends PeerCall {
 /** @param until an answer after this moment is left out */
 export function callEvents(
   calls: readonly TimedCall[],
-  others: readonly number[],
+  faults: readonly Fault[],
   until: number,
 ): CallEvent[] {
-  const moments = [...others, ...calls.flatMap(({ sentAt, answer }) => [sentAt, answer?.at ?? sentAt])];
   return calls.flatMap((call): CallEvent[] => {
     const { sentAt, answer } = call;
     const sent = { type: 'call', at: sentAt, call, part: 'sent' } as const;
     if (answer === undefined || answer.at > until) return [sent];
-    if (!moments.some((moment) => moment > sentAt && moment < answer.at)) return [{ ...sent, part: 'whole' }];
-    return [sent, { ...sent, at: answer.at, part: 'answer' }];
+    const isInside = (moment = Infinity): boolean => moment > sentAt && moment < answer.at;
+    const isInterleaved = calls.some((other) => isInside(other.sentAt) || isInside(other.answer?.at));
+    if (faults.some(({ at }) => isInside(at)) || (isInterleaved && answer.at - sentAt > WAITED_MS))
+      return [sent, { ...sent, at: answer.at, part: 'answer' }];
+    return [{ ...sent, part: isInterleaved ? 'concurrent' : 'whole' }];
   });
 }
 

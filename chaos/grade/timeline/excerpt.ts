@@ -3,6 +3,9 @@ import { duration } from '../../format.js';
 import { callEvents, faultText, mergeEvents, serversText, timeText, type CallEvent } from './events.js';
 import { conditionsAt, GRADER, type Fault, type TimedCall, type Timeline } from './timeline.js';
 
+/** A longer wait at the end of an excerpt is part of the evidence. */
+const QUIET_MS = 1_000;
+
 export interface Period {
   readonly from: number;
   readonly to: number;
@@ -13,8 +16,10 @@ interface Selection {
   readonly calls: readonly TimedCall[];
   /** Those of the calls that are wrong, or that contradict each other. */
   readonly marked?: readonly TimedCall[];
-  /** The excerpt covers this period as well as its calls, and shows what the grader's polls found in it. */
+  /** The excerpt covers this period as well as its calls. It needs a period or a call. */
   readonly period?: Period | undefined;
+  /** Whether it shows what the grader's polls found in that period. @default false */
+  readonly showsPolls?: boolean;
   /** The moment from which times are counted. @default the timeline's origin */
   readonly origin?: number;
 }
@@ -31,14 +36,14 @@ export class Excerpt implements Period {
 
   constructor(
     readonly timeline: Timeline,
-    { calls, marked = [], period, origin = timeline.origin }: Selection,
+    { calls, marked = [], period, showsPolls = false, origin = timeline.origin }: Selection,
   ) {
     const moments = calls.flatMap(({ sentAt, answer }) => [sentAt, answer?.at ?? sentAt]);
     this.from = Math.min(period?.from ?? Infinity, ...moments);
     this.to = Math.max(period?.to ?? -Infinity, ...moments);
     this.origin = origin;
     this.marked = new Set(marked.map(({ id }) => id));
-    const polls = period === undefined ? [] : changedPolls(timeline, period);
+    const polls = period === undefined || !showsPolls ? [] : changedPolls(timeline, period);
     // Of two calls with the same id the later one stays, which is the one that was selected.
     const byId = new Map(
       [...contextCalls(timeline, this), ...polls, ...calls].map((call) => [call.id, call]),
@@ -52,25 +57,31 @@ export class Excerpt implements Period {
   lines(): string[] {
     const { from, to, origin } = this;
     const faults = faultsIn(this.timeline, this);
-    const calls = callEvents(
-      this.calls,
-      faults.map(({ at }) => at),
-      to,
-    );
+    const calls = callEvents(this.calls, faults, to);
     const events = mergeEvents(faults, calls);
-    if (events.length === 0) return [];
+    const lastAt = Math.max(
+      from,
+      ...faults.map(({ at }) => at),
+      ...this.calls.map(({ answer }) => answer?.at ?? from),
+    );
     const line = (at: number, text: string): string => `${timeText(at - origin)}  ${text}`;
     return [
       line(from, stateText(this.timeline, from)),
       ...events.map((event) =>
         line(event.at, event.type === 'fault' ? faultText(event, origin) : callLine(event)),
       ),
+      ...(to - lastAt > QUIET_MS ? [line(to, 'the check ends')] : []),
     ];
   }
 
-  /** Whether the same call is marked in both. */
+  /**
+   * Whether the last marked call of one, which reveals its failure, is marked in the other too. An earlier marked call may
+   * be right in itself, such as an update that two unrelated failures begin with.
+   */
   sharesEvidenceWith(other: Excerpt): boolean {
-    return this.timeline === other.timeline && [...this.marked].some((id) => other.marked.has(id));
+    const isRevealedIn = (one: Excerpt, another: Excerpt): boolean =>
+      another.marked.has(Math.max(...one.marked));
+    return this.timeline === other.timeline && (isRevealedIn(this, other) || isRevealedIn(other, this));
   }
 }
 
@@ -94,6 +105,14 @@ export function stateText(timeline: Timeline, moment: number): string {
       ? []
       : [`${serversText(servers)} ${servers.length === 1 ? 'is' : 'are'} ${condition}`];
   });
+  const lastStarts = new Map(
+    faults.flatMap(({ server, kind, at }) => (kind === 'start' && at <= moment ? [[server, at]] : [])),
+  );
+  const hooks = timeline.calls.filter(
+    (call) => isHook(call) && call.sentAt < moment && call.sentAt > (lastStarts.get(call.server) ?? 0),
+  );
+  for (const hook of new Map(hooks.map((call) => [call.server, call])).values())
+    if (!isShownAsFault(hook)) clauses.push(`the last ${hook.kind} of server ${hook.server} has failed`);
   const last = leaderChanges(timeline).findLast(
     ({ answer }) => answer?.leads === true && answer.at <= moment,
   );
@@ -145,5 +164,8 @@ function callLine({ call: { client, server, text, sentAt, answer }, part }: Call
   const call = `${client === GRADER ? '' : `client ${client}, `}server ${server}: ${text}`;
   if (part === 'sent' || answer === undefined) return `${call} is sent`;
   const waited = duration(answer.at - sentAt);
-  return `${call} -> ${answer.text} (${part === 'answer' ? `sent ${waited} before` : waited})`;
+  const timing = { whole: waited, concurrent: `${waited}, concurrent`, answer: `sent ${waited} before` }[
+    part
+  ];
+  return `${call} -> ${answer.text} (${timing})`;
 }

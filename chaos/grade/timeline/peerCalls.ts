@@ -9,11 +9,10 @@ import { XmlRpcParseError, type ParsedValue } from '../../../src/wire/xmlrpc/typ
 import { seconds } from '../../format.js';
 import { contentOf, splitMessages, type Message } from './httpMessages.js';
 import type { Chunk, PeerTraffic } from './peerTraffic.js';
+import { WAITED_MS } from './timeline.js';
 
 /** Reading begins this much earlier than the period, so that it does not begin within a message of the period. */
 const MARGIN_MS = 1_000;
-/** An answer that takes longer than this is shown with its delay. */
-const LATE_MS = 100;
 /** The proxies run in the same thread, and must not wait longer than this. */
 const SLICE_MS = 5;
 /** Of a longer list, this many items are shown at each end. */
@@ -101,7 +100,7 @@ function describeCall(message: Message, response: Message | undefined, isWanted:
   const { text, hasFailed } = describeAnswer(response, isWanted);
   const delayMs = response.chunk.at - at;
   const closed = response.chunk.hasCallerClosed ? ', when the caller had closed the connection' : '';
-  const delay = delayMs > LATE_MS ? `, after ${seconds(delayMs, 1)}${closed}` : '';
+  const delay = delayMs > WAITED_MS ? `, after ${seconds(delayMs, 1)}${closed}` : '';
   return { ...sent, answer: shortened(text) + delay, hasFailed };
 }
 

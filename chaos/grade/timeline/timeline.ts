@@ -4,6 +4,9 @@ import { PeerTraffic } from './peerTraffic.js';
 /** The grader's own client, which also calls the hooks. Each of many concurrent clients has a name of its own. */
 export const GRADER = 'grader';
 
+/** A call that takes longer than this has waited for something, which an excerpt points out. */
+export const WAITED_MS = 100;
+
 const ANSWER_CHARS_MAX = 300;
 
 /** A call of a client. All times of a timeline are those of `performance.now()`. */

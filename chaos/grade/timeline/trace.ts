@@ -36,15 +36,24 @@ export class Trace {
     const { timeline } = this;
     const since = timeline.checkStarts.at(-1) ?? timeline.origin;
     if (timeline.calls.length === 0) return undefined;
+    // The calls that a check has made after its wrong answer add nothing.
+    const ends = cited.map(({ client, answer }) =>
+      client === GRADER && answer ? answer.at : performance.now(),
+    );
+    const to = ends.length === 0 ? performance.now() : Math.max(...ends);
     const own = timeline.calls.filter(
-      ({ kind, client, sentAt }) => kind === 'call' && client === GRADER && sentAt >= since,
+      ({ kind, client, sentAt }) => kind === 'call' && client === GRADER && sentAt >= since && sentAt <= to,
     );
     const firstCited = Math.min(...cited.map(({ id }) => id));
     const earlier = cited.length === 0 ? 0 : own.filter(({ id }) => id < firstCited).length - EARLIER_CALLS;
     const skipped = Math.max(0, own.length - CALLS_MAX, earlier);
     const calls = own.slice(skipped);
     const from = skipped === 0 ? since : (calls[0]?.sentAt ?? since);
-    const period = { from, to: performance.now() };
-    return new Excerpt(timeline, { calls: [...calls, ...cited], marked: cited, period });
+    return new Excerpt(timeline, {
+      calls: [...calls, ...cited],
+      marked: cited,
+      period: { from, to },
+      showsPolls: true,
+    });
   }
 }

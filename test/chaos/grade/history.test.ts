@@ -71,7 +71,7 @@ describe('grade: the history of the calls', () => {
 
   it('names the rule for waiting calls first if a crashed server has answered', () => {
     const [lost] = findProofs(historyOf(put(0, 'x', true, 1), crash(0), put(1, 'g'), map(1, 'g')));
-    expect(lost?.[1].rules?.[0]).to.equal(rules.waitingCalls);
+    expect(lost?.[1].rules[0]).to.equal(rules.waitingCalls);
   });
 
   it('calls a stale read no loss', () => {

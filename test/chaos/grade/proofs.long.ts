@@ -50,7 +50,7 @@ function claimsOf(line: string, hasManyClients: boolean): Claim[] {
       line,
     ) ?? [];
   // A stopped process cannot log, so the resume stands for its pause.
-  if (kinds === 'start' || kinds === 'pause') return [];
+  if (kinds === 'start' || kinds === 'pause' || line === 'the check ends') return [];
   if (kinds !== undefined) {
     const claimOf = (kind: string): Claim => ({
       events: (ids.match(/\d+/g) ?? []).map(
@@ -68,7 +68,13 @@ function claimsOf(line: string, hasManyClients: boolean): Claim[] {
     logged.server === Number(server) &&
     logged.call === `surfstore.${call}` &&
     (answer === undefined ? logged.answer === undefined : isSameAnswer(answer, logged.answer));
-  return [{ events: [isIt], followsEarlier: late === undefined, precedesLater: answer !== undefined }];
+  return [
+    {
+      events: [isIt],
+      followsEarlier: late === undefined,
+      precedesLater: answer !== undefined && !line.endsWith('concurrent)'),
+    },
+  ];
 }
 
 /** Whether the log bears out the proof from this index on: its state, each line in its order, and no other fault. */

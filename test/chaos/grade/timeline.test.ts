@@ -139,7 +139,19 @@ describe('grade: the timeline', () => {
       expect(withoutTimes(recording.excerpt(first, last).lines())[2]).to.equal(
         'server 1: crash() -> a fault: no 0.1 s  crash server 2 (1 ms)',
       );
-      expect(withoutTimes(recording.excerpt(last).lines())[0]).to.equal('all servers are up');
+      expect(withoutTimes(recording.excerpt(last).lines())[0]).to.equal(
+        'the last crash of server 1 has failed',
+      );
+    });
+
+    it('shares no evidence with another one that merely begins with the same update', () => {
+      const recording = new Recording();
+      const update = recording.call(0, 'update()', 'True');
+      const lagging = recording.call(1, 'version()', '0');
+      const lost = recording.call(0, 'map()', '{}');
+      const loss = recording.excerpt(update, lost);
+      expect(loss.sharesEvidenceWith(recording.excerpt(update, lagging))).to.equal(false);
+      expect(loss.sharesEvidenceWith(recording.excerpt(lost))).to.equal(true);
     });
 
     it('of a check shows a poll only when its answer has changed, and nothing of the check before', () => {
@@ -262,7 +274,7 @@ describe('grade: the timeline', () => {
     }
 
     async function arrowsOf(excerpt: Excerpt): Promise<Arrow[]> {
-      return (await drawDiagram(excerpt))?.rows.filter((row) => 'caller' in row) ?? [];
+      return (await drawDiagram(excerpt)).rows.filter((row) => 'caller' in row);
     }
 
     it('opens with the vote and the append, folds the heartbeats, and marks the contradiction', async () => {
@@ -299,7 +311,7 @@ describe('grade: the timeline', () => {
     });
 
     it("shows a server's text as text", async () => {
-      const diagram = (await drawDiagram(recordLoss().excerpt)) ?? expect.fail('there is no diagram');
+      const diagram = await drawDiagram(recordLoss().excerpt);
       expect(diagramFigure(diagram).markup).to.contain('&lt;i&gt;lost').and.not.contain('<i>lost');
     });
   });
