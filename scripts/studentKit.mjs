@@ -13,6 +13,7 @@ const GUIDE = 'docs/course/students.md';
 const PAGES = [GUIDE, 'docs/reference/grader.md'];
 const COPIED = [
   ...PAGES,
+  'docs/images/grade-diagram.png',
   'dist/web/raft.html',
   'run-tester.sh',
   'scripts/start.sh',

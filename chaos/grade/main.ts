@@ -65,12 +65,6 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
   checkIds(flags.only, assignment);
   if (flags.startLines !== undefined && flags.submissions === undefined)
     throw new UsageError('--start-lines requires --submissions');
-  if (assignment.name === 'surfstore' && ports !== undefined)
-    throw new UsageError(
-      '--ports requires --assignment keys or messages: for surfstore, the config file names the ports',
-    );
-  if (assignment.name !== 'messages' && flags.wire !== undefined)
-    throw new UsageError('--wire requires --assignment messages');
   if (flags.buildLimit !== undefined && flags.build === undefined)
     throw new UsageError('--build-limit requires --build');
   if (flags.printRubric === true) return void process.stdout.write(rubricText(rubric));
@@ -78,6 +72,12 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
     throw new UsageError(
       `--start is required: give the command that starts one server, as in --start 'python3 server.py {config} {id}'`,
     );
+  if (assignment.name === 'surfstore' && ports !== undefined)
+    throw new UsageError(
+      '--ports requires --assignment keys or messages: for surfstore, the config file names the ports',
+    );
+  if (assignment.name !== 'messages' && flags.wire !== undefined)
+    throw new UsageError('--wire requires --assignment messages');
   const cwd = resolve(flags.cwd ?? '.');
   if (!isFolder(cwd)) throw new UsageError(`--cwd: there is no folder ${cwd}`);
   const folder = flags.submissions === undefined ? undefined : resolve(flags.submissions);

@@ -149,7 +149,11 @@ export function failuresByCost(result: GradeResult): Row[] {
 export function costOf(row: Row, result: GradeResult): number {
   const costs = [row, ...preventedBy(row, result)].map(({ pointsMax }) => pointsMax);
   return Number(
-    pointsText([...costs, ...Object.values(row.capCosts ?? {})].reduce((sum, cost) => sum + cost)),
+    pointsText(
+      [...costs, ...result.parts.map(({ id }) => capCostOf(row, id, result))].reduce(
+        (sum, cost) => sum + cost,
+      ),
+    ),
   );
 }
 
@@ -160,9 +164,11 @@ export function costText(row: Row, result: GradeResult): string | undefined {
   const prevented = preventedBy(row, result);
   const untested = pointsText(prevented.reduce((sum, { pointsMax }) => sum + pointsMax, 0));
   const capped = result.parts.flatMap(({ id, title }) => {
-    const points = row.capCosts?.[id];
-    if (points === undefined) return [];
-    const others = result.rows.filter((other) => other !== row && other.capCosts?.[id] !== undefined);
+    const points = capCostOf(row, id, result);
+    if (points === 0) return [];
+    const others = result.rows.filter(
+      (other) => other !== row && other.status === 'fail' && other.capCosts?.[id] !== undefined,
+    );
     const also =
       others.length === 0 ? '' : ` (also capped by ${listed(others.map(({ assertion }) => assertion.id))})`;
     return [`${pointsText(points)} through the cap on ${title}${also}`];
@@ -174,6 +180,11 @@ export function costText(row: Row, result: GradeResult): string | undefined {
       : [`${untested} of ${counted(prevented.length, 'assertion')} that it kept from being tested`]),
     ...capped,
   ])}.`;
+}
+
+/** An assertion that was not reached can trigger a cap too. */
+function capCostOf(row: Row, part: string, result: GradeResult): number {
+  return Math.max(...[row, ...preventedBy(row, result)].map(({ capCosts }) => capCosts?.[part] ?? 0));
 }
 
 function preventedBy({ assertion }: Row, { rows }: GradeResult): Row[] {

@@ -78,7 +78,7 @@ export function parseRubric(text: string, file: string, assignment: Assignment):
 }
 
 /** A warning for each default cap that the rubric's own list of caps leaves out. */
-export function omittedCapsText({ assignment, version, caps }: Rubric): string {
+export function omittedCapsText({ assignment, version, caps, capMode }: Rubric): string {
   const warningOf = (usual: Cap): string => {
     const kept = caps.filter(({ part }) => part === usual.part).flatMap(assertionIdsOf);
     const omitted = assertionIdsOf(usual).filter((id) => !kept.includes(id));
@@ -88,7 +88,11 @@ export function omittedCapsText({ assignment, version, caps }: Rubric): string {
       `To keep that cap, add to caps: ${stringify(usual, { collectionStyle: 'flow', lineWidth: 0 })}`
     );
   };
-  return defaultRubric(assignment, version).caps.map(warningOf).join('');
+  const isScaledInVain = capMode === 'scale' && version === 1 && assignment.version1?.caps === caps;
+  const versionWarning = isScaledInVain
+    ? 'Warning: without the line "version: 2", the rubric does not cap a server that loses data, so capMode does not scale it.\n'
+    : '';
+  return versionWarning + defaultRubric(assignment, version).caps.map(warningOf).join('');
 }
 
 function assertionIdsOf(cap: Cap): readonly string[] {
@@ -101,7 +105,8 @@ export function rubricText({ version, points, weights, caps, capMode }: Rubric):
     '# What each assertion is worth: its weight, relative to the other weights of its part.\n' +
     '# A weight of 0 makes it a remark. Omitted values keep their defaults. docs/reference/grader.md describes each assertion.\n' +
     '# A list of caps replaces all default caps. With capMode: scale, a cap scales its part instead of limiting it.\n';
-  return head + stringify({ version, points, weights, caps, capMode });
+  // Earlier releases, as in a kit that was handed out, refuse the key.
+  return head + stringify({ version, points, weights, caps, ...(capMode === 'scale' && { capMode }) });
 }
 
 type Fail = (why: string) => never;

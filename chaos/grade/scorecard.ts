@@ -134,11 +134,18 @@ export class Scorecard {
   /** The points as they stand. An assertion that was not checked earns nothing. */
   score(): Score {
     return computeScore(this.rubric, (id) => {
-      const mayFollowFrom = this.preventers.get(id) ?? '';
+      const mayFollowFrom = this.findPreventer(id);
       return {
         ...(this.results.get(id) ?? NOT_YET),
-        ...(this.failures.has(mayFollowFrom) && { mayFollowFrom }),
+        ...(mayFollowFrom !== undefined && { mayFollowFrom }),
       };
     });
+  }
+
+  /** The failure that has prevented the test of this assertion, directly or by preventing another test. */
+  private findPreventer(id: string): string | undefined {
+    const preventer = this.preventers.get(id);
+    if (preventer === undefined || this.failures.has(preventer)) return preventer;
+    return preventer === id ? undefined : this.findPreventer(preventer);
   }
 }

@@ -136,7 +136,15 @@ export class KeysHarness {
     const list = listOf(reply)?.list;
     if (sameList(list, expected) && timeoutMs > 0) return undefined;
     const seen = list === undefined ? 'no list' : JSON.stringify(list);
-    return `GET /keys/${key} at server ${server.id} gave ${seen} instead of ${JSON.stringify(expected)}`;
+    return this.trace.cite(
+      `GET /keys/${key} at server ${server.id} gave ${seen} instead of ${JSON.stringify(expected)}`,
+      this.lastWriteOf(key),
+      reply,
+    );
+  }
+
+  private lastWriteOf(key: string): object | undefined {
+    return this.cluster.timeline.calls.findLast(({ text }) => text.startsWith(`POST /keys/${key} `));
   }
 
   /** Any server other than this one. */

@@ -100,7 +100,8 @@ async function kept(
 async function missingOf(harness: MessagesHarness, written: readonly string[]): Promise<string | undefined> {
   for (const key of written) {
     const { reply } = await harness.get(key);
-    if (valueOf(reply) !== key) return `GET of "${key}" gave ${messageText(reply)} instead of "${key}"`;
+    if (valueOf(reply) !== key)
+      return harness.citeRead(`GET of "${key}" gave ${messageText(reply)} instead of "${key}"`, key, reply);
   }
   return undefined;
 }

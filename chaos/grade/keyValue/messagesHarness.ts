@@ -29,6 +29,7 @@ export class MessagesHarness {
   readonly trace: Trace;
   wire: Wire | undefined;
   private keys = 0;
+  private readonly lastPuts = new Map<string, MessageReply>();
   /** The server at which a call last succeeded. */
   private presumedLeader = 0;
 
@@ -38,7 +39,7 @@ export class MessagesHarness {
     wire: Wire | undefined,
   ) {
     this.wire = wire;
-    const known = { ports: cluster.servers.map(({ port }) => port), peerPorts: cluster.peerPortsOf(0) };
+    const known = { ports: cluster.servers.map(({ port }) => port), peerPorts: cluster.peerPorts };
     this.trace = cluster.trace;
     this.servers = cluster.servers.map(({ id }) => new MessagesServer(id, known, cluster.timeline));
   }
@@ -83,8 +84,20 @@ export class MessagesHarness {
     return this.wire;
   }
 
-  put(key: string, value: string, from?: number): Promise<CallOutcome> {
-    return this.call({ type: 'put', payload: { key, value } }, { from });
+  async put(key: string, value: string, from?: number): Promise<CallOutcome> {
+    const outcome = await this.call({ type: 'put', payload: { key, value } }, { from });
+    this.lastPuts.set(key, outcome.reply);
+    return outcome;
+  }
+
+  /** A GET that is repeated until it gives the expected value. */
+  poll(key: string, from?: number): Promise<CallOutcome> {
+    return this.call({ type: 'get', payload: { key } }, { from, kind: 'poll' });
+  }
+
+  /** Returns the description of a wrong answer to a GET, and cites that answer with the last PUT of its key. */
+  citeRead(problem: string, key: string, ...replies: readonly MessageReply[]): string {
+    return this.trace.cite(problem, this.lastPuts.get(key), ...replies);
   }
 
   get(key: string, from?: number): Promise<CallOutcome> {
@@ -97,7 +110,7 @@ export class MessagesHarness {
    */
   async call(
     message: Message,
-    { from = this.presumedLeader, withinMs = CALL_MS * this.allowance }: CallOptions = {},
+    { from = this.presumedLeader, withinMs = CALL_MS * this.allowance, kind = 'call' }: CallOptions = {},
   ): Promise<CallOutcome> {
     const wire = this.wire ?? { kind: 'lines' };
     const since = performance.now();
@@ -111,6 +124,7 @@ export class MessagesHarness {
         message,
         wire,
         Math.max(100, Math.min(ATTEMPT_MS * this.allowance, left)),
+        { kind },
       );
       const outcome = { reply, server: server.id, isAmbiguous, ms: performance.now() - since };
       if (reply.kind === 'success') {
@@ -144,6 +158,7 @@ export class MessagesHarness {
 interface CallOptions {
   readonly from?: number | undefined;
   readonly withinMs?: number;
+  readonly kind?: 'call' | 'poll';
 }
 
 /** The value that a GET returned; undefined when there was none. */

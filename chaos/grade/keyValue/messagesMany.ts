@@ -203,7 +203,7 @@ class ManyClients {
       message,
       this.harness.wire ?? { kind: 'lines' },
       CALL_MS * this.harness.allowance,
-      client,
+      { client },
     );
     this.sent += 1;
     if (reply.kind === 'silent' && this.harness.cluster.process(server.id)?.isRunning === true)

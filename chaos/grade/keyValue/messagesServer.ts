@@ -1,5 +1,5 @@
 import { inWords } from '../subject/reply.js';
-import { GRADER, type Timeline } from '../timeline/timeline.js';
+import { GRADER, type TimedCall, type Timeline } from '../timeline/timeline.js';
 import { httpExchange, lineExchange, parsedJson, type Exchange } from './exchange.js';
 
 /** How messages are carried: a line on a TCP connection, or the body of a POST to this path. */
@@ -51,8 +51,13 @@ export class MessagesServer {
   ) {}
 
   /** @param message any other value tests how the server takes what is not a message of the assignment */
-  async send(message: unknown, wire: Wire, timeoutMs: number, client = GRADER): Promise<MessageReply> {
-    const call = this.timeline.begin({ client, server: this.id, text: inWords(message), kind: 'call' });
+  async send(
+    message: unknown,
+    wire: Wire,
+    timeoutMs: number,
+    { client = GRADER, kind = 'call' }: Partial<Pick<TimedCall, 'client' | 'kind'>> = {},
+  ): Promise<MessageReply> {
+    const call = this.timeline.begin({ client, server: this.id, text: inWords(message), kind });
     const exchange = await this.exchange(message, wire, timeoutMs);
     const reply = replyOf(exchange, performance.now() - call.sentAt, this.known);
     this.timeline.end(call, reply, { text: messageText(reply), isResult: reply.kind === 'success' });

@@ -4,7 +4,7 @@ import { StepEnded } from '../steps/rpcHarness.js';
 import { provedIf, type Step, type StepResults } from '../steps/step.js';
 import { until } from '../subject/subject.js';
 import { CALL_MS, valueOf, type MessagesHarness } from './messagesHarness.js';
-import { messageText, wireText } from './messagesServer.js';
+import { messageText, wireText, type MessageReply } from './messagesServer.js';
 
 const LATE_MS = 2_000;
 const LONG = 10_000;
@@ -146,10 +146,14 @@ export async function stored(
   from?: number,
 ): Promise<string | undefined> {
   const isRight = async (): Promise<true | undefined> =>
-    valueOf((await harness.get(key, from)).reply) === value ? true : undefined;
+    valueOf((await harness.poll(key, from)).reply) === value ? true : undefined;
   if ((await until(LATE_MS * harness.allowance, isRight)) === true) return undefined;
   const { reply, server } = await harness.get(key, from);
-  return `GET of "${key}" gave ${messageText(reply)} at server ${server} instead of ${JSON.stringify(value.slice(0, 40))}`;
+  return harness.citeRead(
+    `GET of "${key}" gave ${messageText(reply)} at server ${server} instead of ${JSON.stringify(value.slice(0, 40))}`,
+    key,
+    reply,
+  );
 }
 
 /** Clients start at different servers, and must not end up in different stores. */
@@ -178,7 +182,10 @@ async function everyServer(harness: MessagesHarness, results: StepResults): Prom
     if (put.server === id) direct += 1;
     const bad = [put, get].find(({ reply }) => reply.kind !== 'success');
     if (bad !== undefined)
-      problem ??= `A client that started at server ${id} found no server that accepts its call: ${messageText(bad.reply)}`;
+      problem ??= harness.trace.cite(
+        `A client that started at server ${id} found no server that accepts its call: ${messageText(bad.reply)}`,
+        bad.reply,
+      );
   }
   results.check(
     'every-server',
@@ -217,14 +224,18 @@ async function concurrentPuts(harness: MessagesHarness, results: StepResults): P
     await Promise.all(
       values.map((value, client) => harness.put(key, value, client % harness.servers.length)),
     );
-    let seen: unknown[] = [];
+    let replies: MessageReply[] = [];
     await until(LATE_MS * harness.allowance, async () => {
-      seen = [];
-      for (const { id } of harness.servers) seen.push(valueOf((await harness.get(key, id)).reply));
-      return seen.every((value) => value === seen[0]) ? true : undefined;
+      replies = [];
+      for (const { id } of harness.servers) replies.push((await harness.poll(key, id)).reply);
+      return new Set(replies.map(valueOf)).size === 1 ? true : undefined;
     });
+    const seen = replies.map(valueOf);
     if (seen.some((value) => value !== seen[0]) || !values.includes(String(seen[0])))
-      problem = `${AT_ONCE} values were put under "${key}" at the same moment; clients that start at servers 0 to ${harness.servers.length - 1} get ${seen.map((value) => JSON.stringify(value)).join(', ')}`;
+      problem = harness.trace.cite(
+        `${AT_ONCE} values were put under "${key}" at the same moment; clients that start at servers 0 to ${harness.servers.length - 1} get ${seen.map((value) => JSON.stringify(value)).join(', ')}`,
+        ...replies,
+      );
   }
   results.check(
     'concurrent-puts',
@@ -244,7 +255,10 @@ async function allSucceed(harness: MessagesHarness, results: StepResults): Promi
         const get = await harness.get(key);
         const bad = [put, get].find(({ reply }) => reply.kind !== 'success');
         if (bad !== undefined)
-          problem ??= `No fault was injected, but a call of client ${client} gave ${messageText(bad.reply)}`;
+          problem ??= harness.trace.cite(
+            `No fault was injected, but a call of client ${client} gave ${messageText(bad.reply)}`,
+            bad.reply,
+          );
       }
     }),
   );

@@ -3,15 +3,16 @@ import { counted } from '../../../src/util/format.js';
 import { markup, type Markup } from '../../report/markup.js';
 import type { Arrow, Diagram, DiagramRow, Repeats } from '../timeline/diagram.js';
 import { timeText } from '../timeline/events.js';
+import { WAITED_MS } from '../timeline/timeline.js';
 
 export function diagramFigure(diagram: Diagram): Markup {
   const { clients, servers, rows } = diagram;
   const serverNames = Array.from({ length: servers }, (_, id) => markup`<b>server ${id}</b>`);
   const hasMarks = rows.some((row) => 'isMarked' in row && row.isMarked);
   return markup`<figure class="diagram" style="--lanes:${clients.length + servers};--clients:${clients.length}">
-<figcaption>Time runs downwards. An arrow is a call, with its arguments, and with its answer after the <b>→</b>. A dashed arrow is an answer that came later. Calls on one link with the same method and answer are folded into the first of them.${
+<figcaption>Time runs downwards. A call is drawn when it was sent, with its answer after the <b>→</b>, in blue between servers, and in grey if it failed. A dashed arrow is a late answer. Calls on one link with the same method and answer are folded into the first of them.${
     hasMarks ? markup` <mark>Marked calls</mark> are wrong, or contradict each other.` : undefined
-  } A server is <span class="key crashed"></span> crashed, <span class="key paused"></span> paused or <span class="key not-running"></span> not running.</figcaption>
+  } A server is <span class="key crashed"></span>&nbsp;crashed, <span class="key paused"></span>&nbsp;paused or <span class="key not-running"></span>&nbsp;not running.</figcaption>
 <div class="lanes">${clients.map((name) => markup`<span>${name}</span>`)}${serverNames}</div>
 ${groupRows(rows).map((group) => groupMarkup(group, diagram))}</figure>`;
 }
@@ -31,7 +32,11 @@ function groupMarkup(group: readonly [DiagramRow, ...DiagramRow[]], diagram: Dia
   const [first] = group;
   if (first.isOpen) return rowMarkup(first, diagram);
   const count = group.reduce((sum, row) => sum + 1 + ('repeats' in row ? (row.repeats?.count ?? 0) : 0), 0);
-  return markup`<details class="folded"><summary class="row">${bands(first)}<span class="label">${counted(count, 'more message')}</span></summary>${group.map((row) => rowMarkup(row, diagram))}</details>
+  const untilMs = Math.max(
+    ...group.map((row) => ('repeats' in row ? row.repeats?.untilMs : undefined) ?? row.ms),
+  );
+  const until = untilMs - first.ms > WAITED_MS ? ` until ${timeText(untilMs)}` : '';
+  return markup`<details class="folded"><summary class="row">${bands(first)}<span class="label">${counted(count, 'more message')}${until}</span></summary>${group.map((row) => rowMarkup(row, diagram))}</details>
 `;
 }
 
@@ -85,7 +90,7 @@ export const diagramStyles = `
 .diagram mark { background: var(--fail-soft); color: var(--fail); font-weight: 700; padding: 1px 3px; border-radius: 3px; }
 .diagram .key { display: inline-block; width: 12px; height: 12px; vertical-align: -1px; }
 .diagram .crashed { background: color-mix(in srgb, var(--crash) 35%, transparent); }
-.diagram .paused { background: repeating-linear-gradient(45deg, var(--pause) 0 2px, transparent 2px 6px); }
+.diagram .paused { background: repeating-linear-gradient(45deg, color-mix(in srgb, var(--pause) 45%, transparent) 0 2px, transparent 2px 6px); }
 .diagram .not-running { background: color-mix(in srgb, var(--kill) 45%, transparent); }
 .diagram .lanes { position: sticky; top: 0; z-index: 2; display: grid; grid-template-columns: repeat(var(--lanes), 1fr);
   margin-left: var(--gutter); padding: 4px 0; background: var(--surface); border-bottom: 1px solid var(--line-strong);

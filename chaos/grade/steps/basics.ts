@@ -55,7 +55,7 @@ export const basics: Step = {
     harness.trace.restart();
     await replicated(harness, results, leader, file);
     harness.trace.restart();
-    await versionsChecked(results, leader, file);
+    await versionsChecked(harness, results, leader, file);
     harness.trace.restart();
     await mapOf(harness, results, leader);
     harness.trace.restart();
@@ -161,7 +161,12 @@ async function replicated(
   );
 }
 
-async function versionsChecked(results: StepResults, leader: Subject, file: string): Promise<void> {
+async function versionsChecked(
+  { trace }: RpcHarness,
+  results: StepResults,
+  leader: Subject,
+  file: string,
+): Promise<void> {
   const version = await leader.version(file);
   if (version === undefined) {
     results.notReached(['versions-checked'], 'This needs a version from tester_getversion.');
@@ -172,13 +177,7 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
   const stored = entryOf(await leader.map(), file);
   let problem: string | undefined;
   let proof: string | undefined;
-  /** By the text of each problem, the replies that show it. */
-  const shownBy = new Map<string | undefined, (Reply | undefined)[]>();
   const accepted: Reply[] = [];
-  const cite = (text: string, ...replies: (Reply | undefined)[]): string => {
-    shownBy.set(text, replies);
-    return text;
-  };
   for (const each of wrong) {
     const reply = await leader.update(file, each, ['wrong']);
     if (reply.kind === 'fault')
@@ -187,7 +186,7 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
         `An update with a wrong version gave ${replyText(reply)}; it should return False.`,
       );
     if (updateSays(reply) === 'applied' || reply.kind === 'silent') {
-      const text = cite(
+      const text = trace.cite(
         `"${file}" has version ${version}, and an update to version ${each} gave ${replyText(reply)}.`,
         reply,
       );
@@ -199,7 +198,7 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
     }
     const now = await leader.version(file);
     if (now !== version)
-      problem ??= cite(
+      problem ??= trace.cite(
         `"${file}" had version ${version}; after an update to version ${each} it has ${leader.latestVersionText}.`,
         reply,
         leader.latest('tester_getversion'),
@@ -210,7 +209,7 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
     const map = await leader.map();
     const kept = entryOf(map, file);
     if (kept !== undefined && !isDeepStrictEqual(kept.hashList, stored.hashList))
-      problem = cite(
+      problem = trace.cite(
         `updatefile("${file}", ${each}, ["wrong"]) was refused, and changed the hash list from ${inWords(stored.hashList)} to ${inWords(kept.hashList)}: a refused update must change nothing.`,
         reply,
         map,
@@ -220,7 +219,7 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
   const right = await leader.update(file, version + 1, ['d4']);
   const now = await leader.version(file);
   if (now !== version + 1)
-    problem ??= cite(
+    problem ??= trace.cite(
       `"${file}" had version ${version}; an update to version ${version + 1} gave ${replyText(right)}, and the file now has ${leader.latestVersionText}.`,
       right,
       leader.latest('tester_getversion'),
@@ -229,7 +228,7 @@ async function versionsChecked(results: StepResults, leader: Subject, file: stri
     'versions-checked',
     proof ?? problem,
     `With version ${version} stored, versions ${listed(wrong)} were refused and ${version + 1} was applied.`,
-    provedIf(proof !== undefined, ...(shownBy.get(proof ?? problem) ?? []), ...accepted),
+    provedIf(proof !== undefined, ...accepted),
   );
 }
 

@@ -6,7 +6,14 @@ import { checkCatchUp, deposeLeader } from './formerLeader.js';
 import { RoleChecks, roleIds } from './roles.js';
 import { RuledOut, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { otherLeader, limitText } from './starts.js';
-import { provedIf, showsLoss, unacknowledgedText, type Step, type StepResults } from './step.js';
+import {
+  assertionOnUpdate,
+  provedIf,
+  showsLoss,
+  unacknowledged,
+  type Step,
+  type StepResults,
+} from './step.js';
 
 const CATCH_UP_MS = 2_000;
 const SLOW_MS = 1_000;
@@ -72,6 +79,7 @@ export const followerCrash: Step = {
       results.notReached(
         ['stands-still'],
         `This needs an update while server ${follower.id} is crashed, and updatefile("${file}", 2, ["meanwhile"]) at the leader, server ${leader.id}, gave ${replyText(written)}; version 1 before it gave ${replyText(first)}.`,
+        assertionOnUpdate(written),
       );
     await checks.restores(CRASHED_FOLLOWER);
     results.pass('restored-answers', 'restore answered, and isCrashed was False at once.');
@@ -176,7 +184,12 @@ export const leaderCrash: Step = {
       throw new StepEnded('No new leader was elected after the leader was crashed.', 'next-leader');
     }
     if (updateSays(written) === 'applied') await survives(harness, results, next.leader, file, written);
-    else results.notReached(['survives-leader'], unacknowledgedText(file, old, written));
+    else
+      results.notReached(
+        ['survives-leader'],
+        unacknowledged(file, old, written).message,
+        assertionOnUpdate(written),
+      );
     if (isCrashed) {
       await checks.refusesWhileCrashed(CRASHED_LEADER, (before ?? 0) > 0 ? file : undefined);
       const shown = await old.call('tester_getversion', [file]);

@@ -5,7 +5,7 @@ import { entryOf, mapProblem, replyText, updateSays, type Reply } from '../subje
 import { until, type Subject } from '../subject/subject.js';
 import { ELECTION_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import { provedIf, unacknowledgedText, type Step, type StepResults } from './step.js';
+import { provedIf, unacknowledged, type Step, type StepResults } from './step.js';
 
 /** Some servers give up waiting, usually after 15 s at most, and then report success or failure. */
 const WAIT_MS = 17_000;
@@ -31,7 +31,7 @@ export const noMajority: Step = {
     const stored = harness.newFile();
     // A call that hangs in any case does not wait for a majority.
     const written = await leader.update(stored, 1, ['stored']);
-    if (written.kind !== 'value') throw new StepEnded(unacknowledgedText(stored, leader, written));
+    if (written.kind !== 'value') throw unacknowledged(stored, leader, written);
     if ((await leader.map()).kind === 'silent')
       results.notReached(
         ['map-waits'],

@@ -5,7 +5,7 @@ import { replyText, updateSays, type Reply } from '../subject/reply.js';
 import type { Subject } from '../subject/subject.js';
 import { RuledOut, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import { unacknowledgedText, type Step, type StepResults } from './step.js';
+import { unacknowledged, type Step, type StepResults } from './step.js';
 
 /** The time for an uncommittable entry to reach the servers that it can: two heartbeats of half a second. */
 const SPREAD_MS = 1_100;
@@ -100,7 +100,7 @@ async function checkHeldBack(
   file: string,
 ): Promise<void> {
   const { file: other, reply } = await harness.writeAndLook(leader, 'c');
-  if (reply.kind !== 'value') throw new StepEnded(unacknowledgedText(other, leader, reply));
+  if (reply.kind !== 'value') throw unacknowledged(other, leader, reply);
   if ((await leader.version(file)) === 1)
     results.pass(
       'old-terms',

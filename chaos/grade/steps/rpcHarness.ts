@@ -202,7 +202,7 @@ export class RpcHarness {
 
   private withoutLeader(reason: string): StepEnded {
     this.trace.note(...this.cluster.lastWords());
-    return new StepEnded(reason);
+    return new StepEnded(reason, 'third-elects');
   }
 
   /** How the servers fall short of having one leader, by their own answers. */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { replyText, updateSays } from '../subject/reply.js';
-import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
+import { NO_LEADER_MS, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import { provedIf, unacknowledgedText, type Step, type StepResults } from './step.js';
+import { provedIf, unacknowledged, type Step, type StepResults } from './step.js';
 
 const WAIT_MS = 1_500;
 
@@ -37,7 +37,7 @@ async function halfCrashed(harness: RpcHarness, results: StepResults): Promise<v
   const leader = await harness.settle();
   const file = harness.newFile();
   const first = await leader.update(file, 1, ['four of four']);
-  if (updateSays(first) !== 'applied') throw new StepEnded(unacknowledgedText(file, leader, first));
+  if (updateSays(first) !== 'applied') throw unacknowledged(file, leader, first);
   const crashes = await Promise.all(
     harness
       .followersOf(leader)

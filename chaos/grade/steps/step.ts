@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { ClusterError } from '../../cluster/cluster.js';
-import { replyText, type Reply } from '../subject/reply.js';
+import { replyText, updateSays, type Reply } from '../subject/reply.js';
 import type { AssertionResult } from '../score.js';
 import { STALL_REMARK, type Finding, type Proof, type Scorecard } from '../scorecard.js';
 import { RuledOut, StepEnded, type RpcHarness } from './rpcHarness.js';
@@ -73,8 +73,13 @@ export class StepResults {
   }
 
   /** The latest calls of the trace serve as evidence. */
-  fail(id: string, summary: string, { cites, ...kind }: FailureKind = {}): void {
-    this.record(id, { status: 'fail', summary, ...this.evidence(cites), ...kind });
+  fail(id: string, summary: string, { cites = [], ...kind }: FailureKind = {}): void {
+    this.record(id, {
+      status: 'fail',
+      summary,
+      ...this.evidence([...cites, ...this.harness.cluster.trace.citedIn(summary)]),
+      ...kind,
+    });
   }
 
   /** Passes unless there is a problem. */
@@ -160,7 +165,10 @@ export class StepResults {
     const notes = cluster.trace.takeNotes();
     // If no server started or became leader, the notes already have the end of a server's log.
     const errors = notes.some(isFromLog) ? [] : cluster.lastErrors().slice(-ERRORS_MAX);
-    return { details: [...(excerpt?.lines() ?? []), ...notes, ...cluster.deaths(), ...errors], excerpt };
+    return {
+      details: [...(excerpt?.lines() ?? []), ...notes, ...cluster.currentDeaths(), ...errors],
+      excerpt,
+    };
   }
 }
 
@@ -235,8 +243,16 @@ async function perform<W extends Harness>(step: Step<W>, harness: W, results: St
 }
 
 /** Why a step cannot continue when the first version of a file was not answered with True. */
-export function unacknowledgedText(file: string, leader: Subject, reply: Reply): string {
-  return `This needs an acknowledged update, and version 1 of "${file}" at the leader, server ${leader.id}, gave ${replyText(reply)}.`;
+export function unacknowledged(file: string, leader: Subject, reply: Reply): StepEnded {
+  return new StepEnded(
+    `This needs an acknowledged update, and version 1 of "${file}" at the leader, server ${leader.id}, gave ${replyText(reply)}.`,
+    assertionOnUpdate(reply),
+  );
+}
+
+/** The assertion that has failed if all updates get such a reply. */
+export function assertionOnUpdate(reply: Reply): string {
+  return reply.kind === 'value' && updateSays(reply) === 'unclear' ? 'update-form' : 'first-update';
 }
 
 /**

@@ -6,7 +6,7 @@ import type { Subject } from '../subject/subject.js';
 import { RoleChecks, roleIds } from './roles.js';
 import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import { showsLoss, unacknowledgedText, type Step } from './step.js';
+import { showsLoss, unacknowledged, type Step } from './step.js';
 
 const LATE_MS = 2_000;
 
@@ -51,7 +51,7 @@ export const succession: Step = {
       throw new StepEnded(
         `All servers were crashed and restored, and none became the leader within ${limitText(harness)}.`,
       );
-    if (updateSays(written) !== 'applied') throw new StepEnded(unacknowledgedText(file, first, written));
+    if (updateSays(written) !== 'applied') throw unacknowledged(file, first, written);
     await sleep(300);
     const { reply: again } = await harness.writeAndLook(next.leader, 'after all');
     const version = await next.leader.version(file);

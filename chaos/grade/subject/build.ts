@@ -15,6 +15,8 @@ const EXCERPT_LINES = 30;
 /** An error of GCC, Clang, the linker, javac, Maven, Rust or Go; not `-Werror`, or a warning about `runtime_error`. */
 const ERROR_LINE =
   /(?:^|: |^\[)(?:fatal )?error[:[\]]|undefined reference|multiple definition|\/ld:(?!.*(?:warning|in function))|^\S+\.go:\d+:/i;
+/** GCC and Clang quote a line of the source in this way. */
+const QUOTED_SOURCE = /^\s*\d*\s*\|/;
 const SOURCE_LOCATION = /^[^:]+\.\w+:\d+:/;
 /** How a shell reports a missing program. Permission is denied if PATH has a folder that its user cannot read. */
 const NOT_FOUND = /: ([\w.+-]+): (?:(?:command )?not found|Permission denied)$/;
@@ -78,9 +80,12 @@ export async function runBuild(options: BuildOptions): Promise<BuildFailure | un
   log.shorten();
   const status = await build.ended;
   if (status === 0) return undefined;
-  const lines = log.head();
+  const isError = (line: string): boolean => ERROR_LINE.test(line) && !QUOTED_SOURCE.test(line);
+  const head = log.head();
+  // Warnings may fill the beginning.
+  const lines = head.some(isError) ? head : log.tail(Infinity);
   requirePrograms(command, lines);
-  const first = lines.findIndex((line) => ERROR_LINE.test(line));
+  const first = lines.findIndex(isError);
   // The line before an error often names its function.
   const details = first === -1 ? log.tail(EXCERPT_LINES) : lines.slice(Math.max(0, first - 1));
   const firstError = first === -1 ? '' : ` Its first error: ${lines[first] ?? ''}`;

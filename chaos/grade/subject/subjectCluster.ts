@@ -44,6 +44,8 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   readonly timeline: Timeline;
   readonly trace: Trace;
   private readonly deathReports: string[] = [];
+  /** Those of the servers that have not been started again. */
+  private readonly lastingDeaths = new Map<ServerId, string>();
   private readonly memoryWatch: MemoryWatch | undefined;
   private killedProcessorMs = 0;
   private isClosed = false;
@@ -87,9 +89,9 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     return this.options.allowance;
   }
 
-  /** The ports at which this server reaches its peers, by id. */
-  peerPortsOf(server: ServerId): readonly number[] {
-    return this.routes[server] ?? [];
+  /** By id, one port for each server at which all its peers can reach it. The sender of such a message is not known. */
+  get peerPorts(): number[] {
+    return this.routes.map((ports, id) => ports[id] ?? 0);
   }
 
   process(server: ServerId): SubjectProcess | undefined {
@@ -112,13 +114,14 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
       id: server,
       configFile: this.writeConfigOf(server),
       ports: this.ports,
-      peerPorts: this.peerPortsOf(server),
+      peerPorts: this.peerPorts,
       dir: home,
     });
     const started = SubjectProcess.start(line, { cwd, home, confinement, logFile: this.log(server).file });
     if (!started.wasSpawned)
       throw new MachineError(`the system could not start a process for server ${server} in ${cwd}`);
     this.latest.set(server, started);
+    this.lastingDeaths.delete(server);
     this.timeline.recordFault(server, 'start');
     void started.ended.then(() => {
       if (started.deathCause !== undefined) this.timeline.recordFault(server, 'exit');
@@ -167,6 +170,12 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     return this.deathReports;
   }
 
+  /** Like {@link deaths}, without the servers that have been started again. */
+  currentDeaths(): string[] {
+    this.noteDeaths();
+    return [...this.lastingDeaths.values()];
+  }
+
   log(server: ServerId): ServerLog {
     return new ServerLog(this.logFile(server));
   }
@@ -204,11 +213,11 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   }
 
   private async startProxies(): Promise<void> {
-    for (const caller of this.ids)
-      for (const [callee, port] of this.peerPortsOf(caller).entries())
-        await this.startProxy(callee, port, (...chunk) =>
-          this.timeline.traffic.record({ caller, callee }, ...chunk),
-        );
+    for (const [caller, ports] of this.routes.entries())
+      for (const [callee, port] of ports.entries())
+        await this.startProxy(callee, port, (...chunk) => {
+          if (caller !== callee) this.timeline.traffic.record({ caller, callee }, ...chunk);
+        });
   }
 
   private recordIfRunning(server: ServerId, kind: 'kill' | 'pause' | 'resume'): void {
@@ -221,9 +230,9 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
       if (deathCause === undefined) continue;
       process.killNow();
       const lastLines = this.log(server).tail(3);
-      this.deathReports.push(
-        `server ${server} ended on its own (${deathCause})${lastLines.length > 0 ? `: ${lastLines.join(' | ')}` : ''}`,
-      );
+      const report = `server ${server} ended on its own (${deathCause})${lastLines.length > 0 ? `: ${lastLines.join(' | ')}` : ''}`;
+      this.deathReports.push(report);
+      this.lastingDeaths.set(server, report);
       this.latest.delete(server);
     }
   }

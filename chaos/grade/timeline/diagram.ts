@@ -80,7 +80,7 @@ export async function drawDiagram(excerpt: Excerpt): Promise<Diagram> {
   const period = { from: beginningOf(excerpt), to };
   const { open, closed, omitted } = selectCalls(excerpt, period);
   const mentions = mentionTests(excerpt);
-  const peerCalls = await readPeerCalls(timeline.traffic, period, (text) =>
+  const { calls: peerCalls, droppedUntil } = await readPeerCalls(timeline.traffic, period, (text) =>
     mentions.some((test) => test(text)),
   );
   const shownFaults = faultsIn(timeline, period);
@@ -94,7 +94,7 @@ export async function drawDiagram(excerpt: Excerpt): Promise<Diagram> {
   });
   const rows = mergeEvents(shownFaults, [...openEvents, ...closedEvents, ...peerRows]).map(
     (event): DiagramRow => {
-      if (event.type === 'peer') return { ...base(event.at), ...peerArrow(event) };
+      if (event.type === 'peer') return peerArrow(event, base(event.at));
       if (event.type === 'call')
         return { ...base(event.at), ...callArrow(event, excerpt), isOpen: open.includes(event.call) };
       const { conditions } = base(event.untilAt);
@@ -103,7 +103,7 @@ export async function drawDiagram(excerpt: Excerpt): Promise<Diagram> {
   );
   const remarks = [
     stateText(timeline, period.from),
-    ...gapTexts(excerpt, period, omitted + omittedPeerCalls),
+    ...gapTexts(period, origin, droppedUntil, omitted + omittedPeerCalls),
   ];
   return {
     clients: [...new Set([...open, ...closed].map(({ client }) => client))].sort(),
@@ -141,7 +141,7 @@ function selectCalls(
   return { open: [...context, ...calls], closed, omitted: others.length - closed.length };
 }
 
-/** Opens the most telling calls, and folds each of the others into the call before it on its link, if they are alike. */
+/** Opens the most telling calls, and folds each of the others into the last call of its link and method, if that had the same answer. */
 function foldPeerCalls(
   calls: readonly PeerCall[],
   excerpt: Excerpt,
@@ -157,8 +157,9 @@ function foldPeerCalls(
   const lastOnLink = new Map<string, PeerRow>();
   for (const call of ranked) {
     const { from, to, at, method, answer, text } = call;
-    const last = lastOnLink.get(`${from} ${to}`);
-    const isAlike = last?.method === method && last.answer === answer && !opened.has(call);
+    const link = `${from} ${to} ${method}`;
+    const last = lastOnLink.get(link);
+    const isAlike = last !== undefined && last.answer === answer && !opened.has(call);
     // A call after a fault of one of its servers belongs below that fault.
     if (
       isAlike &&
@@ -168,7 +169,7 @@ function foldPeerCalls(
     else {
       const row: PeerRow = { ...call, type: 'peer', isOpen: opened.has(call), lastText: text };
       rows.push(row);
-      lastOnLink.set(`${from} ${to}`, row);
+      lastOnLink.set(link, row);
     }
   }
   const dropped = new Set(byRank(rows.filter(({ isOpen }) => !isOpen)).slice(CLOSED_ROWS_MAX));
@@ -186,18 +187,11 @@ function addRepeat(row: PeerRow, ms: number, text: string): void {
   else repeats.omittedChanges += 1;
 }
 
-type ArrowContent = Omit<Arrow, keyof RowBase>;
-
-function peerArrow({
-  from,
-  to,
-  text,
-  answer,
-  hasFailed,
-  isOpen,
-  repeats,
-}: PeerRow): ArrowContent & Pick<Arrow, 'isOpen'> {
+function peerArrow(row: PeerRow, base: Omit<RowBase, 'isOpen'>): Arrow {
+  const { from, to, text, hasFailed, isOpen, repeats } = row;
+  const answer = row.answer && row.answer + delayText(row, base.conditions[to] === 'paused');
   return {
+    ...base,
     type: 'call',
     caller: from,
     callee: to,
@@ -210,7 +204,15 @@ function peerArrow({
   };
 }
 
-function callArrow({ call, part }: CallEvent, { marked }: Excerpt): ArrowContent {
+/** A short delay matters only if the callee was paused, which would otherwise seem to have answered. */
+function delayText({ response }: PeerCall, wasPaused: boolean): string {
+  if (response === undefined) return '';
+  const closed = response.hasCallerClosed ? ', when the caller had closed the connection' : '';
+  if (response.delayMs > WAITED_MS) return `, after ${duration(response.delayMs)}${closed}`;
+  return wasPaused ? ', after the pause' : '';
+}
+
+function callArrow({ call, part }: CallEvent, { marked }: Excerpt): Omit<Arrow, keyof RowBase> {
   const { id, client, server, text, sentAt } = call;
   const answer = part === 'sent' ? undefined : call.answer;
   const waitedMs = (answer?.at ?? sentAt) - sentAt;
@@ -226,8 +228,7 @@ function callArrow({ call, part }: CallEvent, { marked }: Excerpt): ArrowContent
 }
 
 /** Says which messages the diagram lacks. */
-function gapTexts({ timeline, origin }: Excerpt, { from, to }: Period, omitted: number): string[] {
-  const { droppedUntil } = timeline.traffic;
+function gapTexts({ from, to }: Period, origin: number, droppedUntil: number, omitted: number): string[] {
   const dropped = `the servers sent more than the grader keeps, so their messages until ${timeText(Math.min(to, droppedUntil) - origin)} were dropped`;
   const tooMany = `this period has too many messages to draw, so ${counted(omitted, 'message')} among the folded ones are left out`;
   return [...(droppedUntil >= from ? [dropped] : []), ...(omitted > 0 ? [tooMany] : [])];

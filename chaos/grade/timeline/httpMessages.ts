@@ -4,7 +4,7 @@ import { gunzipSync, inflateSync } from 'node:zlib';
 import type { Chunk } from './peerTraffic.js';
 
 const HEAD_BYTES_MAX = 16 * 1_024;
-const INFLATED_BYTES_MAX = 4 * 1_024 * 1_024;
+export const INFLATED_BYTES_MAX = 4 * 1_024 * 1_024;
 const FIRST_LINE = /^(?:HTTP\/1\.\d (\d{3})|[A-Z]+ \S+ HTTP\/1\.\d)/;
 
 /** An HTTP message, or a chunk of any other bytes. */

@@ -1,5 +1,5 @@
 // Decides which calls between the servers a diagram opens with. Nothing here knows what a method or an argument means: a
-// call is telling if it is rare, if it differs from the call before it, or if it carries the data of a marked call.
+// call is telling if it is rare, if it differs from the last call of its method, or if it carries the data of a marked call.
 import type { Excerpt } from './excerpt.js';
 import type { PeerCall } from './peerCalls.js';
 
@@ -28,11 +28,11 @@ export function rankPeerCalls(calls: readonly PeerCall[], excerpt: Excerpt): num
   const lastOnLink = new Map<string, PeerCall>();
   return calls.map((call) => {
     const { from, to, at, method, text, answer, hasFailed } = call;
-    const link = `${from} ${to}`;
+    const link = `${from} ${to} ${method}`;
     const last = lastOnLink.get(link);
     lastOnLink.set(link, call);
-    const isRare = (counts.get(method) ?? 0) * RARE_FACTOR <= countMax;
-    const hasChanged = last?.method !== method || last.answer !== answer;
+    const isRare = method !== '' && (counts.get(method) ?? 0) * RARE_FACTOR <= countMax;
+    const hasChanged = last === undefined || last.answer !== answer;
     const hasGrown = !hasFailed && text.length > (last?.text.length ?? 0) + GROWTH_CHARS;
     const isMention =
       mentions.filter((test, index) => test(text) && isFirst(link, index, hasFailed)).length > 0;

@@ -69,6 +69,7 @@ export class Timeline {
   begin(call: Pick<TimedCall, 'client' | 'server' | 'text' | 'kind'>): TimedCall {
     const timed = { ...call, id: this.calls.length, sentAt: performance.now(), answer: undefined };
     this.calls.push(timed);
+    this.callsByReply.set(timed, timed);
     return timed;
   }
 
@@ -84,7 +85,7 @@ export class Timeline {
     this.processFaults.push({ at: performance.now(), server, kind });
   }
 
-  /** The call that has this reply. A call that {@link callOfOperation} has returned stands for itself. */
+  /** The call that has this reply. A call of this timeline stands for itself. */
   callOf(reply: object): TimedCall | undefined {
     return this.callsByReply.get(reply);
   }

@@ -9,6 +9,7 @@ const EARLIER_CALLS = 3;
 export class Trace {
   /** Observations that are not events, such as the end of a log. */
   private notes: string[] = [];
+  private readonly citations = new Map<string, readonly (object | undefined)[]>();
 
   constructor(private readonly timeline: Timeline) {}
 
@@ -16,10 +17,21 @@ export class Trace {
   restart(): void {
     this.timeline.checkStarts.push(performance.now());
     this.notes = [];
+    this.citations.clear();
   }
 
   note(...lines: readonly string[]): void {
     this.notes.push(...lines);
+  }
+
+  /** Returns the description of a problem, and remembers the replies that show it for a failure that quotes it. */
+  cite(problem: string, ...replies: readonly (object | undefined)[]): string {
+    this.citations.set(problem, replies);
+    return problem;
+  }
+
+  citedIn(summary: string): (object | undefined)[] {
+    return [...this.citations].flatMap(([problem, replies]) => (summary.includes(problem) ? replies : []));
   }
 
   /** Returns the notes, and clears them. */

@@ -18,7 +18,7 @@ socketserver.ThreadingTCPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_
 `;
 const makefile = 'server.py: source.py\n\tcp source.py server.py\n';
 /** Forty warnings that mention an error, and then forty errors. */
-const wrongSource = ['#warning runtime_error\n', 'int n@ = missing@;\n']
+const wrongSource = ['#warning runtime_error // "rpc: error: timeout"\n', 'int n@ = missing@;\n']
   .flatMap((line) => Array.from({ length: 40 }, (_, number) => line.replaceAll('@', String(number))))
   .join('');
 /** Prints the id of a child process that outlives the shell. */

@@ -194,7 +194,6 @@ describe('grade: the autograder for Gradescope', function () {
     { args: [], complaint: '--start is missing' },
     { args: ['--start', 'python3 server.py {id}'], complaint: '--start has no {config}' },
     { args: [...start, '--only', 'everything'], complaint: 'There is no assertion everything' },
-    { args: [...start, '--wire', 'lines'], complaint: '--wire requires --assignment messages' },
     { args: [...start, '--cwd', 'here'], complaint: '--cwd is not for Gradescope' },
     { args: [...start, '--rubric', 'no.yaml'], complaint: 'the rubric cannot be read' },
     { args: [...start, '--packages', 'g++; make'], complaint: 'g++; is not the name of a Debian package' },

@@ -156,16 +156,18 @@ describe('grade: outputs', () => {
       'next-leader': failOn(0),
       'no-majority-no-leader': { status: 'notReached', mayFollowFrom: 'next-leader' },
       'killed-leaders': { status: 'notReached', mayFollowFrom: 'stable' },
+      'one-leader': { status: 'notReached', mayFollowFrom: 'no-majority-no-leader' },
       'keeps-all': failOn(1),
       linearizable: failOn(1),
     });
     const later = result.rows.filter(({ mayFollowFrom }) => mayFollowFrom !== undefined);
     expect(later.map(({ assertion, mayFollowFrom }) => [assertion.id, mayFollowFrom])).to.deep.equal([
       ['no-majority-no-leader', 'next-leader'],
+      ['one-leader', 'next-leader'],
       ['linearizable', 'keeps-all'],
     ]);
     for (const text of [gradePage(result), gradeMarkdown(result), JSON.stringify(gradescopeResults(result))])
-      expect(text.match(/The failure of [^:]*: fix that first/g)).to.have.members([
+      expect([...new Set(text.match(/The failure of [^:]*: fix that first/g))]).to.have.members([
         'The failure of next-leader has prevented this test: fix that first',
         'The failure of keeps-all rests on one of the same calls: fix that first',
       ]);

@@ -175,7 +175,7 @@ describe('grade: a proof agrees with the log of the server', function () {
       expect(arrows.filter(({ isOpen }) => isOpen).length).to.be.within(2, 45);
       expect(arrows.some(({ isMarked }) => isMarked)).to.equal(true);
       for (const { caller, callee, text, answer = '' } of arrows) {
-        if (typeof caller === 'string' || answer === 'no answer' || text.includes('…')) continue;
+        if (typeof caller === 'string' || answer.startsWith('no answer') || text.includes('…')) continue;
         // The second argument of both calls between these servers is the sender.
         expect(text).to.match(new RegExp(`^surfstore\\.\\w+\\(\\d+, ${caller},`));
         const isIt = (logged: Logged): boolean =>

@@ -172,6 +172,8 @@ describe('grade: the score', () => {
     expect(failures.map((ids) => replicationBy(usual, ...ids))).to.deep.equal([1.87, 1.87, 1.87]);
     expect(failures.map((ids) => replicationBy(scaling, ...ids))).to.deep.equal([1.79, 1.72, 1.57]);
     expect(replicationBy(scaling, 'linearizable')).to.equal(replicationBy(usual, 'linearizable'));
+    expect(omittedCapsText(parsed('capMode: scale'))).to.contain('version: 2');
+    expect(omittedCapsText(scaling)).to.equal('');
     expect(parsed(rubricText(scaling))).to.deep.equal(scaling);
     expect(() => parsed('capMode: true')).to.throw(UsageError, 'capMode must be limit or scale, not true');
   });

@@ -22,7 +22,7 @@ function clusterUsing(processors: number): Harness['cluster'] {
     timeline,
     trace: new Trace(timeline),
     processorMs,
-    deaths: () => [],
+    currentDeaths: () => [],
     lastErrors: () => [],
   };
   return cluster as unknown as Harness['cluster'];

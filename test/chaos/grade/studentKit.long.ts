@@ -26,6 +26,7 @@ describe('grade: the kit for students', function () {
     const paths = readdirSync(kit, { recursive: true, encoding: 'utf8' });
     expect(paths.filter((path) => statSync(join(kit, path)).isFile())).to.have.members([
       ...pages,
+      'docs/images/grade-diagram.png',
       ...['run-tester.sh', 'scripts/start.sh', 'scripts/build.sh', 'dist/chaos/grade/main.js'],
       ...['dist/web/raft.html', 'myconfig.txt', 'package.json', 'LICENSE', 'THIRD-PARTY-LICENSES'],
     ]);

@@ -179,7 +179,7 @@ describe('grade: the timeline', () => {
     const request = post(call);
 
     async function textsOf(traffic: PeerTraffic): Promise<string[]> {
-      const calls = await readPeerCalls(traffic, { from: 0, to: Infinity }, (text) => text === '10');
+      const { calls } = await readPeerCalls(traffic, { from: 0, to: Infinity }, (text) => text === '10');
       return calls.map(({ text, answer }) => (answer === undefined ? text : `${text} -> ${answer}`));
     }
 
@@ -222,7 +222,7 @@ describe('grade: the timeline', () => {
         turns: [Buffer.concat([request, request]), ok(answer) + ok(serializeFault(1, 'crashed'))],
         expected: [vote, vote.replace('[3, False]', 'a fault: crashed')],
       },
-      { name: 'no answer', turns: [request], expected: [vote.replace('[3, False]', 'no answer')] },
+      { name: 'no answer', turns: [request], expected: [vote.replace('[3, False]', 'no answer so far')] },
       { name: 'other bytes', turns: ['\x01\x02\x03', '{"ok": true}'], expected: ['3 bytes', '12 bytes'] },
       {
         name: 'other HTTP, and damaged gzip',
@@ -243,6 +243,24 @@ describe('grade: the timeline', () => {
         converse(traffic, turns);
         expect(await textsOf(traffic)).to.deep.equal(expected);
       });
+
+    it('are parsed only up to a limit, however well they are compressed', async () => {
+      const traffic = new PeerTraffic();
+      const large = post(
+        gzipSync(serializeMethodCall('f', ['x'.repeat(3_000_000)])),
+        'Content-Encoding: gzip\r\n',
+      );
+      for (let count = 0; count < 50; count += 1) converse(traffic, [large, ok(answer)]);
+      const { calls, droppedUntil } = await readPeerCalls(traffic, { from: 0, to: Infinity }, () => false);
+      expect(calls.map(({ at }) => at)).to.deep.equal([89, 91, 93, 95, 97, 99]);
+      expect(droppedUntil).to.equal(87);
+    });
+
+    it('do not include the rest of a request whose beginning was dropped', async () => {
+      const traffic = new PeerTraffic();
+      converse(traffic, [request.subarray(100), ok(answer), request, ok(answer)]);
+      expect(await textsOf(traffic)).to.deep.equal([vote]);
+    });
 
     it('are kept in a bounded ring', async () => {
       const traffic = new PeerTraffic(10_000);
@@ -302,6 +320,15 @@ describe('grade: the timeline', () => {
       const arrows = await arrowsOf(excerpt);
       expect(arrows.filter(({ isOpen }) => isOpen)).to.have.length(40);
       expect(JSON.stringify(await drawDiagram(excerpt))).to.contain(`${1_002 - arrows.length} messages`);
+    });
+
+    it('folds two methods that alternate on one link', async () => {
+      const recording = new Recording();
+      const first = recording.call(0, 'first()', '1');
+      for (let beat = 0; beat < 100; beat += 1)
+        recording.peerCall(0, 1, beat % 2 ? 'ping' : 'append', [], true);
+      const arrows = await arrowsOf(recording.excerpt(first, recording.call(0, 'last()', '2')));
+      expect(arrows.map(({ repeats }) => repeats?.count)).to.deep.equal([undefined, 49, 49, undefined]);
     });
 
     it('says until when messages were dropped', async () => {
