@@ -181,7 +181,7 @@ export const replicationAssertions: readonly Assertion[] = [
     0.5,
     'under faults no acknowledged update is lost',
     consistent,
-    '# repeat the calls above; docs/course/students.md shows how to decide an election',
+    '# repeat the calls above; docs/reference/grader.md shows how to decide an election',
   ),
   replication(
     'no-early-answers',

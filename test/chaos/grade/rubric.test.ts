@@ -251,7 +251,7 @@ describe('grade: the documents', () => {
   });
 
   it('link the mistakes of students to bugs of the Raft page', async () => {
-    const links = read('course/students.md').match(/(?<=raft\.html)#v1\.[\w-]+/g) ?? [];
+    const links = read('reference/grader.md').match(/(?<=raft\.html)#v1\.[\w-]+/g) ?? [];
     const bugs = await Promise.all(links.map(async (link) => (await readLink(link)).bug));
     expect([...new Set(bugs)])
       .to.have.length(11)
