@@ -8,19 +8,20 @@ import contextvars
 import functools
 import inspect
 import itertools
+import math
 import threading
-from collections.abc import AsyncIterable, AsyncIterator, Callable, Coroutine, Generator, Iterator
-from concurrent.futures import CancelledError, Future
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
+from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from ._cancel import Event, on_cancel, run_until
-from ._errors import ClosedError
-from ._runtime import log, warn
-from ._source import claim
+from ._cancel import Event, run_until
+from ._gate import Gate, Turn
+from ._lease import Prompt
+from ._runtime import log
 from ._transport import call_later
 
 if TYPE_CHECKING:
-    from typing_extensions import ParamSpec
+    from typing_extensions import Concatenate, ParamSpec
 
     P = ParamSpec("P")
 
@@ -28,9 +29,7 @@ T = TypeVar("T")
 Resource = TypeVar("Resource", bound="contextlib.AbstractAsyncContextManager[Any]")
 
 #: How long a canceled task waits for the clean-up of its call, which continues afterwards.
-_CLEAN_UP_SECONDS = 0.5
-#: Each running call takes a thread, a socket and a session.
-_CALLS_MAX = 64
+CLEAN_UP_SECONDS = 0.5
 _ITEMS_PER_CALL = 1_000
 #: An event loop keeps only weak references to its tasks.
 _callbacks: set[object] = set()
@@ -58,7 +57,7 @@ async def in_thread(work: Callable[[], T], discard: Callable[[T], object] = lamb
     except asyncio.CancelledError:
         canceled.set()
         outcome.add_done_callback(lambda _: outcome.exception() or discard(outcome.result()))
-        loop.call_later(_CLEAN_UP_SECONDS, ended.set)
+        loop.call_later(CLEAN_UP_SECONDS, ended.set)
         await ended.wait()
         raise
     return outcome.result()
@@ -77,36 +76,87 @@ async def shielded(work: Callable[[], T]) -> T:
     return await in_thread(lambda: run_until(None, work))
 
 
+async def closing(close: Callable[[], object]) -> None:
+    """If no thread can start, the loop does the work."""
+    try:
+        await shielded(close)
+    except RuntimeError:
+        close()
+
+
+async def wait_for(event: Event, seconds: float | None, abandon: Callable[[], object] = lambda: None) -> bool:
+    """Like ``event.wait``, without a thread. ``abandon`` runs if the event finds the loop closed."""
+    if event.is_set():
+        return True
+    loop, woken = asyncio.get_running_loop(), asyncio.Event()
+
+    def wake() -> None:
+        try:
+            loop.call_soon_threadsafe(woken.set)
+        except RuntimeError:
+            abandon()
+
+    with contextlib.ExitStack() as stack:
+        if seconds is not None and seconds != math.inf:
+            stack.callback(loop.call_later(seconds, woken.set).cancel)
+        stack.enter_context(event.calling(wake))
+        await woken.wait()
+    return event.is_set()
+
+
+async def is_admitted(turn: Turn, seconds: float | None = None) -> bool:
+    return await wait_for(turn.admitted, seconds, turn.leave)
+
+
 class Calls(threading.local):
-    """Limits the ordinary calls of one client on each event loop."""
+    """Limits a client's calls on each event loop, because each takes a thread, a socket and a session."""
 
     _loop: asyncio.AbstractEventLoop | None = None
 
+    def __init__(self, size: int = 64) -> None:
+        self._size = size
+
     def __reduce__(self) -> tuple[object, ...]:
-        return Calls, ()
+        return Calls, (self._size,)
+
+    def join(self) -> Turn:
+        if self._loop is not asyncio.get_running_loop():
+            self._loop, self._gate = asyncio.get_running_loop(), Gate(self._size)
+        return self._gate.join()
 
     async def run(self, work: Callable[[], T]) -> T:
-        if self._loop is not asyncio.get_running_loop():
-            self._loop, self._slots = asyncio.get_running_loop(), asyncio.Semaphore(_CALLS_MAX)
-        async with self._slots:
+        with self.join() as turn:
+            await is_admitted(turn)
             return await in_thread(work)
 
-    def awaitable(self, method: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
-        @functools.wraps(method)
-        async def call(*args: P.args, **options: P.kwargs) -> T:
-            return await self.run(lambda: method(*args, **options))
 
-        return call
+def awaitable(
+    method: Callable[Concatenate[Any, P], T],
+) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+    """Makes a method for a class that has the blocking object in ``_plain``, and its limit in ``_calls``."""
 
-    def iterable(self, method: Callable[P, Iterator[T]]) -> Callable[P, AsyncIterator[T]]:
-        @functools.wraps(method)
-        async def iterate(*args: P.args, **options: P.kwargs) -> AsyncIterator[T]:
-            items = await self.run(lambda: method(*args, **options))
-            while batch := await self.run(lambda: list(itertools.islice(items, _ITEMS_PER_CALL))):
-                for item in batch:
-                    yield item
+    @functools.wraps(method)
+    async def call(self: Any, /, *args: P.args, **options: P.kwargs) -> T:
+        result: T = await self._calls.run(lambda: getattr(self._plain, method.__name__)(*args, **options))
+        return result
 
-        return iterate
+    return call
+
+
+def iterable(
+    method: Callable[Concatenate[Any, P], Iterator[T]],
+) -> Callable[Concatenate[Any, P], AsyncIterator[T]]:
+    """Like ``awaitable``, for a method that returns an iterator."""
+    begin = awaitable(method)
+
+    @functools.wraps(method)
+    async def iterate(self: Any, /, *args: P.args, **options: P.kwargs) -> AsyncIterator[T]:
+        items = await begin(self, *args, **options)
+        while batch := await self._calls.run(lambda: list(itertools.islice(items, _ITEMS_PER_CALL))):
+            for item in batch:
+                yield item
+
+    return iterate
 
 
 class Opening(Coroutine[Any, Any, Resource], Generic[Resource]):
@@ -136,7 +186,7 @@ class Opening(Coroutine[Any, Any, Resource], Generic[Resource]):
         await self._resource.__aexit__(*exception)
 
 
-def on_this_loop(callback: Callable[[], object] | None) -> Callable[[], None] | None:
+def on_this_loop(callback: Callable[[], object] | None) -> Callable[[], object] | None:
     """Returns a function for any thread. The callback may be a coroutine function."""
     if callback is None:
         return None
@@ -156,30 +206,4 @@ def on_this_loop(callback: Callable[[], object] | None) -> Callable[[], None] | 
         with contextlib.suppress(RuntimeError):
             loop.call_soon_threadsafe(lambda: loop.create_task(call()))
 
-    return schedule
-
-
-def read_from_loop(
-    source: AsyncIterable[Any], loop: asyncio.AbstractEventLoop, closed: Event
-) -> Iterator[Any]:
-    """The parts of an asynchronous source, for the thread of a call."""
-
-    async def read() -> Any:
-        return await parts.__anext__()
-
-    claim(source)
-    if getattr(source, "ag_frame", True) is None:
-        warn("the iterator is at its end, so an empty file is stored; give each write a new source")
-    parts = source.__aiter__()
-    while True:
-        reading = asyncio.run_coroutine_threadsafe(read(), loop)
-        try:
-            with on_cancel(reading.cancel), closed.calling(reading.cancel):
-                part = reading.result()
-        except StopAsyncIteration:
-            return
-        except CancelledError:
-            raise (
-                ClosedError("the client is closed") if closed.is_set() else asyncio.CancelledError()
-            ) from None
-        yield part
+    return Prompt(schedule)

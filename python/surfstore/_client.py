@@ -11,9 +11,10 @@ from ._addresses import Location, resolve
 from ._connection import Connection
 from ._entries import Json
 from ._files import Files
+from ._keeper import Keepers
 from ._keys import Keys
 from ._lease import Lease
-from ._lock import Lock, acquire
+from ._lock import Lock, Wait
 from ._records import Fenced, transact
 from ._transport import Token, Transport
 
@@ -50,7 +51,7 @@ class Client:
     def __init__(self, connection: Connection) -> None:
         if not isinstance(connection, Connection):
             raise TypeError("call surfstore.connect() to get a client")
-        self._connection = connection
+        self._connection, self._keepers = connection, Keepers(connection)
         self.keys = Keys(connection)
         self.files = Files(connection)
 
@@ -69,7 +70,7 @@ class Client:
         self, ttl: float, *, on_lost: Callable[[], object] | None = None, timeout: float | None = None
     ) -> Lease:
         """Grants a lease of ``ttl`` seconds that renews itself. ``on_lost`` runs in a thread of its own."""
-        return Lease(self._connection, ttl, timeout, on_lost)
+        return Lease(self._keepers.current(), ttl, timeout, on_lost)
 
     def lock(
         self,
@@ -85,15 +86,12 @@ class Client:
         Without ``timeout``, the call waits for other holders and through outages; with 0, it tries once.
         If the lock is still held at the end, ConflictError is raised.
         """
-        if not isinstance(name, str) or name == "":
-            raise TypeError("a lock needs a name, such as 'locks/deploy'")
-        return acquire(self._connection, name, ttl, value, timeout, on_lost)
+        return Wait(self._keepers.current(), name, ttl, value, timeout).acquire(on_lost)
 
     def close(self) -> None:
         """Ends all calls and watches, also in other threads. Locks and leases that are held then expire."""
         self._connection.notice_fork()
-        for stop in list(self._connection.on_close):
-            stop()
+        self._keepers.current().close()
         self._connection.transport.close()
 
     def __enter__(self) -> Client:

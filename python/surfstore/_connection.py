@@ -14,7 +14,7 @@ import random
 import re
 import ssl
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 from urllib.parse import quote
 
@@ -61,8 +61,6 @@ class Connection:
         self, servers: list[Address], transport: Transport, timeout: float | None, note: str
     ) -> None:
         self.transport, self.timeout, self._note = transport, timeout, note
-        #: What ends with the client: the functions that stop the renewals of leases and locks.
-        self.on_close: set[Callable[[], None]] = set()
         self._given = self._servers = servers
         self._current = servers[0]
         #: The configuration whose members are in the list, as a header names it.
@@ -119,7 +117,7 @@ class Connection:
             session, sequence = self._take_session(deadline)
             numbered = {**members, "request": {"clientId": session, "sequence": sequence + 1}}
             try:
-                return _read_result(self.request(f"POST {path}", numbered, deadline, headers))
+                return _read_result(self.request(f"POST {path}", numbered, deadline, headers), is_write=True)
             except Error as error:
                 if error.code not in ("sessionExpired", "staleRequest", "requestReused"):
                     raise
@@ -223,8 +221,8 @@ class Connection:
         transfer = Transfer(deadline, size, lambda: self._is_ready(server), line)
         limits = Limits(seconds + wait + size * _SECONDS_PER_BYTE, end, transfer=transfer)
         if len(servers) > 1 and left < patience * len(servers):
-            probe = Probe(self.transport, server, servers, wait + seconds / 4)
-            limits = limits._replace(is_frozen=probe.is_frozen)
+            probe = Probe(self.transport, server, servers)
+            limits = limits._replace(is_frozen=probe.is_frozen, probe_after=wait + seconds / 4)
         try:
             answer = self.transport.send(server, request, content, headers, limits, canceled)
         except (OSError, http.client.HTTPException) as cause:
@@ -282,11 +280,16 @@ class Connection:
     def notice_fork(self) -> None:
         if self._pid != os.getpid():
             self.transport.reset()
-            self._sessions, self.on_close, self._pid = [], set(), os.getpid()
+            self._sessions, self._pid = [], os.getpid()
 
 
-def _read_result(body: bytes) -> Json:
-    result = parse_json(body)
+def _read_result(body: bytes, is_write: bool = False) -> Json:
+    try:
+        result = parse_json(body)
+    except RefusedError as error:
+        # A proxy may have cut or replaced the answer of a server.
+        error.may_have_applied = is_write
+        raise
     if "warning" in result:
         warn(str(result["warning"]))
     return result

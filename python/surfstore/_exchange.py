@@ -33,8 +33,10 @@ class Limits(NamedTuple):
     silence: float
     #: The time at which even a transfer that makes progress ends.
     end: float = math.inf
-    #: Gets the seconds of the current silence, and says whether to give up early.
-    is_frozen: Callable[[float], bool] | None = None
+    #: Says whether to give up early.
+    is_frozen: Callable[[], bool] | None = None
+    #: The seconds of silence after which ``is_frozen`` is asked.
+    probe_after: float = math.inf
     #: Extends the other limits while bytes move.
     transfer: Transfer | None = None
 
@@ -48,7 +50,7 @@ class Exchange(io.RawIOBase):
     def __init__(self, server: Address, sock: socket.socket | None, limits: Limits) -> None:
         self._server, self._limits = server, limits
         self.sock: Any = sock
-        self.is_reusable = False
+        self.is_reusable = self._has_ended = False
 
     def connect(self, context: ssl.SSLContext | None) -> None:
         """``socket.create_connection`` would swallow the exception of a signal handler."""
@@ -84,6 +86,9 @@ class Exchange(io.RawIOBase):
         with ignoring(ConnectionError, ssl.SSLEOFError):
             connection.request(method, path, body, headers)
         response = connection.getresponse()
+        # http.client takes the end of the connection for the end of the headers.
+        if self._has_ended:
+            raise http.client.RemoteDisconnected("the answer has ended within its headers")
         answer = Answer(response.status, response.headers, response.read())
         self.is_reusable = answer.status < 400 and not response.will_close
         return answer
@@ -101,6 +106,7 @@ class Exchange(io.RawIOBase):
 
     def readinto(self, buffer: Any) -> int:
         count = int(self._wait_for(self.sock.recv_into, buffer))
+        self._has_ended = count == 0
         if self._limits.transfer:
             self._limits.transfer.received(count)
         return count
@@ -109,21 +115,21 @@ class Exchange(io.RawIOBase):
         """After ``Connection: close``, http.client calls this before it reads the body."""
 
     def _wait_for(self, operation: Callable[..., T], *args: object) -> T:
-        _, _, is_frozen, transfer = self._limits
+        _, _, is_frozen, probe_after, transfer = self._limits
         began = time.monotonic()
         while (left := self._end_of_wait(began) - time.monotonic()) > 0:
             if transfer:
                 transfer.ask_if_due(left)
-            is_polling = is_frozen or (transfer and transfer.is_uploading)
-            self.sock.settimeout(min(left, _POLL_SECONDS) if is_polling else left)
+            quiet = 0 if transfer and transfer.is_uploading else began + probe_after - time.monotonic()
+            self.sock.settimeout(min(left, max(quiet, _POLL_SECONDS)))
             with ignoring(socket.timeout):
                 return operation(*args)
-            if is_frozen and is_frozen(time.monotonic() - began):
+            if is_frozen and time.monotonic() - began >= probe_after and is_frozen():
                 break
         raise socket.timeout("timed out")
 
     def _end_of_wait(self, began: float) -> float:
-        silence, end, _, transfer = self._limits
+        silence, end, _, _, transfer = self._limits
         if transfer is None:
             return min(began + silence, end)
         return min(max(began, transfer.moved_at) + silence, max(end, transfer.deadline.end))

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import math
+import threading
 import time
 from collections.abc import Callable
 
-from ._connection import Connection
-from ._entries import Json
+from ._entries import Json, ttl_ms
 from ._errors import (
     ClosedError,
     ConflictError,
@@ -17,6 +17,8 @@ from ._errors import (
     NotFoundError,
     RefusedError,
 )
+from ._gate import Turn
+from ._keeper import Keeper
 from ._lease import Renewed
 from ._records import POLL_SECONDS, list_records, transact
 from ._runtime import warn
@@ -28,11 +30,11 @@ class Lock(Renewed):
     #: The fencing token, which is higher for each later holder.
     revision = 0
 
-    def __init__(self, connection: Connection, name: str, ttl: float, wait: _Wait) -> None:
-        self.name, self._wait = name, wait
+    def __init__(self, wait: Wait) -> None:
+        self.name, self._wait = wait.name, wait
         #: The conditions that ``lock=`` adds to a write. They are true for as long as the lock is held.
         self.fence: list[Json] = []
-        super().__init__(connection, ttl, wait.timeout)
+        super().__init__(wait.keeper, wait.ttl, wait.timeout, None)
 
     def release(self, *, timeout: float | None = None) -> bool:
         """Returns False if the lock was no longer held. If the call fails, the lock expires by itself."""
@@ -55,7 +57,7 @@ class Lock(Renewed):
     def _describe(self) -> str:
         return f"the lock {self.name!r}" if self.revision else f"the place in the queue of {self.name!r}"
 
-    def _contend(self, value: str | None) -> None:
+    def _contend(self, value: str | None, on_queued: Callable[[], None]) -> None:
         """Queues with the key NAME/LEASE, and takes the key NAME once no older key is left in the queue."""
         connection, wait = self._connection, self._wait
         # Formatting a member of an Enum would give its name instead of its value.
@@ -79,6 +81,7 @@ class Lock(Renewed):
                     f"the lock would wait for the key {foreign!r}, which has no lease; {advice}"
                 )
             if ahead:
+                on_queued()
                 # Each waiter follows only its predecessor, so a release wakes only the next waiter.
                 self._wait_for_change(ahead[-1][1], ahead[-1][2]["revision"])
                 continue
@@ -88,10 +91,11 @@ class Lock(Renewed):
             except LockLostError:
                 raise
             except ConflictError:
+                on_queued()
                 self._wait_for_change(self.name, None)
             else:
                 self.fence = [{"key": self.name, "ifRevision": revision}, *self.fence]
-                self.revision = revision
+                self.revision, self._renewal.fence = revision, self.fence
                 return
 
     def _wait_for_change(self, key: str, revision: int | None) -> None:
@@ -101,7 +105,7 @@ class Lock(Renewed):
             if not self.is_held:
                 raise LockLostError("the place in the queue is lost")
             if self._wait.seconds_left <= 0:
-                raise ConflictError(f"the lock {self.name!r} has another holder")
+                raise self._wait.conflict()
             try:
                 page = self._connection.call("/feed", query, max(self._wait.seconds_left, 1))
             except Error as error:
@@ -116,23 +120,19 @@ class Lock(Renewed):
             seconds = min(POLL_SECONDS, self._ttl, max(0, self._wait.seconds_left))
             query.update(cursor=page["cursor"], wait_ms=math.ceil(seconds * 1000))
 
-    def _renew(self, timeout: float, patience: float) -> bool:
-        fence = self.fence if self.revision else []
-        if not super()._renew(timeout, patience):
-            return False
-        query = {"keys": [step["key"] for step in fence]}
-        keys = (
-            self._connection.call("/records", query, self._seconds_left(), patience)["keys"] if fence else []
-        )
-        return all(key["revision"] == step["ifRevision"] for key, step in zip(keys, fence))
 
+class Wait:
+    """One call of ``lock``: first in the client's queue for the name, and then in that of the servers."""
 
-class _Wait:
-    """The deadline of the wait for a lock."""
-
-    def __init__(self, seconds: float | None) -> None:
-        self._is_one_attempt = seconds is not None and seconds <= 0
-        self._deadline = time.monotonic() + (math.inf if seconds is None else seconds)
+    def __init__(
+        self, keeper: Keeper, name: str, ttl: float, value: str | None, seconds: float | None
+    ) -> None:
+        if not isinstance(name, str) or name == "":
+            raise TypeError("a lock needs a name, such as 'locks/deploy'")
+        ttl_ms(ttl)
+        self.keeper, self.name, self.ttl, self._value = keeper, name, ttl, value
+        self._seconds = math.inf if seconds is None else seconds
+        self._deadline = time.monotonic() + self._seconds
 
     @property
     def seconds_left(self) -> float:
@@ -141,34 +141,48 @@ class _Wait:
     @property
     def timeout(self) -> float | None:
         """For one request, which gets a moment even at the deadline. A single attempt has the client's."""
-        return None if self._is_one_attempt else max(self.seconds_left, 1)
+        return None if self._seconds <= 0 else max(self.seconds_left, 1)
 
+    def conflict(self) -> ConflictError:
+        return ConflictError(f"the lock {self.name!r} has another holder")
 
-def acquire(
-    connection: Connection,
-    name: str,
-    ttl: float,
-    value: str | None,
-    timeout: float | None,
-    on_lost: Callable[[], object] | None,
-) -> Lock:
-    """A waiter that loses its lease, as in an outage, queues again."""
-    wait = _Wait(timeout)
-    while True:
-        lock = None
-        try:
-            lock = Lock(connection, name, ttl, wait)
-            lock._contend(value)
-            lock._on_lost = on_lost
-            if lock.is_held:
-                held, lock = lock, None
-                return held
-        except (DeadlineError, LockLostError, NotFoundError) as error:
-            if isinstance(error, DeadlineError) and wait.seconds_left <= 0:
-                raise
-        finally:
-            # This also removes a key whose write is still in flight, because that write then fails.
-            if lock is not None:
-                lock._revoke_quietly()
-        if wait.seconds_left <= 0:
-            raise DeadlineError(f"the cluster answers too slowly for a time to live of {ttl} s")
+    def failure(self, turn: Turn) -> Error:
+        """For a wait that has ended in the client's queue. Earlier waiters get a second to reach a server."""
+        if self._seconds < 1 or turn.gate.has_arrivals:
+            return self.conflict()
+        return DeadlineError(f"no server has answered the earlier waiters for the lock {self.name!r} in time")
+
+    def acquire(self, on_lost: Callable[[], object] | None) -> Lock:
+        with self.keeper.queue_for(self.name) as turn:
+            if not turn.admitted.wait(min(max(0, self.seconds_left), threading.TIMEOUT_MAX)):
+                raise self.failure(turn)
+            return self.contend(turn, on_lost)
+
+    def contend(
+        self, turn: Turn, on_lost: Callable[[], object] | None, on_queued: Callable[[], None] = lambda: None
+    ) -> Lock:
+        """A waiter that loses its lease, as in an outage, queues again."""
+
+        def arrive() -> None:
+            turn.arrive()
+            on_queued()
+
+        while True:
+            lock = None
+            try:
+                lock = Lock(self)
+                lock._contend(self._value, arrive)
+                lock._on_lost = on_lost
+                if lock.is_held:
+                    held, lock = lock, None
+                    return held
+            except (DeadlineError, LockLostError, NotFoundError) as error:
+                if isinstance(error, DeadlineError) and self.seconds_left <= 0:
+                    raise
+            finally:
+                # This also removes a key whose write is still in flight, because that write then fails.
+                if lock is not None:
+                    lock._revoke_quietly()
+            if self.seconds_left <= 0:
+                raise DeadlineError(f"the cluster answers too slowly for a time to live of {self.ttl} s")
+            turn.arrive(False)

@@ -18,15 +18,13 @@ _GRACE_SECONDS = 0.1
 class Probe:
     """Dividing the time among the servers instead would fail a call that needs most of it on any server."""
 
-    def __init__(self, transport: Transport, server: Address, servers: list[Address], delay: float) -> None:
-        self._transport, self._server, self._servers, self._delay = transport, server, servers, delay
+    def __init__(self, transport: Transport, server: Address, servers: list[Address]) -> None:
+        self._transport, self._server, self._servers = transport, server, servers
         self._began: float | None = None
         self._answered_after: dict[Address, float] = {}
 
-    def is_frozen(self, silence: float) -> bool:
-        """After the delay, asks all servers for their status. True if only others answer promptly."""
-        if silence < self._delay:
-            return False
+    def is_frozen(self) -> bool:
+        """The first call asks all servers for their status. True if only others answer promptly."""
         if self._began is None:
             self._began = time.monotonic()
             for server in self._servers:

@@ -46,14 +46,19 @@ def ignoring(*kinds: type[Exception]) -> Iterator[None]:
         raise_if_from_signal(error)
 
 
-def start(name: str, work: Callable[..., object], *args: object) -> Callable[[float | None], None]:
-    """Runs finite work in a daemon thread, beyond a canceled call. Returns the function that waits for it."""
+def start_thread(name: str, work: Callable[..., object], *args: object) -> threading.Thread:
+    """Runs work in a daemon thread, beyond a canceled call. Raises RuntimeError if no thread can start."""
     thread = threading.Thread(
         target=run_until, args=(None, work, *args), name=f"surfstore {name}", daemon=True
     )
-    with ignoring(RuntimeError):
-        thread.start()
-        return thread.join
+    thread.start()
+    return thread
+
+
+def start(name: str, work: Callable[..., object], *args: object) -> Callable[[float | None], None]:
+    """Runs finite work in a thread if possible, and else at once. Returns the function that waits for it."""
     # Python 3.12 starts no thread in a function of atexit.
+    with ignoring(RuntimeError):
+        return start_thread(name, work, *args).join
     run_until(None, work, *args)
     return lambda _timeout: None

@@ -21,7 +21,7 @@ _MAY_BE_INCOMPLETE = "a failed write has read from this source; unless it starts
 
 
 @dataclass
-class _Use:
+class Use:
     """What one write has taken from a source."""
 
     length: int = 0
@@ -35,12 +35,12 @@ class _Use:
 
 
 #: By id, because a source need not be hashable. The first item, a weak reference or a list, guards the id.
-_uses: dict[int, tuple[object, _Use]] = {}
+_uses: dict[int, tuple[object, Use]] = {}
 #: The writes in progress, by process and id of the source.
 _readers: dict[tuple[int, int], Source] = {}
 
 
-def _remember(source: object, use: _Use) -> None:
+def _remember(source: object, use: Use) -> None:
     key, forget = id(source), _uses.pop
     try:
         _uses[key] = weakref.ref(source, lambda _: forget(key, None)), use
@@ -57,11 +57,18 @@ def _forget_unused() -> None:
             _uses.pop(key, None)
 
 
-def claim(source: object) -> None:
-    """For a source that cannot be rewound. Raises ValueError unless this write is the first to read it."""
-    if id(source) in _uses:
+def claim(source: object, position: int | None) -> Use:
+    """Raises ValueError if an earlier write has read from the source, unless it has been rewound since."""
+    _, earlier = _uses.get(id(source), (None, None))
+    if earlier and (position is None or earlier.position is None or position >= earlier.position):
         raise ValueError(_ALREADY_READ)
-    _remember(source, _Use(has_failed=True))
+    use = Use(has_failed=True)
+    _remember(source, use)
+    return use
+
+
+def forget(source: object) -> None:
+    _uses.pop(id(source), None)
 
 
 class Source:
@@ -74,7 +81,7 @@ class Source:
         if isinstance(content, (Mapping, Set)) or not (self._is_file or isinstance(content, Iterable)):
             raise TypeError(f"the content must be str, bytes or an open file, not {type(content).__name__}")
         self._content, self._hint = content, size
-        self._use = _Use()
+        self._use = Use()
         self._is_touched = False
         self._head, self._tail = bytearray(), bytearray()
 
@@ -110,7 +117,7 @@ class Source:
         if self._earlier and self._earlier.has_failed and _streams.is_one_shot(self._stream):
             self._report_earlier_use()
         self._is_touched = True
-        for chunk in filter(None, map(_encode, self._read() if self._is_file else self._stream)):
+        for chunk in filter(None, map(encode, self._read() if self._is_file else self._stream)):
             self._compare_with_earlier_use(chunk)
             use.length += len(chunk)
             use.checksum = crc32(chunk, use.checksum)
@@ -137,13 +144,14 @@ class Source:
             warn(f"the source has ended after {use.length} bytes, although size is {self._hint}")
 
     def _read(self) -> Iterator[Any]:
-        while (chunk := self._stream.read(BLOCK_BYTES)) not in (b"", "", None):
-            yield chunk
+        with _streams.reader_of(self._stream) as read:
+            while (chunk := read(BLOCK_BYTES)) not in (b"", "", None):
+                yield chunk
         if chunk is None or _streams.would_block(self._stream):
             self._is_touched = chunk is not None or self._use.length > 0
             raise TypeError("the source is non-blocking and has no data yet; give write a blocking source")
 
-    def _find_earlier_use(self) -> _Use | None:
+    def _find_earlier_use(self) -> Use | None:
         """None also if the position shows that the program has rewound the source since."""
         _, use = _uses.get(id(self._stream)) or _uses.get(id(self._content)) or (None, None)
         if use is None or self._start is None:
@@ -181,7 +189,7 @@ class Source:
             self._earlier.position = _streams.position_of(self._stream)
             return
         for source in sources:
-            _uses.pop(id(source), None)
+            forget(source)
         is_intact = use.has_ended and use.length == 0
         try:
             is_intact = is_intact or (has_failed and self._rewind())
@@ -204,14 +212,14 @@ class Source:
             if _streams.is_compressed(stream):
                 # It restarts at byte 0 of the underlying file, which may not be where it began.
                 self._use.has_ended = False
-                if not self._head or not _encode(stream.read(BLOCK_BYTES)).startswith(self._head):
+                if not self._head or not encode(stream.read(BLOCK_BYTES)).startswith(self._head):
                     return False
                 stream.seek(start)
             return _streams.position_of(stream) == start
         return False
 
 
-def _encode(chunk: object) -> bytes:
+def encode(chunk: object) -> bytes:
     if not isinstance(chunk, (str, bytes, bytearray, memoryview)):
         raise TypeError(f"each part of the content must be str or bytes, not {type(chunk).__name__}")
     return chunk.encode() if isinstance(chunk, str) else bytes(chunk)

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import contextlib
 import http.client
 import inspect
 import io
 import os
+import select
+import socket
+from collections.abc import Callable, Iterator
 from typing import Any
 
+from ._cancel import cancellation
+from ._errors import ClosedError
 from ._runtime import ignoring
 
 #: For the wrappers of each module, the attributes that can hold the wrapped object.
@@ -87,3 +93,37 @@ def would_block(stream: Any) -> bool:
         with ignoring(OSError, AttributeError, ValueError):
             return not os.get_blocking(stream.fileno()) and stream.buffer.read(1) != b""
     return False
+
+
+@contextlib.contextmanager
+def reader_of(stream: Any) -> Iterator[Callable[[int], Any]]:
+    """Gives the ``read`` of a stream. For a pipe or a terminal, canceling the call ends its wait.
+
+    A thread that stayed in ``read`` would block ``close``, and abort the interpreter at its exit.
+    """
+    canceled = cancellation.get()
+    if canceled is None or not _is_blocking_pipe(stream):
+        yield stream.read
+        return
+    read_available = getattr(stream, "read1", stream.readline if hasattr(stream, "buffer") else stream.read)
+    alarm, trigger = socket.socketpair()
+    poll = select.poll()
+    for each in (stream, alarm):
+        poll.register(each, select.POLLIN)
+
+    def read(size: int) -> Any:
+        poll.poll()
+        if canceled.is_set():
+            raise ClosedError("the call is canceled")
+        return read_available(size)
+
+    with alarm, trigger, canceled.calling(trigger.close):
+        yield read
+
+
+def _is_blocking_pipe(stream: Any) -> bool:
+    layers = _layers_of(stream)
+    is_plain = all(type(each) in (io.TextIOWrapper, io.BufferedReader, io.FileIO) for each in layers)
+    if not is_plain or "read" in vars(stream) or not hasattr(select, "poll"):
+        return False
+    return isinstance(layers[-1], io.FileIO) and not stream.seekable() and os.get_blocking(stream.fileno())

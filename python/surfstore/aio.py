@@ -10,16 +10,31 @@ import asyncio
 import functools
 import io
 import os
+import time
 from collections.abc import AsyncIterable, AsyncIterator, Callable
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, cast
 
 from . import _client, _files, _keys, _lease, _lock, _watch
 from ._addresses import Location
+from ._async_source import AsyncFile, AsyncSource, is_asynchronous
 from ._blocks import BLOCK_BYTES
-from ._bridge import Calls, Opening, in_thread, on_this_loop, read_from_loop, shielded
+from ._bridge import (
+    Calls,
+    Opening,
+    awaitable,
+    closing,
+    in_thread,
+    is_admitted,
+    iterable,
+    on_this_loop,
+    shielded,
+    wait_for,
+)
 from ._cancel import on_cancel
 from ._collection import Collection
-from ._entries import Change, E, FileEntry, KeyEntry, Moment
+from ._entries import E, FileEntry, KeyEntry, Moment, TaggedChange
+from ._errors import DeadlineError
+from ._gate import Turn
 from ._records import Fenced
 from ._transport import Token
 
@@ -27,6 +42,9 @@ __all__ = ["Client", "File", "Files", "Keys", "Lease", "Lock", "Watch", "connect
 
 _Held = TypeVar("_Held", bound=_lease.Renewed)
 _Self = TypeVar("_Self", bound="_Renewed[Any]")
+
+#: How many locks and leases a client requests at a time, and how many it releases.
+_REQUESTS_MAX = 16
 
 
 def connect(
@@ -45,16 +63,27 @@ class Client:
     """The result of ``connect``. ``async with`` closes it."""
 
     def __init__(self, client: _client.Client) -> None:
-        self._client, calls = client, Calls()
-        self.keys = Keys(client.keys, calls)
-        self.files = Files(client.files, calls)
-        self.transact = calls.awaitable(client.transact)
+        self._plain, self._calls = client, Calls()
+        self._requests, self._releases = Calls(_REQUESTS_MAX), Calls(_REQUESTS_MAX)
+        self.keys = Keys(client.keys, self._calls)
+        self.files = Files(client.files, self._calls)
+
+    transact = awaitable(_client.Client.transact)
 
     def lease(
         self, ttl: float, *, on_lost: Callable[[], object] | None = None, timeout: float | None = None
     ) -> Opening[Lease]:
         """Grants a lease that renews itself. ``on_lost`` runs on the event loop."""
-        return Opening(_hold(Lease, functools.partial(self._client.lease, ttl, timeout=timeout), on_lost))
+
+        async def grant() -> Lease:
+            notify = on_this_loop(on_lost)
+            with self._requests.join() as request:
+                lease = await self._hold(
+                    request, timeout, lambda: self._plain.lease(ttl, on_lost=notify, timeout=timeout)
+                )
+            return Lease(lease, self._releases)
+
+        return Opening(grant())
 
     def lock(
         self,
@@ -66,12 +95,32 @@ class Client:
         timeout: float | None = None,
     ) -> Opening[Lock]:
         """Acquires a fair lock. A canceled wait leaves the queue. ``on_lost`` runs on the event loop."""
-        acquire = functools.partial(self._client.lock, name, ttl=ttl, value=value, timeout=timeout)
-        return Opening(_hold(Lock, acquire, on_lost))
+
+        async def acquire() -> Lock:
+            wait = _lock.Wait(self._plain._keepers.current(), name, ttl, value, timeout)
+            notify = on_this_loop(on_lost)
+            with wait.keeper.queue_for(name) as turn:
+                if not await is_admitted(turn, wait.seconds_left):
+                    raise wait.failure(turn)
+                # A request that waits for a holder makes room for the requests of other locks.
+                with self._requests.join() as request:
+                    lock = await self._hold(
+                        request, wait.timeout, lambda: wait.contend(turn, notify, request.leave)
+                    )
+            return Lock(lock, self._releases)
+
+        return Opening(acquire())
+
+    async def _hold(self, request: Turn, timeout: float | None, acquire: Callable[[], _Held]) -> _Held:
+        if not await is_admitted(request, self._plain._connection.deadline(timeout).end - time.monotonic()):
+            raise DeadlineError(
+                "the servers have not answered this client's earlier locks and leases in time"
+            )
+        return await in_thread(acquire, lambda held: held._revoke_in_background())
 
     async def close(self) -> None:
         """Ends all calls and watches. Locks and leases that are held then expire."""
-        await shielded(self._client.close)
+        await closing(self._plain.close)
 
     async def __aenter__(self) -> Client:
         return self
@@ -80,16 +129,18 @@ class Client:
         await self.close()
 
     def __reduce__(self) -> tuple[object, ...]:
-        return Client, (self._client,)
+        return Client, (self._plain,)
 
 
 class _Collection(Generic[E]):
     def __init__(self, collection: Collection[E], calls: Calls) -> None:
-        self._collection: Collection[E] = collection
-        self.delete = calls.awaitable(collection.delete)
+        self._plain: Collection[E] = collection
+        self._calls = calls
+
+    delete = awaitable(Collection.delete)
 
     def __reduce__(self) -> tuple[object, ...]:
-        return type(self), (self._collection, Calls())
+        return type(self), (self._plain, Calls())
 
     def watch(
         self,
@@ -101,7 +152,7 @@ class _Collection(Generic[E]):
         timeout: float | None = None,
     ) -> Watch[E]:
         """Yields the current entries under a prefix, and then their changes, to ``async for``."""
-        watch = self._collection.watch
+        watch = self._plain.watch
         return Watch(
             watch(prefix, exact=exact, every_change=every_change, progress=progress, timeout=timeout)
         )
@@ -110,39 +161,36 @@ class _Collection(Generic[E]):
 class Keys(_Collection[KeyEntry]):
     """Has the methods of ``surfstore.Keys``."""
 
-    def __init__(self, keys: _keys.Keys, calls: Calls) -> None:
-        super().__init__(keys, calls)
-        self.entry = calls.awaitable(keys.entry)
-        self.list = calls.iterable(keys.list)
-        self.versions = calls.iterable(keys.versions)
-        self.get = calls.awaitable(keys.get)
-        self.get_bytes = calls.awaitable(keys.get_bytes)
-        self.get_json = calls.awaitable(keys.get_json)
-        self.set = calls.awaitable(keys.set)
-        self.update = calls.awaitable(keys.update)
+    entry = awaitable(_keys.Keys.entry)
+    list = iterable(_keys.Keys.list)
+    versions = iterable(_keys.Keys.versions)
+    get = awaitable(_keys.Keys.get)
+    get_bytes = awaitable(_keys.Keys.get_bytes)
+    get_json = awaitable(_keys.Keys.get_json)
+    set = awaitable(_keys.Keys.set)
+    update = awaitable(_keys.Keys.update)
 
 
 class Files(_Collection[FileEntry]):
     """Has the methods of ``surfstore.Files``."""
 
-    def __init__(self, files: _files.Files, calls: Calls) -> None:
-        super().__init__(files, calls)
-        self._files, self._calls = files, calls
-        self.entry = calls.awaitable(files.entry)
-        self.list = calls.iterable(files.list)
-        self.versions = calls.iterable(files.versions)
-        self.read = calls.awaitable(files.read)
-        self.move = calls.awaitable(files.move)
+    _plain: _files.Files
+
+    entry = awaitable(_files.Files.entry)
+    list = iterable(_files.Files.list)
+    versions = iterable(_files.Files.versions)
+    read = awaitable(_files.Files.read)
+    move = awaitable(_files.Files.move)
 
     def open(self, name: str, *, at: Moment | None = None, timeout: float | None = None) -> Opening[File]:
         """Opens one version of a file for reading in bounded memory. Raises NotFoundError."""
-        files, calls = self._files, self._calls
+        files, calls = self._plain, self._calls
         return Opening(calls.run(lambda: File(files.open(name, at=at, timeout=timeout), calls)))
 
     async def write(
         self,
         name: str,
-        content: _files.Content | AsyncIterable[bytes] | AsyncIterable[str],
+        content: _files.Content | AsyncIterable[bytes] | AsyncIterable[str] | AsyncFile,
         *,
         size: int | None = None,
         if_revision: int | None = None,
@@ -150,15 +198,15 @@ class Files(_Collection[FileEntry]):
         note: str | None = None,
         timeout: float | None = None,
     ) -> int:
-        """Replaces a file atomically. An asynchronous iterable can be the content of only one write."""
+        """Replaces a file atomically. The content may also be an asynchronous file object or iterable."""
         write = functools.partial(
-            self._files.write, name, size=size, if_revision=if_revision, lock=lock, note=note, timeout=timeout
+            self._plain.write, name, size=size, if_revision=if_revision, lock=lock, note=note, timeout=timeout
         )
-        if not isinstance(content, AsyncIterable):
-            return await self._calls.run(lambda: write(content))
-        parts = read_from_loop(content, asyncio.get_running_loop(), self._files._connection.transport.closed)
-        # The source may itself wait for a call of this client, so this call is outside the limit.
-        return await in_thread(lambda: write(parts))
+        if not is_asynchronous(content):
+            return await self._calls.run(lambda: write(cast("_files.Content", content)))
+        async with AsyncSource(content, self._plain._connection.transport.closed) as parts:
+            # The source may itself wait for a call of this client, so this call is outside the limit.
+            return await in_thread(lambda: write(parts))
 
 
 class File:
@@ -176,7 +224,7 @@ class File:
             raise
 
     async def close(self) -> None:
-        await shielded(self._file.close)
+        await closing(self._file.close)
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         while part := await self.read(BLOCK_BYTES):
@@ -198,8 +246,8 @@ class Watch(Generic[E]):
     def __aiter__(self) -> Watch[E]:
         return self
 
-    async def __anext__(self) -> Change[E]:
-        def wait() -> Change[E] | None:
+    async def __anext__(self) -> TaggedChange[E]:
+        def wait() -> TaggedChange[E] | None:
             with on_cancel(self._watch.close):
                 return next(self._watch, None)
 
@@ -219,8 +267,8 @@ class Watch(Generic[E]):
 
 
 class _Renewed(Generic[_Held]):
-    def __init__(self, held: _Held) -> None:
-        self._held = held
+    def __init__(self, held: _Held, releases: Calls | None) -> None:
+        self._held, self._releases = held, releases or Calls()
 
     @property
     def is_held(self) -> bool:
@@ -228,42 +276,57 @@ class _Renewed(Generic[_Held]):
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until it is lost or released, or the client is closed. Returns False after the timeout."""
-        return await in_thread(lambda: self._held.wait_lost(timeout))
+        return await wait_for(self._held._ended, self._held._limit_of_wait(timeout)) or not self.is_held
 
     async def __aenter__(self: _Self) -> _Self:
         self._held.__enter__()
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if not self.is_held:
+            return
+        revoked = self._held._revoke_in_background()
         # As after Ctrl-C, a canceled task does not wait through an outage.
-        reason = KeyboardInterrupt if kind in (asyncio.CancelledError, GeneratorExit) else kind
-        await shielded(lambda: self._held.__exit__(reason))
+        is_canceled = kind in (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt)
+        try:
+            await wait_for(revoked, _lease.BRIEF_SECONDS if is_canceled else self._held._exit_seconds)
+        except asyncio.CancelledError:
+            await wait_for(revoked, _lease.BRIEF_SECONDS)
+            raise
+
+    async def _release(self, release: Callable[[], bool]) -> bool:
+        """The keeper revokes the lease instead if no thread can start, or if the task is canceled before."""
+        try:
+            with self._releases.join() as turn:
+                await is_admitted(turn)
+                return await shielded(release)
+        except asyncio.CancelledError:
+            await self.__aexit__(asyncio.CancelledError)
+            raise
+        except RuntimeError:
+            if not self.is_held:
+                raise
+            await self.__aexit__(None)
+            return True
 
 
 class Lease(_Renewed[_lease.Lease]):
     """Has the members of ``surfstore.Lease``."""
 
-    def __init__(self, lease: _lease.Lease) -> None:
-        super().__init__(lease)
+    def __init__(self, lease: _lease.Lease, releases: Calls | None = None) -> None:
+        super().__init__(lease, releases)
         self.id = lease.id
 
     async def revoke(self, *, timeout: float | None = None) -> bool:
-        return await shielded(lambda: self._held.revoke(timeout=timeout))
+        return await self._release(lambda: self._held.revoke(timeout=timeout))
 
 
 class Lock(_Renewed[_lock.Lock]):
     """Has the members of ``surfstore.Lock``."""
 
-    def __init__(self, lock: _lock.Lock) -> None:
-        super().__init__(lock)
+    def __init__(self, lock: _lock.Lock, releases: Calls | None = None) -> None:
+        super().__init__(lock, releases)
         self.name, self.revision, self.fence = lock.name, lock.revision, lock.fence
 
     async def release(self, *, timeout: float | None = None) -> bool:
-        return await shielded(lambda: self._held.release(timeout=timeout))
-
-
-async def _hold(
-    wrap: Callable[[_Held], _Self], acquire: Callable[..., _Held], on_lost: Callable[[], object] | None
-) -> _Self:
-    notify = on_this_loop(on_lost)
-    return wrap(await in_thread(lambda: acquire(on_lost=notify), lambda held: held._revoke_quietly(0)))
+        return await self._release(lambda: self._held.release(timeout=timeout))
