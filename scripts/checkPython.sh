@@ -21,10 +21,10 @@ if [ "$(cat "$tools/pinned" 2>/dev/null)" != "${pinned[*]}" ]; then
   echo "${pinned[*]}" >"$tools/pinned"
 fi
 
-sources=(python test/clients lab/applications/sharedCounter.py lab/robustness/workloads)
+sources=(python test/clients lab/applications/sharedCounter.py lab/bench/lockCrowd.py lab/robustness/workloads)
 "$tools/bin/ruff" check --no-cache --config python/pyproject.toml "${sources[@]}"
 "$tools/bin/ruff" format --no-cache --config python/pyproject.toml --check "${sources[@]}"
-"$tools/bin/mypy" --config-file python/pyproject.toml --cache-dir "$work/mypy" python/surfstore
+"$tools/bin/mypy" --config-file python/pyproject.toml --cache-dir "$work/mypy" python/surfstore test/clients/typed_program.py
 
 "$tools/bin/pip" wheel --quiet --no-build-isolation --no-index --wheel-dir "$work" ./python
 "$tools/bin/pip" install --quiet --no-index --no-compile --target "$work/site" "$work"/surfstore-*.whl

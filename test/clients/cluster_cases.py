@@ -33,7 +33,7 @@ def test_a_child_does_not_report_the_loss_of_an_inherited_lease():
     parent = os.getpid()
     lease = client.lease(600, on_lost=lambda: os.getpid() == parent or os._exit(1))
     if os.fork() == 0:
-        lease._sent_at -= 600
+        lease._renewal.sent_at -= 600
         # The alarm ends a wait that would last for ever.
         signal.alarm(20)
         assert lease.wait_lost()

@@ -119,3 +119,30 @@ def test_a_login_page_does_not_count_as_a_stored_block():
     path = f"/blocks/{hashlib.sha256(BLOCK).hexdigest()}"
     client = surfstore.connect(server(path, lambda each: each.reply(b"<html>")), timeout=0.5)
     raises(surfstore.DeadlineError, client.files.write, "f", BLOCK)
+
+
+def test_a_write_is_in_doubt_if_its_answer_ends_early():
+    for beginning in (b"HTTP/1.1 200 OK\r\nContent-Ty", b'HTTP/1.1 200 OK\r\n\r\n{"applied"'):
+
+        def cut(request, beginning=beginning):
+            request.wfile.write(beginning)
+            request.close_connection = True
+
+        client = surfstore.connect(server("/transactions", cut), timeout=1)
+        assert raises(surfstore.Error, client.keys.set, "k", "v").may_have_applied
+
+
+def test_a_lease_outlasts_an_address_that_is_silent_for_half_of_its_time_to_live():
+    renewed, silent_until = threading.Event(), []
+
+    def answer(request):
+        if request.path == "/leases/renew-many":
+            silent_until.append(time.monotonic() + 2.5)
+            if time.monotonic() < silent_until[0]:
+                request.rfile.read()
+                return
+            renewed.set()
+        request.reply(b'{"clientId": "1", "id": "1", "ended": []}')
+
+    lease = surfstore.connect(serve(answer)).lease(5)
+    assert not lease.wait_lost(5) and renewed.is_set()

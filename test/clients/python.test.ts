@@ -1,5 +1,5 @@
 // What only the Python client has: its own retries, threads, file objects, signals and parsers.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { expect } from 'chai';
@@ -10,41 +10,10 @@ import {
   stopEverything,
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
-import { Program } from '../../lab/cluster/program.js';
-import { PYTHON_ENV } from '../../lab/cluster/python.js';
 import { until, within } from '../../lab/cluster/waiting.js';
 import { connect } from '../../src/client/index.js';
 import { addressOf, readClusterFile } from '../../src/config/clusterFile.js';
-
-function python(script: string, cluster = '', ...args: readonly string[]): Program {
-  const prelude = `
-import io, os, sys, threading, time, surfstore
-def failure(call, *args, **options):
-    try:
-        call(*args, **options)
-    except Exception as error:
-        return error
-`;
-  return new Program(['python3', '-S', '-u', '-c', prelude + script, ...args], {
-    env: { ...PYTHON_ENV, SURFSTORE_CLUSTER: cluster },
-  });
-}
-
-/** Makes a test of each function `test_*` of a module in this folder. An unexpected warning is a failure. */
-function addCases(module: string, cluster = (): string => ''): void {
-  const source = readFileSync(join(import.meta.dirname, `${module}.py`), 'utf8');
-  for (const [, name = ''] of source.matchAll(/^(?:async )?def test_(\w+)/gm))
-    it(name.replaceAll('_', ' '), async () => {
-      const script = `
-sys.path.append(sys.argv[1])
-import warnings, ${module}
-warnings.simplefilter("error", UserWarning)
-if coroutine := ${module}.test_${name}():
-    import asyncio
-    asyncio.run(coroutine)`;
-      await python(script, cluster(), import.meta.dirname).output();
-    });
-}
+import { addCases, python } from './pythonCases.js';
 
 describe('the Python client', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
@@ -55,6 +24,7 @@ describe('the Python client', function () {
     after(stopEverything);
 
     addCases('source_cases', () => cluster.configFile);
+    addCases('async_source_cases', () => cluster.configFile);
     addCases('waiting_cases', () => cluster.configFile);
   });
 

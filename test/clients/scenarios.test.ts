@@ -355,6 +355,32 @@ const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surrou
     }
   },
 
+  async 'waiters beyond 32 wait in the client, where their deadlines and close apply'(a, p, { open }) {
+    const [lock, crowd] = [await a.open('lock', [p]), await open()];
+    const waiters = Array.from({ length: 40 }, () => crowd.failure('lock', [p]));
+    await queued(a, p, 33);
+    for (const deadlineMs of [0, 100])
+      expect(await crowd.failure('lock', [p], { deadlineMs })).to.equal('conflict');
+    expect(await a.call('keys.list', [`${p}/`])).to.have.length(33);
+    await crowd.call('close');
+    expect(new Set(await Promise.all(waiters))).to.deep.equal(new Set(['aborted']));
+    await queued(a, p, 1);
+    expect(await lock.call('release')).to.equal(true);
+  },
+
+  async 'each waiter of a crowd gets a lease of its own and a higher token'(a, p) {
+    const holders: { revision: number; lease: string }[] = [];
+    const take = async (): Promise<void> => {
+      const lock = await a.open('lock', [p]);
+      holders.push(await a.call('keys.entry', [p]));
+      expect(await lock.call('release')).to.equal(true);
+    };
+    await Promise.all(Array.from({ length: 50 }, take));
+    const revisions = holders.map(({ revision }) => revision);
+    expect(revisions).to.deep.equal([...new Set(revisions)].sort((x, y) => x - y));
+    expect(new Set(holders.map(({ lease }) => lease)).size).to.equal(50);
+  },
+
   async "a lock waits for a plain lock and for etcd's contender, and excludes a plain lock"(a, p, { admin }) {
     const plain = await admin.lock(p, { ttlMs: 60_000 });
     expect(await a.failure('lock', [p], { deadlineMs: 0 })).to.equal('conflict');

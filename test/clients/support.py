@@ -1,5 +1,6 @@
 """What the Python tests share. python.test.ts runs each function ``test_*`` in a process of its own."""
 
+import asyncio
 import contextlib
 import http.server
 import threading
@@ -43,3 +44,34 @@ def serve(answer):
     server.socket.listen(64)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return f"127.0.0.1:{server.server_port}"
+
+
+def threads(name="surfstore"):
+    return [each for each in threading.enumerate() if each.name.startswith(name)]
+
+
+async def until(condition):
+    while not condition():
+        await asyncio.sleep(0.01)
+
+
+async def failure(call):
+    [outcome] = await asyncio.gather(call, return_exceptions=True)
+    return type(outcome)
+
+
+async def cancel(task):
+    task.cancel()
+    assert await failure(task) is asyncio.CancelledError
+
+
+def silent_server():
+    """Also returns the requests whose connections are still open."""
+    requests = []
+
+    def answer(request):
+        requests.append(request)
+        request.rfile.read()
+        requests.remove(request)
+
+    return serve(answer), requests

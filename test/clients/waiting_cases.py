@@ -5,47 +5,17 @@ import gc
 import inspect
 import math
 import multiprocessing
-import os
 import pickle
 import signal
+import socket
 import threading
 import time
 import weakref
+from unittest import mock
 
 import surfstore
-from support import raises, serve
+from support import cancel, failure, raises, serve, silent_server, threads, until
 from surfstore import aio
-
-
-def threads(name="surfstore"):
-    return [each for each in threading.enumerate() if each.name.startswith(name)]
-
-
-async def until(condition):
-    while not condition():
-        await asyncio.sleep(0.01)
-
-
-async def failure(call):
-    [outcome] = await asyncio.gather(call, return_exceptions=True)
-    return type(outcome)
-
-
-async def cancel(task):
-    task.cancel()
-    assert await failure(task) is asyncio.CancelledError
-
-
-def silent_server():
-    """Also returns the requests whose connections are still open."""
-    requests = []
-
-    def answer(request):
-        requests.append(request)
-        request.rfile.read()
-        requests.remove(request)
-
-    return serve(answer), requests
 
 
 async def test_closes_a_watch_from_another_thread():
@@ -112,6 +82,33 @@ def test_has_every_call_under_asyncio_too():
     with plain.lock("same") as lock, plain.lease(10) as lease:
         ours = [client, client.keys, client.files, aio.Lock(lock), aio.Lease(lease)]
         assert list(map(members, ours)) == list(map(members, [plain, plain.keys, plain.files, lock, lease]))
+
+
+async def test_can_be_replaced_by_a_mock():
+    keys = mock.create_autospec(aio.Keys, instance=True)
+    keys.get.return_value = "v"
+    assert await keys.get("k", timeout=1) == "v"
+    raises(TypeError, lambda: keys.get("k", unknown=1).send(None))
+    assert all(hasattr(aio.Files, name) for name in dir(surfstore.Files) if name[0] != "_")
+
+
+async def test_answers_after_a_burst_of_canceled_calls():
+    client = aio.connect()
+    for _ in range(5):
+        calls = [asyncio.create_task(client.keys.get("burst")) for _ in range(300)]
+        await calls[0]
+        await asyncio.gather(*(each.cancel() and failure(each) for each in calls if not each.done()))
+    assert await client.keys.get("burst") is None
+
+
+def test_does_not_poll_while_a_watch_with_a_timeout_is_quiet():
+    address = str(surfstore.connect()._connection._servers[0])
+    watch = surfstore.connect([address, silent_server()[0]]).keys.watch("quiet/", progress=True, timeout=1)
+    next(watch)
+    settimeout, waits = socket.socket.settimeout, []
+    with mock.patch.object(socket.socket, "settimeout", lambda *args: waits.append(0) or settimeout(*args)):
+        raises(surfstore.DeadlineError, next, watch)
+    assert len(waits) < 15
 
 
 async def test_ends_the_call_of_a_canceled_task():
@@ -193,31 +190,3 @@ async def test_reports_a_loss_on_the_event_loop():
     async with aio.connect() as client:
         await client.lease(60, on_lost=lambda: losses.put(threading.current_thread()))
     assert await losses.get() is threading.current_thread()
-
-
-async def test_stores_all_of_an_asynchronous_source_or_nothing():
-    client, content, stalled = aio.connect(), os.urandom(200_000), asyncio.Event()
-    await client.files.write("original", content)
-    async with client.files.open("original") as file:
-        await client.files.write("copy", file)
-
-    async def stall():
-        yield b"part"
-        stalled.set()
-        await asyncio.Future()
-
-    source = stall()
-    task = asyncio.create_task(client.files.write("copy", source))
-    await stalled.wait()
-    await cancel(task)
-    assert await failure(client.files.write("copy", source)) is ValueError
-    assert await client.files.read("copy") == content
-
-    ended = stall()
-    await ended.aclose()
-    assert await failure(client.files.write("copy", ended)) is UserWarning
-    stalled.clear()
-    task = asyncio.create_task(client.files.write("copy", stall()))
-    await stalled.wait()
-    await client.close()
-    assert await failure(task) is surfstore.ClosedError

@@ -52,11 +52,11 @@ describe('.ci/nightly', () => {
     'README.md': 'manual',
     'docs/teams/a guide.md': 'manual',
     'docs/teams/kubernetes.md': 'manual kubernetes',
-    'python/surfstore/a.py': 'manual robustness-mutexes applications',
+    'python/surfstore/a.py': 'manual robustness-mutexes python-versions applications',
     'chaos/grade/a.ts': 'manual grader-tests grade-matrix',
     'src/backup/a.ts':
       'backup-simulator manual backup-tests robustness-follow robustness-full kubernetes capacity',
-    'test/raft/a.test.ts': 'full-size mutations newer-nodes object-store',
+    'test/raft/a.test.ts': 'full-size mutations newer-nodes python-versions object-store',
   }))
     it(`selects ${steps} for ${path}, before and after its commit`, () => {
       write(path);

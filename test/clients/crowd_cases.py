@@ -1,0 +1,175 @@
+"""What many locks cost a client, and what delays or endangers their renewals."""
+
+import asyncio
+import collections
+import os
+import socket
+import threading
+import time
+from unittest import mock
+
+import surfstore
+from support import cancel, failure, raises, threads, until
+from surfstore import aio
+
+
+class Watched:
+    """Counts a client's requests and the threads of the process. ``before`` can delay or fail a request."""
+
+    def __init__(self, **options):
+        self.plain = surfstore.connect(**options)
+        self.client, self.requests, self.threads = aio.Client(self.plain), collections.Counter(), 0
+        self.before = lambda _request: None
+        transport = self.plain._connection.transport
+        send = transport.send
+
+        def counting(server, request, *rest):
+            self.requests[request.split(" ")[1]] += 1
+            self.threads = max(self.threads, threading.active_count())
+            self.before(request.split(" ")[1])
+            return send(server, request, *rest)
+
+        transport.send = counting
+
+    async def more(self, path, count):
+        goal = self.requests[path] + count
+        await until(lambda: self.requests[path] >= goal)
+
+
+def names(prefix):
+    with surfstore.connect() as client:
+        return [each.name for each in client.keys.list(prefix)]
+
+
+def no_threads():
+    return mock.patch.object(threading.Thread, "start", side_effect=RuntimeError("can't start new thread"))
+
+
+async def test_serves_a_thousand_tasks_on_one_lock_with_few_threads():
+    watched, served, inside = Watched(), [], []
+
+    async def take(client, number):
+        async with client.lock("crowd") as lock:
+            inside.append(number)
+            await asyncio.sleep(0)
+            served.append((number, lock.revision, lock.fence[1]["key"]))
+            assert inside == [number]
+            inside.clear()
+
+    async with watched.client.lock("unrelated") as unrelated:
+        tasks = asyncio.gather(*(take(watched.client, number) for number in range(1000)))
+        await until(lambda: len(served) > 100)
+        asked_at = len(served)
+        await take(aio.connect(), -1)
+        await tasks
+        assert unrelated.is_held
+    numbers, tokens, keys = map(list, zip(*served))
+    assert numbers.index(-1) < asked_at + 100
+    assert [each for each in numbers if each >= 32] == list(range(32, 1000))
+    assert tokens == sorted(set(tokens)) and len(set(keys)) == 1001
+    assert watched.threads <= 100 and sum(watched.requests.values()) < 10_000, vars(watched)
+    await until(lambda: not names("crowd") and not threads())
+
+
+async def test_renews_a_thousand_locks_together():
+    watched = Watched()
+    locks = await asyncio.gather(*(watched.client.lock(f"many-{number}") for number in range(1000)))
+    waits = asyncio.gather(*(lock.wait_lost() for lock in locks))
+    began, before = time.monotonic(), watched.requests["/leases/renew-many"]
+    await until(lambda: min(lock._held._renewal.sent_at for lock in locks) > began)
+    assert watched.requests["/leases/renew-many"] - before < 10
+    assert all(await asyncio.gather(*(lock.release() for lock in locks))) and all(await waits)
+    assert watched.threads <= 100, watched.threads
+    await until(lambda: not names("many-") and not threads())
+
+
+async def test_gives_up_a_place_in_the_queue_of_the_client():
+    watched = Watched()
+    async with watched.client.lock("local"):
+        waits = [asyncio.create_task(watched.client.lock("local")) for _ in range(100)]
+        await until(lambda: len(names("local/")) == 33)
+        assert await failure(watched.client.lock("local", ttl=0)) is ValueError
+        await asyncio.gather(*map(cancel, waits[:99]))
+    assert await (await waits[99]).release()
+    assert watched.requests["/leases/grant"] == 34
+
+
+async def test_reports_an_outage_to_a_waiter_in_the_queue_of_the_client():
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        client = aio.connect(f"127.0.0.1:{unused.getsockname()[1]}")
+        waits = [asyncio.create_task(client.lock("k")) for _ in range(32)]
+        await asyncio.sleep(0)
+        late = [client.lock("k", timeout=1), client.lock("other", timeout=1), client.lease(5, timeout=1)]
+        assert await asyncio.gather(*map(failure, late)) == [surfstore.DeadlineError] * 3
+        await client.close()
+        assert set(await asyncio.gather(*map(failure, waits))) == {surfstore.ClosedError}
+
+
+async def test_releases_a_lock_although_no_thread_can_start():
+    client, lost = aio.connect(), asyncio.Event()
+    locks = [await client.lock(f"threadless-{each}", ttl=3600) for each in range(2)]
+    lease = await client.lease(3600, on_lost=lost.set)
+    with no_threads():
+        async with locks[0]:
+            pass
+        assert await locks[1].release() and not await lease.wait_lost(0)
+        assert names("threadless-") == []
+        await client.close()
+        await lost.wait()
+
+
+def test_keeps_no_lock_that_it_cannot_renew():
+    client = surfstore.connect()
+    with no_threads():
+        raises(RuntimeError, client.lock, "unrenewable", ttl=3600)
+    assert names("unrenewable") == [] and client.lock("unrenewable", timeout=0).release()
+
+
+async def test_renews_beside_a_blocked_on_lost_and_an_unanswered_renewal():
+    watched, blocked, for_ever = Watched(), threading.Event(), threading.Event().wait
+    lost = watched.plain.lease(3, on_lost=lambda: blocked.set() or for_ever())
+    surfstore.connect()._connection.write("/leases/revoke", {"id": lost.id}, None)
+    watched.plain.lock("dropped", ttl=3)
+    await until(blocked.is_set)
+    hangs = [for_ever]
+    watched.before = lambda path: path == "/leases/renew-many" and hangs and hangs.pop()()
+    await watched.more("/leases/renew-many", 8)
+    assert len(names("dropped")) == 2
+
+
+async def test_keeps_a_lock_whose_keys_cannot_be_read():
+    def refuse():
+        raise surfstore.RefusedError("refused")
+
+    watched, answers = Watched(), threading.Event()
+    lock = await watched.client.lock("unread", ttl=3)
+    for trouble in (refuse, answers.wait):
+        watched.before = lambda path, trouble=trouble: path == "/records" and trouble()
+        await watched.more("/leases/renew-many", 6)
+        assert lock.is_held
+    await watched.client.keys.delete("unread")
+    answers.set()
+    assert await lock.wait_lost()
+
+
+async def test_leaves_a_block_within_the_timeout_of_the_client_in_an_outage():
+    watched, recovered = Watched(), threading.Event()
+    lock, other = watched.plain.lock("outage-1", ttl=3600), await watched.client.lock("outage-2", ttl=3600)
+    watched.before, watched.plain._connection.timeout = lambda _: recovered.wait(), 0.1
+    with lock:
+        pass
+    async with other:
+        pass
+    recovered.set()
+    await until(lambda: not names("outage-"))
+
+
+def test_renews_the_locks_of_a_forked_child():
+    watched = Watched()
+    with watched.plain.lock("of-parent", ttl=3) as inherited:
+        if os.fork() == 0:
+            with watched.plain.lock("of-child", ttl=3) as lock:
+                inherited.wait_lost()
+                os._exit(0 if not lock.wait_lost(1) and lock.release() else 1)
+        assert os.wait()[1] == 0 and inherited.is_held
