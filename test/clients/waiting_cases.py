@@ -94,10 +94,9 @@ async def test_can_be_replaced_by_a_mock():
 
 async def test_answers_after_a_burst_of_canceled_calls():
     client = aio.connect()
-    for _ in range(5):
-        calls = [asyncio.create_task(client.keys.get("burst")) for _ in range(300)]
-        await calls[0]
-        await asyncio.gather(*(each.cancel() and failure(each) for each in calls if not each.done()))
+    for seconds in (0.01, 0.02, 0.05, 0.1) * 3:
+        calls = asyncio.gather(*(client.keys.get("burst") for _ in range(300)))
+        await failure(asyncio.wait_for(calls, seconds))
     assert await client.keys.get("burst") is None
 
 
