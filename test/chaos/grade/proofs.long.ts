@@ -130,7 +130,7 @@ describe('grade: a proof agrees with the log of the server', function () {
     },
     { server: 'mistakes.py honest/counts-crashed-followers', id: 'update-waits', shows: 'crash servers' },
     { server: 'variants.py loses-log-at-restore', id: 'keeps-all', shows: 'restore' },
-    { server: 'variants.py check-at-receipt', id: 'one-of-concurrent', shows: 'is sent' },
+    { server: 'variants.py check-at-receipt', id: 'one-of-concurrent', shows: 'client c' },
   ])
     it(`for ${server}`, async () => {
       const out = temporaryFolder();
