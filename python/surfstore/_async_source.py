@@ -5,19 +5,22 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import os
 from collections.abc import AsyncIterable, Iterator
-from concurrent.futures import CancelledError
+from concurrent.futures import CancelledError, Future, InvalidStateError
 from typing import Any, Protocol
 
 from ._blocks import BLOCK_BYTES
 from ._bridge import CLEAN_UP_SECONDS
 from ._cancel import Event, on_cancel
-from ._errors import ClosedError
+from ._errors import ClosedError, RefusedError
 from ._runtime import warn
-from ._source import Use, claim, encode, forget
+from ._source import TRUNCATED, Use, claim, encode, forget
 
 #: A source that never waits returns control to the loop after this many parts.
 _PARTS_PER_STEP = 1_000
+#: The ``read`` of an iterable may also take a page or a timeout. aiofiles passes on ``*args``.
+_NAMES_OF_SIZE = ("n", "size", "amt", "length", "nbytes", "num_bytes", "max_bytes", "args")
 
 
 class AsyncFile(Protocol):
@@ -36,11 +39,11 @@ def _is_file(content: object) -> bool:
     names = next((vars(each) for each in type(content).__mro__ if _defines_content(each)), {"read": None})
     if read is None or "read" not in names or not inspect.iscoroutinefunction(read):
         return False
-    try:
-        inspect.signature(read).bind(BLOCK_BYTES)
-    except (TypeError, ValueError):
-        return False
-    return True
+    if not isinstance(content, AsyncIterable):
+        return True
+    with contextlib.suppress(ValueError):
+        return next(iter(inspect.signature(read).parameters), None) in _NAMES_OF_SIZE
+    return False
 
 
 def _defines_content(kind: type) -> bool:
@@ -53,67 +56,82 @@ class AsyncSource:
     def __init__(self, content: Any, closed: Event) -> None:
         self._content, self._closed, self._loop = content, closed, asyncio.get_running_loop()
         self._is_file = _is_file(content)
+        #: The thread's requests for the next block. None ends the reader.
+        self._steps: asyncio.Queue[Future[bytes] | None] = asyncio.Queue()
+        self._stopped = Event()
         self._use: Use | None = None
         self._start: int | None = None
-        self._reading: asyncio.Future[bytes] | None = None
-        self._has_ended = self._is_stopped = False
+        self._has_ended = False
         self._length = 0
 
     async def __aenter__(self) -> Iterator[bytes]:
+        # One task reads everything, because a generator may keep a context or a cancel scope between parts.
+        self._reader = asyncio.create_task(self._serve_steps())
+        self._reader.add_done_callback(lambda _: self._stopped.set())
         return self._parts()
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self._is_stopped = True
-        if self._use is None or self._reading is None or kind is GeneratorExit:
+        self._stopped.set()
+        if kind is GeneratorExit:
             return
-        if self._is_file and self._has_ended and self._length == 0:
-            # aiohttp has one object for all empty bodies.
+        if self._use is None or self._start is None:
+            self._reader.cancel()
+            return
+        # A canceled read of a file would continue in its thread, and move the position after the rewinding.
+        self._steps.put_nowait(None)
+        await asyncio.wait([self._reader], timeout=CLEAN_UP_SECONDS)
+        if self._reader.cancel():
+            return
+        if kind is not None:
+            with contextlib.suppress(Exception):
+                await _result_of(self._content.seek(self._start))
+        self._use.position = await self._position()
+        if kind is not None and self._use.position == self._start:
             forget(self._content)
-        elif self._start is not None:
-            if not self._reading.done():
-                await asyncio.wait([self._reading], timeout=CLEAN_UP_SECONDS)
-            if self._reading.cancel():
-                return
-            if kind is not None:
-                with contextlib.suppress(Exception):
-                    await _result_of(self._content.seek(self._start))
-            self._use.position = await self._position()
-            if kind is not None and self._use.position == self._start:
-                forget(self._content)
 
     def _parts(self) -> Iterator[bytes]:
         if getattr(self._content, "ag_frame", True) is None:
             claim(self._content, None)
             warn("the iterator is at its end, so an empty file is stored; give each write a new source")
             return
+        size = self._size_on_disk()
         while not self._has_ended:
-            step = asyncio.run_coroutine_threadsafe(self._step(), self._loop)
-            try:
-                with on_cancel(step.cancel), self._closed.calling(step.cancel):
-                    part = step.result()
-            except CancelledError:
-                is_closed = self._closed.is_set()
-                raise (
-                    ClosedError("the client is closed") if is_closed else asyncio.CancelledError()
-                ) from None
-            yield part
+            yield self._next_block()
+        if self._length < size - (self._start or 0) and self._size_on_disk() < size:
+            raise RefusedError(TRUNCATED)
         if self._start and self._length == 0:
             warn("the file object is at its end, so an empty file is stored; call seek(0)")
 
-    async def _step(self) -> bytes:
-        if self._use is None:
-            self._start = await self._position()
-        if self._is_stopped:
-            raise asyncio.CancelledError
-        if self._use is None:
-            self._use = claim(self._content, self._start)
-            self._iterator: Any = None if self._is_file else self._content.__aiter__()
-        self._reading = asyncio.ensure_future(self._read_block())
-        # A canceled read of a file continues in its thread, and would move the position after the rewinding.
-        return await (self._reading if self._start is None else asyncio.shield(self._reading))
+    def _next_block(self) -> bytes:
+        step: Future[bytes] = Future()
+        self._loop.call_soon_threadsafe(self._steps.put_nowait, step)
+        try:
+            with (
+                on_cancel(step.cancel),
+                self._closed.calling(step.cancel),
+                self._stopped.calling(step.cancel),
+            ):
+                return step.result()
+        except CancelledError:
+            is_closed = self._closed.is_set()
+            raise (ClosedError("the client is closed") if is_closed else asyncio.CancelledError()) from None
+
+    async def _serve_steps(self) -> None:
+        while (step := await self._steps.get()) and not self._stopped.is_set():
+            with contextlib.suppress(InvalidStateError):
+                try:
+                    block = await self._read_block()
+                except Exception as error:
+                    step.set_exception(error)
+                else:
+                    step.set_result(block)
 
     async def _read_block(self) -> bytes:
         """Collects small parts, because each step between the thread and the loop is slow."""
+        if self._use is None:
+            self._start = await self._position()
+            self._use = claim(self._content, self._start)
+            self._iterator: Any = None if self._is_file else self._content.__aiter__()
         block = bytearray()
         for _ in range(_PARTS_PER_STEP):
             try:
@@ -125,10 +143,20 @@ class AsyncSource:
                 break
             block += encode(part)
             self._has_ended = self._is_file and not part
-            if self._has_ended or self._is_stopped or len(block) >= BLOCK_BYTES:
+            if self._has_ended or self._stopped.is_set() or len(block) >= BLOCK_BYTES:
                 break
         self._length += len(block)
+        if self._is_file and self._has_ended and self._length == 0:
+            # aiohttp has one object for all empty bodies.
+            forget(self._content)
         return bytes(block)
+
+    def _size_on_disk(self) -> int:
+        """0 if it is unknown. A spooled file in memory has no name, and ``fileno`` would move it."""
+        with contextlib.suppress(Exception):
+            if self._is_file and self._content.name is not None:
+                return os.fstat(self._content.fileno()).st_size
+        return 0
 
     async def _position(self) -> int | None:
         """None unless the content can seek. Starlette's UploadFile has ``tell`` only in its ``file``."""

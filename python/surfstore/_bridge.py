@@ -10,11 +10,13 @@ import inspect
 import itertools
 import math
 import threading
+import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ._cancel import Event, run_until
+from ._errors import DeadlineError
 from ._gate import Gate, Turn
 from ._lease import Prompt
 from ._runtime import log
@@ -30,6 +32,8 @@ Resource = TypeVar("Resource", bound="contextlib.AbstractAsyncContextManager[Any
 
 #: How long a canceled task waits for the clean-up of its call, which continues afterwards.
 CLEAN_UP_SECONDS = 0.5
+#: A request that has less time left is not begun.
+_LAST_MOMENT_SECONDS = 0.1
 _ITEMS_PER_CALL = 1_000
 #: An event loop keeps only weak references to its tasks.
 _callbacks: set[object] = set()
@@ -108,6 +112,20 @@ async def is_admitted(turn: Turn, seconds: float | None = None) -> bool:
     return await wait_for(turn.admitted, seconds, turn.leave)
 
 
+async def wait_for_turn(turn: Turn, seconds: float) -> float:
+    """Returns what is left of the seconds, which begin again whenever an earlier call has arrived.
+
+    So a burst fails in an outage, but not on a cluster that answers.
+    """
+    began, left = time.monotonic(), seconds
+    while not turn.admitted.is_set():
+        await is_admitted(turn, left)
+        left = max(began, turn.gate.arrived_at) + seconds - time.monotonic()
+        if left < min(seconds / 2, _LAST_MOMENT_SECONDS) or left <= 0:
+            raise DeadlineError("no server has answered this client's earlier locks and leases in time")
+    return left
+
+
 class Calls(threading.local):
     """Limits a client's calls on each event loop, because each takes a thread, a socket and a session."""
 
@@ -119,13 +137,13 @@ class Calls(threading.local):
     def __reduce__(self) -> tuple[object, ...]:
         return Calls, (self._size,)
 
-    def join(self) -> Turn:
+    def turn(self) -> Turn:
         if self._loop is not asyncio.get_running_loop():
             self._loop, self._gate = asyncio.get_running_loop(), Gate(self._size)
-        return self._gate.join()
+        return Turn(self._gate)
 
     async def run(self, work: Callable[[], T]) -> T:
-        with self.join() as turn:
+        with self.turn() as turn:
             await is_admitted(turn)
             return await in_thread(work)
 

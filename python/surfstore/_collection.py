@@ -5,10 +5,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Generator, Iterator
 from datetime import datetime
-from typing import ClassVar, Generic, cast
+from typing import ClassVar, Generic
 
 from ._connection import Connection
-from ._entries import Author, Change, E, Json, Moment, TaggedChange, bytes_of_name, encode_moment, is_live
+from ._entries import Author, Change, E, Json, Moment, bytes_of_name, encode_moment, is_live
 from ._errors import ClosedError, DeadlineError
 from ._records import Fenced, conditional, follow, list_records, transact
 from ._watch import Wait, Watch
@@ -58,7 +58,7 @@ class Collection(Generic[E]):
 
     def _changes(
         self, prefix: str, exact: bool, every_change: bool, progress: bool, wait: Wait
-    ) -> Generator[TaggedChange[E] | DeadlineError, None, None]:
+    ) -> Generator[Change[E] | DeadlineError, None, None]:
         query = {"of": self._of, "name" if exact else "prefix": require_name(prefix)}
         known: set[str] = set()
         # The known names that a new listing has not confirmed yet.
@@ -83,9 +83,9 @@ class Collection(Generic[E]):
                         yield change
                 if progress and has_news and not page["more"]:
                     has_news = False
-                    yield cast("TaggedChange[E]", Change("progress", "", revision))
+                    yield Change("progress", "", revision)
 
-    def versions(self, name: str, *, timeout: float | None = None) -> Iterator[TaggedChange[E]]:
+    def versions(self, name: str, *, timeout: float | None = None) -> Iterator[Change[E]]:
         """Yields the versions of a name that the history has, newest first."""
         query: Json = {"of": self._of, "name": require_name(name)}
         while True:
@@ -114,10 +114,10 @@ class Collection(Generic[E]):
     def _shows(self, name: str) -> bool:
         return True
 
-    def _change_of(self, record: Json) -> TaggedChange[E]:
+    def _change_of(self, record: Json) -> Change[E]:
         entry = self._entry_of(record) if is_live(record) else None
         author, time = record.get("author"), record.get("time")
-        change = Change(
+        return Change(
             "delete" if entry is None else "set",
             record["name"],
             record["revision"],
@@ -126,7 +126,6 @@ class Collection(Generic[E]):
             record.get("note"),
             time and datetime.fromisoformat(time.replace("Z", "+00:00")),
         )
-        return cast("TaggedChange[E]", change)
 
 
 def require_name(name: str) -> str:

@@ -90,6 +90,9 @@ class Connection:
             return Deadline(time.monotonic() + _TIMEOUT_SECONDS, grace=_TIMEOUT_SECONDS)
         return Deadline(time.monotonic() + seconds)
 
+    def seconds_of(self, timeout: float | None) -> float:
+        return self.deadline(timeout).end - time.monotonic()
+
     def pause(self, attempt: int, deadline: Deadline, canceled: Event | None = None) -> None:
         """An exponential backoff with jitter, from 50 ms to 1 s."""
         seconds = min(1.0, 0.05 * 2 ** min(attempt, 5)) * (0.5 + random.random() / 2)

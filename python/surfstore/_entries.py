@@ -8,7 +8,7 @@ import re
 from dataclasses import dataclass, field
 from datetime import datetime
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, Union
+from typing import Any, Generic, Literal, TypeVar, Union
 
 from ._errors import RefusedError
 from ._runtime import warn
@@ -67,30 +67,12 @@ class Change(Generic[E]):
     type: Literal["set", "delete", "progress"]
     name: str
     revision: int
-    #: The new entry; None unless the type is ``set``.
-    entry: E | None = None
+    #: The new entry; None unless the type is ``set``. Type checkers cannot see that rule, so None is ``Any``.
+    entry: E | Any = None
     author: Author | None = None
     note: str | None = None
     #: Only in ``versions``, and only from about a second after the write.
     time: datetime | None = None
-
-
-if TYPE_CHECKING:
-
-    @dataclass(frozen=True)
-    class _Set(Change[E]):
-        type: Literal["set"]
-        entry: E = field(default=...)  # type: ignore[assignment]
-
-    @dataclass(frozen=True)
-    class _Other(Change[E]):
-        type: Literal["delete", "progress"]
-        entry: None = None
-
-    #: A ``Change`` whose ``type`` tells a type checker whether it has an entry.
-    TaggedChange = Union[_Set[E], _Other[E]]
-else:
-    TaggedChange = Change
 
 
 class _Float(float):

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 import threading
+import time
 from collections import OrderedDict
 
 from ._cancel import Event
@@ -19,23 +21,12 @@ class Gate:
         #: For each admitted turn, whether it has arrived.
         self._inside: dict[Turn, bool] = {}
         self._is_admitting = False
+        #: The time of the last arrival.
+        self.arrived_at = -math.inf
 
     @property
     def has_arrivals(self) -> bool:
         return any(self._inside.copy().values())
-
-    def join(self) -> Turn:
-        turn = Turn(self)
-        with self._guard:
-            if self._waiting or len(self._inside) >= self._size:
-                self._waiting[turn] = None
-            else:
-                self._admit(turn)
-        return turn
-
-    def _admit(self, turn: Turn) -> None:
-        self._inside[turn] = False
-        turn.admitted.set()
 
     def _admit_waiters(self) -> None:
         # A waiter whose event loop is closed leaves during its admission.
@@ -46,19 +37,35 @@ class Gate:
             while self._waiting and len(self._inside) < self._size:
                 if self._is_ordered and not all(self._inside.values()):
                     return
-                self._admit(self._waiting.popitem(last=False)[0])
+                # In this order, a second call completes an admission that Ctrl-C has interrupted.
+                turn = next(iter(self._waiting))
+                turn.admitted.set()
+                if turn in self._waiting:
+                    self._inside[turn] = False
+                    del self._waiting[turn]
         finally:
             self._is_admitting = False
 
 
 class Turn:
-    """A place in front of a gate or behind it. ``with`` gives the place up."""
+    """A place in front of a gate or behind it. ``with`` joins the gate, and leaves it."""
 
     def __init__(self, gate: Gate) -> None:
         self.gate, self.admitted = gate, Event()
 
+    def join(self) -> None:
+        gate = self.gate
+        with gate._guard:
+            if gate._waiting or len(gate._inside) >= gate._size:
+                gate._waiting[self] = None
+            else:
+                gate._inside[self] = False
+                self.admitted.set()
+
     def arrive(self, has_arrived: bool = True) -> None:
         with self.gate._guard:
+            if has_arrived:
+                self.gate.arrived_at = time.monotonic()
             if self in self.gate._inside:
                 self.gate._inside[self] = has_arrived
                 self.gate._admit_waiters()
@@ -70,6 +77,7 @@ class Turn:
             self.gate._admit_waiters()
 
     def __enter__(self) -> Turn:
+        self.join()
         return self
 
     def __exit__(self, *_: object) -> None:

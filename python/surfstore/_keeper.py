@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import math
 import os
+import sys
 import threading
 import time
 import weakref
 from collections.abc import Callable
+from typing import Optional
 
 from ._connection import PATIENCE, Connection
 from ._entries import Json
 from ._errors import ClosedError, RefusedError
-from ._gate import Gate, Turn
-from ._runtime import log, start_thread
+from ._gate import Gate
+from ._runtime import log, start, start_thread
 from ._workers import IDLE_SECONDS, Workers
 
 #: A holder gives up after this share of the time to live, which leaves it the rest to stop its work.
@@ -25,8 +27,8 @@ _LOCKS_PER_READ = 100
 _QUEUED_MAX = 32
 _REMOVED = "it has expired, or another client has removed it"
 
-#: Ends a lease. Without a reason, the program has closed the client.
-Lose = Callable[..., None]
+#: Ends a lease as lost. Returns its name for the log, or None if it had ended before.
+Lose = Callable[[], Optional[str]]
 
 
 class Renewal:
@@ -53,9 +55,11 @@ class Keeper:
     def __init__(self, connection: Connection) -> None:
         self.connection, self._pid = connection, os.getpid()
         #: Revokes leases, and reads the keys of locks.
-        self.cleaners = Workers("clean-up")
+        self.cleaners = Workers("clean-up", finishes_at_exit=True)
         self._renewers = Workers("renewal")
-        self._changed = threading.Condition()
+        # Ctrl-C can interrupt the ``with`` of a Condition so that it stays locked, but not that of a lock.
+        self._guard = threading.RLock()
+        self._changed = threading.Condition(self._guard)
         self._held: dict[Renewal, Lose] = {}
         self._unchecked: dict[Renewal, None] = {}
         self._queues: weakref.WeakValueDictionary[str, Gate] = weakref.WeakValueDictionary()
@@ -63,14 +67,13 @@ class Keeper:
         self._wakes_at = math.inf
         self._is_round_waiting = self._is_checking = self._is_closed = False
 
-    def queue_for(self, name: str) -> Turn:
-        with self._changed:
-            gate = self._queues.setdefault(name, Gate(_QUEUED_MAX, is_ordered=True))
-        return gate.join()
+    def queue_for(self, name: str) -> Gate:
+        with self._guard:
+            return self._queues.setdefault(name, Gate(_QUEUED_MAX, is_ordered=True))
 
     def add(self, renewal: Renewal, lose: Lose) -> None:
         """Starts all threads that the renewals and the revocation need, or else raises RuntimeError."""
-        with self._changed:
+        with self._guard:
             if self._is_closed:
                 raise ClosedError("the client is closed")
             try:
@@ -82,17 +85,20 @@ class Keeper:
                     self._reserve(False)
             self._held[renewal] = lose
             if renewal.due_at < self._wakes_at:
-                self._changed.notify()
+                self._changed.notify_all()
 
     def remove(self, renewal: Renewal) -> None:
-        with self._changed:
+        # A daemon thread may have stopped for good while it had the lock.
+        if sys.is_finalizing():
+            return
+        with self._guard:
             self._held.pop(renewal, None)
             self._unchecked.pop(renewal, None)
             if not self._held:
-                self._changed.notify()
+                self._changed.notify_all()
 
     def close(self) -> None:
-        with self._changed:
+        with self._guard:
             self._is_closed = True
         for lose in self._held.copy().values():
             lose()
@@ -104,13 +110,13 @@ class Keeper:
     def _keep_time(self) -> None:
         # The threads of gevent survive a fork.
         while self._pid == os.getpid() and self._wait_for_work():
-            for renewal in self._held.copy():
-                if renewal.seconds_left <= 0:
-                    self._lose(renewal, renewal.lateness)
+            if expired := [each for each in self._held.copy() if each.seconds_left <= 0]:
+                # A handler of the log may be slow.
+                start("expiry", _report_losses, self._take(expired))
 
     def _wait_for_work(self) -> bool:
         """Starts a round of renewals if one is due. Returns False when the timer is no longer needed."""
-        with self._changed:
+        with self._guard:
             if self._timer is not threading.current_thread():
                 return False
             if not self._held:
@@ -132,14 +138,14 @@ class Keeper:
 
     def _begin_round(self, now: float) -> list[Renewal]:
         """A lease that is halfway to its renewal joins, so that leases of all ages share their calls."""
-        with self._changed:
+        with self._guard:
             due = [each for each in self._held.copy() if each.tried_at + each.due_at <= 2 * now]
             due = sorted(due, key=lambda each: each.due_at)[:_LEASES_PER_CALL]
             for each in due:
                 # Without an answer, rounds follow ever faster, so that one is sent after an outage.
                 each.tried_at, each.due_at = now, now + max(each.seconds_left / 2, each.ttl / 100)
             self._is_round_waiting = False
-            self._changed.notify()
+            self._changed.notify_all()
             return due
 
     def _renew(self) -> None:
@@ -152,7 +158,7 @@ class Keeper:
         except Exception as error:
             self._retry([each for each in due if each in self._held and each.sent_at < sent_at], error)
             return
-        with self._changed:
+        with self._guard:
             for each in due:
                 is_renewed = each.id not in ended and each.seconds_left > 0 and each.sent_at < sent_at
                 if is_renewed and each in self._held:
@@ -160,21 +166,19 @@ class Keeper:
                     each.due_at = sent_at + each.ttl * _RENEWAL_SHARE
                     if each.fence:
                         self._unchecked[each] = None
-            self._changed.notify()
+            self._changed.notify_all()
             begins_check = bool(self._unchecked) and not self._is_checking
             self._is_checking |= begins_check
-        for each in due:
-            if each.id in ended:
-                self._lose(each, _REMOVED)
         if begins_check:
             self.cleaners.submit(self._check_locks)
+        _report_losses(self._take([each for each in due if each.id in ended]), _REMOVED)
 
     def _retry(self, failed: list[Renewal], error: Exception) -> None:
         """A refusal may be temporary, as while tokens are rotated."""
-        with self._changed:
+        with self._guard:
             for each in failed:
                 each.due_at = min(each.due_at, time.monotonic() + each.ttl / 10)
-            self._changed.notify()
+            self._changed.notify_all()
         if failed:
             others = f" and {len(failed) - 1} others" if len(failed) > 1 else ""
             log.warning("the lease %s%s could not be renewed: %s", failed[0].id, others, error)
@@ -182,7 +186,7 @@ class Keeper:
     def _check_locks(self) -> None:
         """A read that fails leaves the locks held, and is repeated after their next renewal."""
         while self._pid == os.getpid():
-            with self._changed:
+            with self._guard:
                 locks = list(self._unchecked)[:_LOCKS_PER_READ]
                 for each in locks:
                     self._unchecked.pop(each, None)
@@ -206,13 +210,19 @@ class Keeper:
             for half in (locks[::2], locks[1::2]):
                 self._read_keys(half)
             return
-        for (renewal, step), key in zip(steps, keys):
-            if key["revision"] != step["ifRevision"]:
-                self._lose(renewal, _REMOVED)
+        changed = [each for (each, step), key in zip(steps, keys) if key["revision"] != step["ifRevision"]]
+        _report_losses(self._take(changed), _REMOVED)
 
-    def _lose(self, renewal: Renewal, reason: str) -> None:
-        if lose := self._held.get(renewal):
-            lose(reason)
+    def _take(self, renewals: list[Renewal]) -> dict[Renewal, Lose]:
+        with self._guard:
+            return {each: lose for each in renewals if (lose := self._held.pop(each, None))}
+
+
+def _report_losses(lost: dict[Renewal, Lose], reason: str | None = None) -> None:
+    """Ends all leases before it logs the first. Without a reason, they have expired."""
+    for renewal, name in [(renewal, lose()) for renewal, lose in lost.items()]:
+        if name is not None:
+            log.warning("%s is lost: %s", name, reason or renewal.lateness)
 
 
 def _patience(renewals: list[Renewal]) -> float:

@@ -57,7 +57,8 @@ class Renewed:
     def is_held(self) -> bool:
         """If renewals fail, this turns false a fifth of the time to live before the servers can expire it."""
         if self._renewal.seconds_left <= 0:
-            self._lose(self._renewal.lateness)
+            if name := self._lose():
+                log.warning("%s is lost: %s", name, self._renewal.lateness)
             return False
         return not self._ended.is_set()
 
@@ -78,7 +79,7 @@ class Renewed:
     @property
     def _exit_seconds(self) -> float:
         """How long the end of a block waits for the revocation."""
-        return min(self._ttl, self._connection.deadline(None).end - time.monotonic())
+        return min(self._ttl, self._connection.seconds_of(None))
 
     @property
     def _is_inherited(self) -> bool:
@@ -138,10 +139,9 @@ class Renewed:
         self._ended.set()
         return is_first
 
-    def _lose(self, reason: str | None = None) -> None:
-        """Without a reason, the program has closed the client."""
+    def _lose(self) -> str | None:
         if self._is_inherited or not self._end():
-            return
+            return None
         if isinstance(self._on_lost, Prompt):
             self._on_lost()
         elif self._on_lost is not None:
@@ -149,8 +149,7 @@ class Renewed:
                 start_thread("on_lost", self._on_lost)
             except RuntimeError:
                 self._keeper.cleaners.submit(self._on_lost)
-        if reason is not None:
-            log.warning("%s is lost: %s", self._describe(), reason)
+        return self._describe()
 
 
 class Lease(Renewed):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from ._entries import Json, ttl_ms
 from ._errors import (
@@ -132,11 +132,11 @@ class Wait:
         ttl_ms(ttl)
         self.keeper, self.name, self.ttl, self._value = keeper, name, ttl, value
         self._seconds = math.inf if seconds is None else seconds
-        self._deadline = time.monotonic() + self._seconds
+        self._began = time.monotonic()
 
     @property
     def seconds_left(self) -> float:
-        return self._deadline - time.monotonic()
+        return self._began + self._seconds - time.monotonic()
 
     @property
     def timeout(self) -> float | None:
@@ -146,17 +146,33 @@ class Wait:
     def conflict(self) -> ConflictError:
         return ConflictError(f"the lock {self.name!r} has another holder")
 
-    def failure(self, turn: Turn) -> Error:
-        """For a wait that has ended in the client's queue. Earlier waiters get a second to reach a server."""
-        if self._seconds < 1 or turn.gate.has_arrivals:
-            return self.conflict()
-        return DeadlineError(f"no server has answered the earlier waiters for the lock {self.name!r} in time")
+    def pauses(self, turn: Turn) -> Iterator[float]:
+        """Yields the seconds of each wait in the client's queue, and raises when the time is over."""
+        end = self.keeper.connection.deadline(self.timeout).end
+        seconds = 0.01
+        yield min(max(0, self.seconds_left), threading.TIMEOUT_MAX)
+        # Only the answer to an earlier waiter tells a held lock from an outage.
+        while not turn.gate.has_arrivals and turn.gate.arrived_at < self._began:
+            if time.monotonic() >= end:
+                raise DeadlineError(f"no server has answered the earlier waiters for {self.name!r} in time")
+            yield min(seconds, max(0, end - time.monotonic()))
+            seconds *= 2
+        raise self.conflict()
 
     def acquire(self, on_lost: Callable[[], object] | None) -> Lock:
-        with self.keeper.queue_for(self.name) as turn:
-            if not turn.admitted.wait(min(max(0, self.seconds_left), threading.TIMEOUT_MAX)):
-                raise self.failure(turn)
+        turn = Turn(self.keeper.queue_for(self.name))
+        # Ctrl-C could interrupt the methods of ``with``, and the abandoned turn would block the queue.
+        try:
+            turn.join()
+            for seconds in self.pauses(turn):
+                if turn.admitted.wait(seconds):
+                    break
             return self.contend(turn, on_lost)
+        finally:
+            try:
+                turn.leave()
+            finally:
+                turn.leave()
 
     def contend(
         self, turn: Turn, on_lost: Callable[[], object] | None, on_queued: Callable[[], None] = lambda: None

@@ -16,6 +16,7 @@ from ._blocks import BLOCK_BYTES
 from ._errors import RefusedError
 from ._runtime import ignoring, warn
 
+TRUNCATED = "the file was truncated during the write, so nothing was stored; write it again"
 _ALREADY_READ = "another write has read from this source, so nothing was stored; give each write a new source"
 _MAY_BE_INCOMPLETE = "a failed write has read from this source; unless it starts afresh, a part is missing"
 
@@ -130,9 +131,7 @@ class Source:
                 "the HTTP response is incomplete or closed, so nothing was stored; request it again"
             )
         if use.length < self._left and (_streams.end_of(self._stream) or 0) < (self._end or 0):
-            raise RefusedError(
-                "the file was truncated during the write, so nothing was stored; write it again"
-            )
+            raise RefusedError(TRUNCATED)
         if self._earlier and (self._earlier.has_failed or _streams.is_one_shot(self._stream)):
             self._report_earlier_use()
         use.has_ended = True

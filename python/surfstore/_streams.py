@@ -9,6 +9,7 @@ import io
 import os
 import select
 import socket
+import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -105,7 +106,6 @@ def reader_of(stream: Any) -> Iterator[Callable[[int], Any]]:
     if canceled is None or not _is_blocking_pipe(stream):
         yield stream.read
         return
-    read_available = getattr(stream, "read1", stream.readline if hasattr(stream, "buffer") else stream.read)
     alarm, trigger = socket.socketpair()
     poll = select.poll()
     for each in (stream, alarm):
@@ -115,10 +115,24 @@ def reader_of(stream: Any) -> Iterator[Callable[[int], Any]]:
         poll.poll()
         if canceled.is_set():
             raise ClosedError("the call is canceled")
-        return read_available(size)
+        if not isinstance(stream, io.TextIOWrapper):
+            return getattr(stream, "read1", stream.read)(size)
+        # A text file waits for all characters, of which each takes up to four bytes.
+        waiting = _waiting_bytes(stream)
+        return stream.read(min(size, (waiting + 3) // 4) or size)
 
     with alarm, trigger, canceled.calling(trigger.close):
         yield read
+
+
+def _waiting_bytes(stream: Any) -> int:
+    # Windows has neither these modules nor ``poll``.
+    import fcntl
+    import termios
+
+    with ignoring(OSError):
+        return int.from_bytes(fcntl.ioctl(stream, termios.FIONREAD, bytes(4)), sys.byteorder)
+    return 0
 
 
 def _is_blocking_pipe(stream: Any) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic
 
 from ._cancel import Event
-from ._entries import E, TaggedChange
+from ._entries import Change, E
 from ._errors import DeadlineError, Error
 
 
@@ -23,17 +23,17 @@ class Wait:
         self.closed = Event()
 
 
-class Watch(Generator[TaggedChange[E], None, None], Generic[E]):
+class Watch(Generator[Change[E], None, None], Generic[E]):
     """Unlike a plain generator, it can be closed while another thread waits in it. ``with`` closes it."""
 
-    def __init__(self, changes: Generator[TaggedChange[E] | DeadlineError, None, None], wait: Wait) -> None:
-        self._changes: Generator[TaggedChange[E] | DeadlineError, None, None] = changes
+    def __init__(self, changes: Generator[Change[E] | DeadlineError, None, None], wait: Wait) -> None:
+        self._changes: Generator[Change[E] | DeadlineError, None, None] = changes
         self._wait, self._closed = wait, wait.closed
 
-    def send(self, value: None) -> TaggedChange[E]:
+    def send(self, value: None) -> Change[E]:
         return self._resume(self._changes.send, value)
 
-    def throw(self, *exception: Any) -> TaggedChange[E]:
+    def throw(self, *exception: Any) -> Change[E]:
         return self._resume(self._changes.throw, *exception)
 
     def close(self) -> None:
@@ -48,7 +48,7 @@ class Watch(Generator[TaggedChange[E], None, None], Generic[E]):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _resume(self, step: Callable[..., TaggedChange[E] | DeadlineError], *args: object) -> TaggedChange[E]:
+    def _resume(self, step: Callable[..., Change[E] | DeadlineError], *args: object) -> Change[E]:
         was_closed = self._closed.is_set()
         self._wait.deadline = time.monotonic() + self._wait.timeout
         try:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import atexit
 import os
+import sys
 import threading
+import weakref
 from collections import deque
 from collections.abc import Callable
 
@@ -13,20 +16,26 @@ from ._runtime import ignoring, log, start_thread
 _THREADS_MAX = 16
 #: An idle thread stays for this long, because the next job of a busy program follows at once.
 IDLE_SECONDS = 0.05
+#: At the end of the program, how long the jobs that are left may make no progress.
+_EXIT_SECONDS = 0.5
 
 
 class Workers:
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, finishes_at_exit: bool = False) -> None:
         self._name, self._pid = name, os.getpid()
-        self._changed = threading.Condition()
+        # Ctrl-C can interrupt the ``with`` of a Condition so that it stays locked, but not that of a lock.
+        self._guard = threading.RLock()
+        self._changed = threading.Condition(self._guard)
         self._jobs: deque[Callable[[], object]] = deque()
         self._threads: set[threading.Thread] = set()
         self._busy = 0
         self._has_reserve = False
+        if finishes_at_exit:
+            _finishing.add(self)
 
     def reserve(self, has_reserve: bool) -> None:
         """With a reserve, the last thread stays. Raises RuntimeError if that thread cannot start."""
-        with self._changed:
+        with self._guard:
             if has_reserve and not self._threads:
                 self._threads.add(start_thread(self._name, self._work))
             self._has_reserve = has_reserve
@@ -34,24 +43,27 @@ class Workers:
 
     def submit(self, job: Callable[[], object]) -> None:
         """If the pool has no thread and can start none, the caller's thread does the job."""
-        with self._changed:
+        # At the end of the interpreter, daemon threads no longer run.
+        if sys.is_finalizing() or not self._enqueue(job):
+            run_until(None, job)
+
+    def _enqueue(self, job: Callable[[], object]) -> bool:
+        with self._guard:
             if len(self._threads) < min(_THREADS_MAX, self._busy + len(self._jobs) + 1):
                 with ignoring(RuntimeError):
                     self._threads.add(start_thread(self._name, self._work))
             if self._threads:
                 self._jobs.append(job)
-                self._changed.notify()
-                return
-        run_until(None, job)
+                self._changed.notify_all()
+            return bool(self._threads)
 
     def _work(self) -> None:
         while self._run_next():
             pass
 
     def _run_next(self) -> bool:
-        with self._changed:
-            if not self._jobs:
-                self._changed.wait(IDLE_SECONDS)
+        with self._guard:
+            self._changed.wait_for(lambda: self._jobs, IDLE_SECONDS)
             while not self._jobs and self._has_reserve and self._threads == {threading.current_thread()}:
                 self._changed.wait()
             # The threads of gevent survive a fork.
@@ -64,6 +76,24 @@ class Workers:
             job()
         except BaseException:
             log.exception("a background job has failed")
-        with self._changed:
+        with self._guard:
             self._busy -= 1
+            self._changed.notify_all()
         return True
+
+    def _finish(self) -> None:
+        if self._pid == os.getpid():
+            with self._guard:
+                # Jobs that are added meanwhile do not prolong the wait.
+                for _ in range(len(self._jobs) + self._busy):
+                    if not (self._jobs or self._busy) or not self._changed.wait(_EXIT_SECONDS):
+                        return
+
+
+_finishing: weakref.WeakSet[Workers] = weakref.WeakSet()
+
+
+@atexit.register
+def _finish_all() -> None:
+    for workers in list(_finishing):
+        workers._finish()

@@ -10,7 +10,6 @@ import asyncio
 import functools
 import io
 import os
-import time
 from collections.abc import AsyncIterable, AsyncIterator, Callable
 from typing import Any, Generic, TypeVar, cast
 
@@ -29,10 +28,11 @@ from ._bridge import (
     on_this_loop,
     shielded,
     wait_for,
+    wait_for_turn,
 )
 from ._cancel import on_cancel
 from ._collection import Collection
-from ._entries import E, FileEntry, KeyEntry, Moment, TaggedChange
+from ._entries import Change, E, FileEntry, KeyEntry, Moment
 from ._errors import DeadlineError
 from ._gate import Turn
 from ._records import Fenced
@@ -77,10 +77,9 @@ class Client:
 
         async def grant() -> Lease:
             notify = on_this_loop(on_lost)
-            with self._requests.join() as request:
-                lease = await self._hold(
-                    request, timeout, lambda: self._plain.lease(ttl, on_lost=notify, timeout=timeout)
-                )
+            lease = await self._hold(
+                timeout, lambda left, _: self._plain.lease(ttl, on_lost=notify, timeout=left)
+            )
             return Lease(lease, self._releases)
 
         return Opening(grant())
@@ -99,24 +98,29 @@ class Client:
         async def acquire() -> Lock:
             wait = _lock.Wait(self._plain._keepers.current(), name, ttl, value, timeout)
             notify = on_this_loop(on_lost)
-            with wait.keeper.queue_for(name) as turn:
-                if not await is_admitted(turn, wait.seconds_left):
-                    raise wait.failure(turn)
-                # A request that waits for a holder makes room for the requests of other locks.
-                with self._requests.join() as request:
-                    lock = await self._hold(
-                        request, wait.timeout, lambda: wait.contend(turn, notify, request.leave)
-                    )
+            with Turn(wait.keeper.queue_for(name)) as turn:
+                for seconds in wait.pauses(turn):
+                    if await is_admitted(turn, seconds):
+                        break
+                lock = await self._hold(wait.timeout, lambda _, finish: wait.contend(turn, notify, finish))
             return Lock(lock, self._releases)
 
         return Opening(acquire())
 
-    async def _hold(self, request: Turn, timeout: float | None, acquire: Callable[[], _Held]) -> _Held:
-        if not await is_admitted(request, self._plain._connection.deadline(timeout).end - time.monotonic()):
-            raise DeadlineError(
-                "the servers have not answered this client's earlier locks and leases in time"
-            )
-        return await in_thread(acquire, lambda held: held._revoke_in_background())
+    async def _hold(
+        self, timeout: float | None, acquire: Callable[[float, Callable[[], None]], _Held]
+    ) -> _Held:
+        """``acquire`` gets the seconds that are left, and a function that makes room for other requests."""
+
+        def finish() -> None:
+            request.arrive()
+            request.leave()
+
+        with self._requests.turn() as request:
+            left = await wait_for_turn(request, self._plain._connection.seconds_of(timeout))
+            held = await in_thread(lambda: acquire(left, finish), _lease.Renewed._revoke_in_background)
+            finish()
+        return held
 
     async def close(self) -> None:
         """Ends all calls and watches. Locks and leases that are held then expire."""
@@ -246,8 +250,8 @@ class Watch(Generic[E]):
     def __aiter__(self) -> Watch[E]:
         return self
 
-    async def __anext__(self) -> TaggedChange[E]:
-        def wait() -> TaggedChange[E] | None:
+    async def __anext__(self) -> Change[E]:
+        def wait() -> Change[E] | None:
             with on_cancel(self._watch.close):
                 return next(self._watch, None)
 
@@ -294,12 +298,19 @@ class _Renewed(Generic[_Held]):
             await wait_for(revoked, _lease.BRIEF_SECONDS)
             raise
 
-    async def _release(self, release: Callable[[], bool]) -> bool:
-        """The keeper revokes the lease instead if no thread can start, or if the task is canceled before."""
+    async def _release(self, release: Callable[[float], bool], timeout: float | None) -> bool:
+        """If the call cannot begin, the keeper revokes the lease instead."""
         try:
-            with self._releases.join() as turn:
-                await is_admitted(turn)
-                return await shielded(release)
+            with self._releases.turn() as turn:
+                left = await wait_for_turn(turn, self._held._connection.seconds_of(timeout))
+                was_held = await shielded(lambda: release(left))
+                turn.arrive()
+                return was_held
+        except DeadlineError as error:
+            if self.is_held:
+                self._held._revoke_in_background()
+                error.may_have_applied = True
+            raise
         except asyncio.CancelledError:
             await self.__aexit__(asyncio.CancelledError)
             raise
@@ -318,7 +329,7 @@ class Lease(_Renewed[_lease.Lease]):
         self.id = lease.id
 
     async def revoke(self, *, timeout: float | None = None) -> bool:
-        return await self._release(lambda: self._held.revoke(timeout=timeout))
+        return await self._release(lambda left: self._held.revoke(timeout=left), timeout)
 
 
 class Lock(_Renewed[_lock.Lock]):
@@ -329,4 +340,4 @@ class Lock(_Renewed[_lock.Lock]):
         self.name, self.revision, self.fence = lock.name, lock.revision, lock.fence
 
     async def release(self, *, timeout: float | None = None) -> bool:
-        return await self._release(lambda: self._held.release(timeout=timeout))
+        return await self._release(lambda left: self._held.release(timeout=left), timeout)

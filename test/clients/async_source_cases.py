@@ -1,11 +1,13 @@
 """Under asyncio too, a file equals its source after files.write, or else the old version stays."""
 
 import asyncio
+import contextvars
 import io
 import os
 import signal
 import subprocess
 import sys
+import tempfile
 from unittest import mock
 
 import surfstore
@@ -118,7 +120,8 @@ async def test_reads_the_output_of_a_process_and_small_parts_in_blocks():
 
     script = "import sys; sys.stdout.buffer.write(b'x' * 750_000 + b'1\\n' * 200_000)"
     process = await asyncio.create_subprocess_exec(sys.executable, "-c", script, stdout=subprocess.PIPE)
-    with mock.patch("asyncio.run_coroutine_threadsafe", wraps=asyncio.run_coroutine_threadsafe) as step:
+    loop = asyncio.get_running_loop()
+    with mock.patch.object(loop, "call_soon_threadsafe", wraps=loop.call_soon_threadsafe) as step:
         await stores(process.stdout, b"x" * 750_000 + b"1\n" * 200_000)
         await stores(lines(), LARGE)
     assert step.call_count < 200 and await process.wait() == 0
@@ -140,7 +143,48 @@ async def test_a_file_with_an_iteration_of_its_own_is_iterated():
         async def __aiter__(self):
             yield (await self.read()).upper()
 
+    class Pages:
+        async def read(self, page):
+            return b"page" if page == 0 else b""
+
+        async def __aiter__(self):
+            yield await self.read(0)
+
     await stores(Upper(Device(b"text")), b"TEXT")
+    await stores(Pages(), b"page")
+
+
+async def test_a_generator_keeps_its_context_between_its_parts():
+    variable = contextvars.ContextVar("variable")
+
+    async def parts():
+        token = variable.set(LARGE)
+        yield variable.get()
+        yield variable.get()
+        variable.reset(token)
+
+    await stores(parts(), LARGE * 2)
+
+
+async def test_concurrent_writes_may_share_an_empty_stream():
+    empty = asyncio.StreamReader()
+    empty.feed_eof()
+    assert all(await asyncio.gather(*(client.files.write(f"empty-{each}", empty) for each in range(10))))
+
+
+async def test_an_asynchronous_file_that_is_truncated_during_the_write_is_refused():
+    with tempfile.NamedTemporaryFile(buffering=0) as file:
+
+        class Rotated:
+            name, fileno = file.name, staticmethod(file.fileno)
+
+            async def read(self, size):
+                file.truncate(100_000)
+                return file.read(size)
+
+        file.write(LARGE)
+        file.seek(0)
+        assert await failure(client.files.write("async", Rotated())) is surfstore.RefusedError
 
 
 async def test_a_canceled_write_leaves_a_blocking_pipe_free():

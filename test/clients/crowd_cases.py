@@ -2,8 +2,13 @@
 
 import asyncio
 import collections
+import contextlib
+import itertools
+import logging
 import os
 import socket
+import subprocess
+import sys
 import threading
 import time
 from unittest import mock
@@ -100,10 +105,49 @@ async def test_reports_an_outage_to_a_waiter_in_the_queue_of_the_client():
         client = aio.connect(f"127.0.0.1:{unused.getsockname()[1]}")
         waits = [asyncio.create_task(client.lock("k")) for _ in range(32)]
         await asyncio.sleep(0)
-        late = [client.lock("k", timeout=1), client.lock("other", timeout=1), client.lease(5, timeout=1)]
+        late = [client.lock("k", timeout=0.1), client.lock("other", timeout=1), client.lease(5, timeout=1)]
         assert await asyncio.gather(*map(failure, late)) == [surfstore.DeadlineError] * 3
         await client.close()
         assert set(await asyncio.gather(*map(failure, waits))) == {surfstore.ClosedError}
+
+
+async def test_takes_and_releases_many_free_locks_over_a_slow_link():
+    watched = Watched()
+    watched.before = lambda _: time.sleep(0.1)
+    locks = await asyncio.gather(*(watched.client.lock(f"slow-{each}", timeout=2) for each in range(120)))
+    assert all(await asyncio.gather(*(lock.release(timeout=2) for lock in locks)))
+
+
+async def test_gives_up_releases_that_wait_for_their_turn_in_an_outage():
+    watched, recovered = Watched(), threading.Event()
+    locks = await asyncio.gather(*(watched.client.lock(f"waiting-{each}", ttl=3600) for each in range(17)))
+    watched.before = lambda _: recovered.wait()
+    releases = [asyncio.create_task(lock.release()) for lock in locks[:16]]
+    await asyncio.sleep(0)
+    assert await failure(locks[16].release(timeout=0.1)) is surfstore.DeadlineError
+    recovered.set()
+    assert all(await asyncio.gather(*releases))
+    await until(lambda: not names("waiting-"))
+
+
+def test_finishes_the_revocations_of_canceled_tasks_before_it_exits():
+    script = f"""
+import asyncio, sys, time, surfstore._workers
+surfstore._workers._EXIT_SECONDS = 60
+sys.path.append({os.path.dirname(__file__)!r})
+from crowd_cases import Watched, until
+watched, held = Watched(), []
+async def hold(number):
+    async with watched.client.lock(f"exiting-{{number}}", ttl=3600):
+        held.append(number)
+        await asyncio.Future()
+async def main():
+    tasks = [asyncio.create_task(hold(number)) for number in range(300)]
+    await until(lambda: len(held) == len(tasks))
+    watched.before = lambda _: time.sleep(0.03)
+asyncio.run(main())"""
+    subprocess.run([sys.executable, "-c", script], check=True)
+    assert names("exiting-") == []
 
 
 async def test_releases_a_lock_although_no_thread_can_start():
@@ -136,6 +180,49 @@ async def test_renews_beside_a_blocked_on_lost_and_an_unanswered_renewal():
     watched.before = lambda path: path == "/leases/renew-many" and hangs and hangs.pop()()
     await watched.more("/leases/renew-many", 8)
     assert len(names("dropped")) == 2
+
+
+async def test_reports_losses_beside_a_blocked_handler_of_the_log():
+    class Blocked(logging.Handler):
+        def handle(self, record):
+            if "is lost" in record.getMessage():
+                threading.Event().wait()
+
+    logging.getLogger("surfstore").addHandler(Blocked())
+    watched, lost = Watched(), []
+    for ttl in (1, 1, 2):
+        watched.plain.lease(ttl, on_lost=lambda: lost.append(True))
+    watched.before = lambda _: threading.Event().wait()
+    await until(lambda: len(lost) == 3)
+
+
+def test_keeps_its_queue_sound_wherever_ctrl_c_interrupts_a_waiter():
+    def interrupt(frame, _event, _argument):
+        if os.path.basename(frame.f_code.co_filename) in ("_gate.py", "_keeper.py") and not next(countdown):
+            raise KeyboardInterrupt
+
+    client = surfstore.connect()
+    gate = client._keepers.current().queue_for("interrupted")
+    for position in range(12):
+        countdown = itertools.count(position, -1)
+        sys.settrace(interrupt)
+        with contextlib.suppress(KeyboardInterrupt):
+            client.lock("interrupted")
+        sys.settrace(None)
+        assert not gate._inside and not gate._waiting, position
+        client.transact([{"key": name, "delete": True} for name in [*names("interrupted"), "none"]])
+
+
+def test_releases_a_lock_while_the_interpreter_ends():
+    script = """
+import surfstore
+def rows():
+    with surfstore.connect().lock("finalized", ttl=3600):
+        yield
+suspended = rows()
+next(suspended)"""
+    subprocess.run([sys.executable, "-c", script], check=True)
+    assert names("finalized") == []
 
 
 async def test_keeps_a_lock_whose_keys_cannot_be_read():

@@ -19,4 +19,6 @@ async def versions(client: aio.Client, source: aio.File) -> list[surfstore.Chang
         text: str | None = await client.keys.get("k", at=revision)
         await client.keys.delete(text or "k")
         await client.keys.get(7)  # type: ignore[arg-type]
-    return [each async for each in client.files.versions("f") if each.type != "set" or each.entry.version > 1]
+    changes = [each async for each in client.files.versions("f")]
+    print(changes)
+    return changes
