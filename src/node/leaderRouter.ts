@@ -7,7 +7,7 @@ import type { RaftNode } from './raftNode.js';
 import { SharedReadIndex } from './sharedReadIndex.js';
 import type { Clock } from './clock.js';
 import type { Deadline } from './deadline.js';
-import { isUrgent } from './urgentCommands.js';
+import { extraCallsFor } from './urgentCommands.js';
 
 /**
  * Calls that a server forwards to the leader. The `outcome` of a ServiceError says whether the call may have taken
@@ -109,8 +109,6 @@ interface RouterLimits {
   readonly charsMax: number;
 }
 
-const URGENT_LIMITS: RouterLimits = { callsMax: SLOTS_MAX, charsMax: Infinity };
-
 /**
  * Lets any server serve any call: locally if it is the leader, otherwise by forwarding it to the leader, following
  * leader changes until the deadline. A call may be sent more than once, so a command must carry a request id.
@@ -196,7 +194,9 @@ export class LeaderRouter<Result> {
     if (this.isShuttingDown && !isAdmitted) throw redirection(route, targetOf(this.node)) ?? shuttingDown();
     const { timeoutMs, leftMs } = typeof limit === 'number' ? { timeoutMs: limit, leftMs: limit } : limit;
     if (leftMs === 0) throw expiredBeforeAsking(timeoutMs);
-    const { callsMax, charsMax } = isAdmitted || isUrgent(command) ? URGENT_LIMITS : this.limits;
+    const extraCalls = isAdmitted ? Infinity : extraCallsFor(command);
+    const callsMax = Math.min(SLOTS_MAX, this.limits.callsMax + extraCalls);
+    const charsMax = extraCalls > 0 ? Infinity : this.limits.charsMax;
     const chars = command.length;
     if (this.open.size >= callsMax || this.waitingChars + chars > charsMax)
       throw new ServiceError('overloaded', `${this.open.size} calls are waiting already; try again later`);

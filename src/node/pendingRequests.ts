@@ -86,13 +86,16 @@ export class PendingRequests<Result> {
     return oldest;
   }
 
-  /** @throws ServiceError `overloaded` when the limit of waiting calls is reached */
+  /**
+   * @param extraCalls by how many calls this write may exceed the limit
+   * @throws ServiceError `overloaded` when the limit of waiting calls is reached
+   */
   openWrite(
     replyAfter: ReplyAfter = 'commit',
     heldBytes = 0,
-    isUrgent = false,
+    extraCalls = 0,
   ): PendingCall<Result> & { request: RequestNumber } {
-    return this.open<Result>('write', replyAfter, heldBytes, isUrgent);
+    return this.open<Result>('write', replyAfter, heldBytes, extraCalls);
   }
 
   /** @throws ServiceError `overloaded` when the limit of waiting calls is reached */
@@ -183,9 +186,9 @@ export class PendingRequests<Result> {
     kind: OpenCall<Result>['kind'],
     replyAfter: ReplyAfter = 'commit',
     heldBytes = 0,
-    isUrgent = false,
+    extraCalls = 0,
   ): PendingCall<T> & { request: RequestNumber } {
-    if (this.waiting.size >= (isUrgent ? SLOTS_MAX : this.waitingMax)) {
+    if (this.waiting.size >= Math.min(SLOTS_MAX, this.waitingMax + extraCalls)) {
       throw new ServiceError('overloaded', `${this.waitingMax} calls are waiting already; try again later`);
     }
     let request = 0;

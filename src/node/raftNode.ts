@@ -30,7 +30,7 @@ import type { NodeListener } from './listener.js';
 import { Lifecycle, REPLACED, type DownState } from './lifecycle.js';
 import type { NodeStatus, RaftNodeOptions } from './nodeOptions.js';
 import { Peers } from './peers.js';
-import { isUrgent } from './urgentCommands.js';
+import { extraCallsFor } from './urgentCommands.js';
 import { PendingRequests, type PendingCall } from './pendingRequests.js';
 import { DISK_SLOW_TICKS, DISK_STUCK_TICKS, PersistQueue } from './persistQueue.js';
 import { Replay } from './replay.js';
@@ -230,7 +230,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
       const { id, uncommittedBytesMax } = this.options.raft;
       if (replay?.hasRoomFor(command, uncommittedBytesMax) === false) throw notTaken('overloaded', id, null);
       const reservedBytes = replay === undefined ? this.reserve(command) : 0;
-      const call = this.pending.openWrite(replyAfter, reservedBytes, isUrgent(command));
+      const call = this.pending.openWrite(replyAfter, reservedBytes, extraCallsFor(command));
       (replay ?? this.proposals).add({ request: call.request, command, replyAfter });
       return call;
     });

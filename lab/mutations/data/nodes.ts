@@ -93,7 +93,7 @@ export const nodes: readonly Mutation[] = [
     edits: [
       {
         file: 'src/node/pendingRequests.ts',
-        find: 'if (this.waiting.size >= (isUrgent ? SLOTS_MAX : this.waitingMax)) {',
+        find: 'if (this.waiting.size >= Math.min(SLOTS_MAX, this.waitingMax + extraCalls)) {',
         replace: 'if (this.waitingMax < 0) {',
       },
     ],

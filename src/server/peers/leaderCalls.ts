@@ -3,7 +3,7 @@ import { inSlices, whenReady } from '../../util/slices/inSlices.js';
 import { errorKindOf, errorTable, ServiceError, storeLimitIn } from '../../protocol/errors.js';
 import { LeaderBusyError, type LeaderCalls, REFUSAL_MS } from '../../node/leaderRouter.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
-import { isUrgent } from '../../node/urgentCommands.js';
+import { renewsLeases } from '../../node/urgentCommands.js';
 import { hasAttachments } from '../../util/bytes/attachments.js';
 import { partsOfText, SLICE_CHARS } from '../../util/slices/sliced.js';
 import { isCommandResult, type CommandResult } from '../../protocol/command.js';
@@ -65,7 +65,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     if (command.length <= SLICE_CHARS) {
       const params = [binary ?? carriedByXml(command), this.self];
       return this.forwardTo(leader, (client) =>
-        isUrgent(command)
+        renewsLeases(command)
           ? client.call('urgent', 'surfstore.propose', params, ATTEMPT_MS)
           : this.batchesOf(client).propose(params, command.length, waitMs),
       );
