@@ -1,9 +1,11 @@
-import { setImmediate } from './realTime.js';
+import { clearTimeout, setImmediate, setTimeout } from './realTime.js';
 
 /** The limits of one request, and of the number of concurrent requests. */
 export interface BatchLimits<Item> {
   /** The maximum number of requests in flight. */
   readonly atOnce: number;
+  /** This long after the latest request, one more may start in spite of `atOnce`, because the others may hang. @default never */
+  readonly overtakeMs?: number;
   readonly itemsMax: number;
   readonly bytesMax: number;
   readonly bytesOf: (item: Item) => number;
@@ -23,6 +25,8 @@ export class Batches<Item, Result> {
   private readonly waiting: WaitingItem<Item, Result>[] = [];
   private running = 0;
   private isPlanned = false;
+  private mayOvertake = false;
+  private overtaking: NodeJS.Timeout | undefined;
 
   /** @param send returns a result for each item, in order */
   constructor(
@@ -39,7 +43,8 @@ export class Batches<Item, Result> {
   }
 
   private plan(): void {
-    if (this.isPlanned || this.waiting.length === 0 || this.running >= this.limits.atOnce) return;
+    if (this.isPlanned || this.waiting.length === 0) return;
+    if (this.running >= this.limits.atOnce && !this.mayOvertake) return;
     this.isPlanned = true;
     // Items that are added in the same event-loop iteration join the batch.
     setImmediate(() => {
@@ -51,6 +56,7 @@ export class Batches<Item, Result> {
   private async sendNext(): Promise<void> {
     const batch = this.waiting.splice(0, this.nextCount());
     this.running += 1;
+    this.postponeOvertaking();
     this.plan();
     try {
       const results = await this.send(batch.map(({ item }) => item));
@@ -60,6 +66,17 @@ export class Batches<Item, Result> {
     }
     this.running -= 1;
     this.plan();
+  }
+
+  private postponeOvertaking(): void {
+    const { overtakeMs } = this.limits;
+    if (overtakeMs === undefined) return;
+    this.mayOvertake = false;
+    clearTimeout(this.overtaking);
+    this.overtaking = setTimeout(() => {
+      this.mayOvertake = true;
+      this.plan();
+    }, overtakeMs).unref();
   }
 
   /** The size of the next batch, which includes at least one item, however large. */

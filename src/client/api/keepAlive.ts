@@ -5,11 +5,12 @@ import { forRenewal, type OperationOptions } from '../cluster/operation.js';
 export const USABLE_SHARE = 4 / 5;
 /** A holder renews after this share of the time to live. */
 export const RENEWAL_SHARE = 1 / 6;
-/**
- * A renewal that has no answer after this share is joined by another. The first counts only from the time at which it was
- * sent, which leaves little after an election, but it continues, because a slow cluster will answer it sooner.
- */
-const OVERLAP_SHARE = 1 / 3;
+/** The first attempt of a renewal may take this share. */
+const ATTEMPT_SHARE = 1 / 3;
+/** A renewal that has failed is repeated after at most this share. */
+const RETRY_SHARE = 1 / 10;
+/** The least time between overlapping renewals. */
+const OVERLAP_SHARE_MIN = 1 / 100;
 
 /** The locks and leases that a client ends when it is closed. */
 export type Held = Set<Pick<KeepAlive, 'end'>>;
@@ -76,6 +77,15 @@ export class KeepAlive {
     this.renewAfter(ttlMs * RENEWAL_SHARE - elapsedMs);
   }
 
+  /**
+   * A renewal that has no answer after half of the remaining time is joined by another, so that one follows an outage that
+   * ends just in time. The earlier ones continue, because a slow cluster will answer them sooner.
+   */
+  private get overlapMs(): number {
+    const { ttlMs } = this.target;
+    return Math.max((this.leftMs - ttlMs * (1 - USABLE_SHARE)) / 2, ttlMs * OVERLAP_SHARE_MIN);
+  }
+
   private renewAfter(delayMs: number): void {
     clearTimeout(this.renewal);
     this.renewal = setTimeout(() => void this.renew(), Math.max(0, delayMs));
@@ -84,18 +94,17 @@ export class KeepAlive {
   private async renew(): Promise<void> {
     const { target, signal } = this;
     const sentAt = performance.now();
-    const overlapMs = target.ttlMs * OVERLAP_SHARE;
-    this.renewAfter(overlapMs);
+    this.renewAfter(this.overlapMs);
     try {
       const loss = await target.renew(
-        forRenewal({ deadlineMs: Number.POSITIVE_INFINITY, signal }, overlapMs),
+        forRenewal({ deadlineMs: Number.POSITIVE_INFINITY, signal }, target.ttlMs * ATTEMPT_SHARE),
       );
       if (loss !== undefined) this.end(`is lost: ${loss}`);
       else if (!signal.aborted && sentAt + target.ttlMs > this.expiresAt) this.countFrom(sentAt);
     } catch (error) {
       // The time to live has not ended yet, and a refusal may be temporary, as while tokens are rotated.
       this.failure = error;
-      if (!signal.aborted) this.renewAfter(target.ttlMs / 10);
+      if (!signal.aborted) this.renewAfter(Math.min(target.ttlMs * RETRY_SHARE, this.overlapMs));
     }
   }
 }

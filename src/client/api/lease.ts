@@ -39,6 +39,8 @@ export interface LeaseClient {
 const GRANTS_MAX = 2;
 /** A batch ends after this time, so that leases that are lost do not keep the process alive. */
 const BATCH_MS = 10_000;
+/** While batches have no answer, another one starts at this interval. So about 100 are in flight at most. */
+const OVERTAKE_MS = 100;
 
 /** Takes the id of a lease, and resolves to whether the lease still exists. */
 type Renewals = Batches<string, boolean>;
@@ -48,7 +50,13 @@ export function batchedRenewals(
   send: (ids: readonly string[], options: OperationOptions) => Promise<{ readonly ended: readonly string[] }>,
 ): Renewals {
   return new Batches(
-    { atOnce: 2, itemsMax: RENEWED_LEASES_MAX, bytesMax: Infinity, bytesOf: () => 0 },
+    {
+      atOnce: 2,
+      overtakeMs: OVERTAKE_MS,
+      itemsMax: RENEWED_LEASES_MAX,
+      bytesMax: Infinity,
+      bytesOf: () => 0,
+    },
     async (ids) => {
       const ended = new Set((await send(ids, forRenewal({ deadlineMs: BATCH_MS }))).ended);
       return ids.map((id) => !ended.has(id));
