@@ -3,7 +3,7 @@ import { Option, type Command } from 'commander';
 import { acquireFairLock } from '../../client/api/fairLock.js';
 import { RecordCalls } from '../../client/api/recordCalls.js';
 import { type KeyRecord, type Lock, MetadataClient } from '../../client/index.js';
-import { isTimeout } from '../../client/api/lock.js';
+import { isTimeout } from '../../client/cluster/errors.js';
 import { shown } from '../../config/savedText.js';
 import { exitCodeOf, onStopSignal } from '../../process/signals.js';
 import { messageOf } from '../../util/errors.js';

@@ -3,9 +3,9 @@
 import { listRecords } from '../../protocol/pagedReads.js';
 import type { KeyRecord, KeyStep } from '../../protocol/records.js';
 import { performance } from '../../util/realTime.js';
-import { disposable } from './cancellation.js';
+import { disposable, finishIfAborted } from './cancellation.js';
 import { withLimits } from './collection.js';
-import { ClientError, isLeaseNotFound } from '../cluster/errors.js';
+import { ClientError, isLeaseNotFound, stillHeld } from '../cluster/errors.js';
 import { LIMITS, warnOfOptions } from '../cluster/ignoredArguments.js';
 import { KeepAlive, USABLE_SHARE } from './keepAlive.js';
 import {
@@ -15,13 +15,15 @@ import {
   LockWait,
   queueKeyOf,
   requireTimeToLive,
-  stillHeld,
   tooSlow,
   waitBriefly,
   warnIfPermanent,
 } from './lock.js';
+import { acquireInTurn, type Turn } from './lockQueue.js';
 import type { RecordCalls } from './recordCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
+
+const KEY_LOST = 'its key has expired, or was changed';
 
 /** Waits until the lock is acquired. A waiter that loses its lease, as in an outage, queues again. @throws ClientError */
 export async function acquireFairLock(
@@ -30,14 +32,22 @@ export async function acquireFairLock(
   options: LockOptions,
 ): Promise<FairLock> {
   const [ttlMs, wait] = [requireTimeToLive(options.ttlMs), new LockWait(options.deadlineMs)];
-  for (let attempts = 1; ; attempts += 1) {
-    const sentAt = performance.now();
-    const { id } = await client.grantLease(ttlMs, wait.limits(options.signal));
-    const lock = await new Contender(client, name, id, options, wait, sentAt).acquire();
-    if (lock !== undefined) return lock;
-    // The first attempt may have been delayed by an election.
-    if (attempts > 1 && wait.leftMs <= 0) throw tooSlow(ttlMs);
-  }
+  const { value = null, signal, onWait = warnIfPermanent } = options;
+  return acquireInTurn(
+    client.connection.held,
+    name,
+    { value, signal, onWait, wait, isFair: true },
+    async (turn) => {
+      for (let attempts = 1; ; attempts += 1) {
+        const sentAt = performance.now();
+        const { id } = await client.grantLease(ttlMs, wait.limits(signal));
+        const lock = await new Contender(client, name, id, options, wait, turn, sentAt).acquire();
+        if (lock !== undefined) return lock;
+        // The first attempt may have been delayed by an election.
+        if (attempts > 1 && wait.leftMs <= 0) throw tooSlow(ttlMs);
+      }
+    },
+  );
 }
 
 /** One place in the queue. */
@@ -46,6 +56,7 @@ class Contender {
   /** A condition for each key that has been written. */
   private fence: readonly KeyStep[] = [];
   private isHolder = false;
+  private isReadingKeys = false;
   private revocation: Promise<void> | undefined;
 
   constructor(
@@ -54,12 +65,13 @@ class Contender {
     private readonly lease: string,
     private readonly options: LockOptions,
     private readonly wait: LockWait,
+    private readonly turn: Turn,
     sentAt: number,
   ) {
     const target = {
       name: `the lock ${JSON.stringify(name)}`,
       ttlMs: options.ttlMs,
-      renew: (limits: OperationOptions) => this.renew(limits),
+      renew: () => this.renew(),
       onRenewal: (leftMs: number) => {
         if (this.isHolder) options.onRenewal?.(leftMs);
       },
@@ -86,6 +98,7 @@ class Contender {
     } finally {
       signal?.removeEventListener('abort', leave);
       if (!this.isHolder) {
+        this.turn.setQueued(false);
         leave();
         await waitBriefly(this.revoke());
       }
@@ -99,19 +112,20 @@ class Contender {
 
   /** Returns the revision of the key NAME, or undefined if the queue key is gone. */
   private async contend(): Promise<number | undefined> {
-    const { client, name, lease } = this;
-    const { value = null, onWait = warnIfPermanent } = this.options;
+    const { client, name, lease, turn } = this;
+    const { value = null } = this.options;
     const key = queueKeyOf(name, lease);
     // A plain lock recognizes etcd's own contenders by their empty value.
     const step = { key, ifRevision: 0, value: value === '' ? null : value, lease };
     const queued = await client.transact([step], this.limits);
     if (!queued.applied) return undefined;
     this.fence = [{ key, ifRevision: queued.revision }];
+    turn.setQueued(true);
     for (;;) {
       const ahead = await this.keysBefore(queued.revision);
       const [first, predecessor] = [ahead[0], ahead.at(-1)];
       if (first === undefined || predecessor === undefined) break;
-      onWait(first);
+      turn.onWait(first);
       // Each waiter follows only its predecessor, so a release wakes only the next waiter.
       await this.untilFree(predecessor.name, ({ revision }) => revision === predecessor.revision);
     }
@@ -120,7 +134,7 @@ class Contender {
       if (outcome.applied) return outcome.revision;
       if (outcome.failed === 0) return undefined;
       await this.untilFree(name, (holder) => {
-        onWait(holder);
+        turn.onWait(holder);
         return true;
       });
     }
@@ -163,21 +177,35 @@ class Contender {
       warnOfOptions('Lock.release', limits, LIMITS);
       keepAlive.end('was released');
       const deletions = fence.map((step): KeyStep => ({ ...step, delete: true }));
-      const { applied } = await client.transact(deletions, limits);
+      const { applied } = await finishIfAborted(client.transact(deletions, limits), limits, () =>
+        this.revoke(),
+      );
       await waitBriefly(this.revoke());
       return applied;
     };
     return disposable({ revision, fence, signal, release }, async () => signal.aborted || release());
   }
 
-  private async renew(limits: OperationOptions): Promise<string | undefined> {
-    const { client, lease, fence } = this;
-    const [hasLease, records] = await Promise.all([
-      client.renewals.add(lease),
-      this.isHolder ? client.getRecords({ keys: fence.map(({ key }) => key) }, limits) : undefined,
-    ]);
-    const hasKeys = records?.keys.every(({ revision }, at) => revision === fence[at]?.ifRevision) ?? true;
-    return hasLease && hasKeys ? undefined : 'its key has expired, or was changed';
+  private async renew(): Promise<string | undefined> {
+    if (this.isHolder && !this.isReadingKeys) void this.checkKeys();
+    return (await this.client.renewals.add(this.lease)) ? undefined : KEY_LOST;
+  }
+
+  /**
+   * Ends the lock if one of its keys has changed. A busy server may refuse or delay this read, so the renewal does not wait
+   * for it. It is sent as an ordinary call, because the reads of many locks would use up the permits of renewals.
+   */
+  private async checkKeys(): Promise<void> {
+    const { client, fence, keepAlive } = this;
+    const limits = { deadlineMs: this.options.ttlMs * USABLE_SHARE, signal: keepAlive.signal };
+    this.isReadingKeys = true;
+    // The next renewal repeats a read that has failed.
+    const records = await client
+      .getRecords({ keys: fence.map(({ key }) => key) }, limits)
+      .catch(() => undefined);
+    this.isReadingKeys = false;
+    if (records?.keys.some(({ revision }, at) => revision !== fence[at]?.ifRevision) === true)
+      keepAlive.end(`is lost: ${KEY_LOST}`);
   }
 
   /** Also removes a key whose write is still in flight, because that write then fails. */

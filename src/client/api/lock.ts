@@ -10,12 +10,13 @@ import {
   type TransactionOutcome,
   type RecordOf,
 } from '../../protocol/records.js';
-import { disposable } from './cancellation.js';
+import { disposable, finishIfAborted } from './cancellation.js';
 import type { WithMembers } from './withMembers.js';
-import { ClientError, conflict } from '../cluster/errors.js';
+import { ClientError, isTimeout, stillHeld } from '../cluster/errors.js';
 import { followPages, POLL_MS, type FollowedPage } from './feed.js';
 import { LIMITS, warnOfArguments, warnOnce } from '../cluster/ignoredArguments.js';
 import { type Held, KeepAlive, USABLE_SHARE } from './keepAlive.js';
+import { acquireInTurn, type Turn } from './lockQueue.js';
 import type { OperationOptions } from '../cluster/operation.js';
 import { described } from '../cluster/values.js';
 
@@ -40,7 +41,8 @@ export interface LockOptions {
    */
   readonly deadlineMs?: number | undefined;
   /**
-   * Called with the key's record for each holder that the call waits for.
+   * Called with the key's record for each holder that the call waits for. If 32 calls of this client already wait for the
+   * lock, further ones wait in the client, and report only one holder during that time.
    *
    * @default a process warning if the key is an ordinary one, which never expires
    */
@@ -62,10 +64,13 @@ export interface Lock {
   /**
    * Aborted when the lock is lost or released, or the client is closed. Its `reason` is an Error that says which. If
    * renewals fail, it is aborted a fifth of `ttlMs` before the key can expire; stop the work within that time.
+   * After the event loop was blocked, `aborted` stays false until the next timer has run, even if the lock has expired.
+   * So protect writes with {@link FairLock.fence} or {@link Lock.revision}, and not with a check of this signal.
    */
   readonly signal: AbortSignal;
   /**
    * Stops the renewals, and deletes the key if it still has this revision. If the call fails, the key expires by itself.
+   * If its `signal` is aborted, the call rejects, and the key is deleted in the background.
    *
    * @returns false if the key had already expired or changed
    */
@@ -161,10 +166,6 @@ export class LockWait {
   }
 }
 
-export function stillHeld(key: string): ClientError {
-  return conflict('deadline', `the lock ${JSON.stringify(key)} has another holder`);
-}
-
 export function tooSlow(ttlMs: number): ClientError {
   return new ClientError('deadline', `the cluster answers too slowly for a lock of ${ttlMs} ms`, 'notDone');
 }
@@ -172,17 +173,31 @@ export function tooSlow(ttlMs: number): ClientError {
 /** Waits until the lock is acquired, through outages too. @throws ClientError */
 export async function acquireLock(client: LockClient, key: string, options: LockOptions): Promise<Lock> {
   const { value = null, signal, onWait = warnIfPermanent } = options;
-  const ttlMs = requireTimeToLive(options.ttlMs);
+  requireTimeToLive(options.ttlMs);
   const wait = new LockWait(options.deadlineMs);
+  return acquireInTurn(client.held, key, { value, signal, onWait, wait, isFair: false }, (turn) =>
+    contend(client, key, options, wait, turn),
+  );
+}
+
+async function contend(
+  client: LockClient,
+  key: string,
+  options: LockOptions,
+  wait: LockWait,
+  turn: Turn,
+): Promise<Lock> {
+  const { value = null, signal, ttlMs } = options;
   const limits = (): OperationOptions => wait.limits(signal);
   const pages = wait.follow((...query) => client.getChanges(...query), signal);
   const blocks = (holder: KeyRecord): boolean => {
-    onWait(holder);
+    turn.onWait(holder);
     return true;
   };
   for (let lateAnswers = 0; ;) {
     const sentAt = performance.now();
     const outcome = await client.transactOrUndo({ key, ifRevision: 0, value, ttl_ms: ttlMs }, limits());
+    turn.setQueued(true);
     if (!outcome.applied) {
       if (await wait.untilFree(pages, key, blocks)) continue;
       throw stillHeld(key);
@@ -197,10 +212,6 @@ export async function acquireLock(client: LockClient, key: string, options: Lock
     // The first answer may have been delayed by an election, which must not make a single attempt fail.
     if ((lateAnswers += 1) > 1 && wait.leftMs <= 0) throw tooSlow(ttlMs);
   }
-}
-
-export function isTimeout(error: unknown): boolean {
-  return error instanceof ClientError && (error.code === 'deadline' || error.code === 'noLeader');
 }
 
 export function warnIfPermanent({ name, ttl_ms: ttlMs, lease }: KeyRecord): void {
@@ -227,7 +238,9 @@ function heldLock(
     warnOfArguments('Lock.release', args, [1, LIMITS]);
     const [options = {}] = args;
     keepAlive.end('was released');
-    return (await client.transact([{ key, ifRevision: revision, delete: true }], options)).applied;
+    const remove = (limits: OperationOptions): Promise<TransactionOutcome> =>
+      client.transact([{ key, ifRevision: revision, delete: true }], limits);
+    return (await finishIfAborted(remove(options), options, remove)).applied;
   };
   return { revision, signal: keepAlive.signal, release };
 }

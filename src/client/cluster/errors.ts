@@ -122,6 +122,14 @@ export function conflict(code: ClientErrorCode, reason: string): ClientError {
   return new ClientError(code, CONFLICT + reason, 'notDone');
 }
 
+export function stillHeld(key: string): ClientError {
+  return conflict('deadline', `the lock ${JSON.stringify(key)} has another holder`);
+}
+
+export function isTimeout(error: unknown): boolean {
+  return error instanceof ClientError && (error.code === 'deadline' || error.code === 'noLeader');
+}
+
 /** The reason for a conflict when a name does not have the revision that a write requires. */
 export function revisionMismatch(key: string, ifRevision: number | undefined, noun = 'key'): string {
   const problem = ifRevision === 0 ? 'exists' : `does not have revision ${ifRevision ?? ''}`;

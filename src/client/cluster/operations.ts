@@ -1,4 +1,5 @@
 import { setTimeout } from '../../util/realTime.js';
+import { FOR_CLEAN_UP } from './internals.js';
 import {
   ClientOperation,
   DEFAULT_DEADLINE_MS,
@@ -40,6 +41,10 @@ export class Operations {
     options: OperationOptions,
     action: (operation: ClientOperation) => Promise<T>,
   ): Promise<T> {
+    if (FOR_CLEAN_UP in Object(options))
+      return new Promise((resolve, reject) => {
+        void this.delayClosing(this.runInBackground((operation) => action(operation).then(resolve, reject)));
+      });
     const operation = new ClientOperation(effect, options, this.defaults);
     if (this.isClosed) operation.abort();
     this.running.add(operation);
