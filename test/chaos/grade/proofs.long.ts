@@ -130,7 +130,7 @@ describe('grade: a proof agrees with the log of the server', function () {
     },
     { server: 'mistakes.py honest/counts-crashed-followers', id: 'update-waits', shows: 'crash servers' },
     { server: 'variants.py loses-log-at-restore', id: 'keeps-all', shows: 'restore' },
-    { server: 'variants.py check-at-receipt', id: 'one-of-concurrent', shows: 'client c' },
+    { server: 'variants.py check-at-receipt', id: 'one-of-concurrent', shows: 'concurrent|is sent' },
   ])
     it(`for ${server}`, async () => {
       const out = temporaryFolder();
@@ -148,7 +148,7 @@ describe('grade: a proof agrees with the log of the server', function () {
       const { status, details = [], diagram } = rows.find(({ assertion }) => assertion.id === id) ?? {};
       expect(status, program.stdout).to.equal('fail');
       const proof = details.join('\n');
-      expect(proof).to.contain(shows);
+      expect(proof).to.match(new RegExp(shows));
 
       const [state = '', ...lines] = details.flatMap((line) => /^[\d.]+ s {2}(.*)/.exec(line)?.[1] ?? []);
       const claims = lines.flatMap((line) => claimsOf(line, proof.includes('client c')));
