@@ -106,7 +106,7 @@ describe('the locks of a client with many tasks', function () {
         const client = open(kind);
         gate.judge = () => 'hold';
         for (let task = 0; task < ADMITTED; task += 1) void errorOf(client.lock(name, { ttlMs: HOUR_MS }));
-        const error = await errorOf(client.lock(name, { ttlMs: HOUR_MS, deadlineMs: 1_000 }));
+        const error = await errorOf(client.lock(name, { ttlMs: HOUR_MS, deadlineMs: 0 }));
         expect(error).to.be.instanceOf(ClientError).and.include({ code: 'deadline' });
         expect(error).not.to.satisfy(isConflict);
       });

@@ -177,8 +177,8 @@ class Contender {
       warnOfOptions('Lock.release', limits, LIMITS);
       keepAlive.end('was released');
       const deletions = fence.map((step): KeyStep => ({ ...step, delete: true }));
-      const { applied } = await finishIfAborted(client.transact(deletions, limits), limits, () =>
-        this.revoke(),
+      const { applied } = await finishIfAborted(client.transact(deletions, limits), limits, (options) =>
+        client.revokeLease(this.lease, options),
       );
       await waitBriefly(this.revoke());
       return applied;

@@ -11,6 +11,8 @@ import type { Held } from './keepAlive.js';
 const ADMITTED_MAX = 32;
 /** After this long without a waiter at a server, a timeout is due to the cluster, and not to another holder. */
 const SILENCE_MS = 1_000;
+/** A waiter whose time ends before that checks at this interval whether an earlier one has had an answer. */
+const RECHECK_MS = 50;
 
 /** What an admitted waiter reports to its client's queue. */
 export interface Turn {
@@ -56,7 +58,7 @@ export async function acquireInTurn<Lock>(
     return await acquire(queue.turnOf(waiter));
   } catch (error) {
     // A waiter that is admitted just before its deadline has spent its time waiting for other holders.
-    throw isLocal && isTimeout(error) && !queue.isSilent ? stillHeld(name) : error;
+    throw isLocal && isTimeout(error) && queue.isAnswered ? stillHeld(name) : error;
   } finally {
     queue.leave(waiter);
     if (queue.isEmpty) queues.delete(name);
@@ -70,7 +72,7 @@ class LockQueue {
   private readonly arriving = new Set<Waiter>();
   /** Admitted, and waiting at the server. */
   private readonly queued = new Set<Waiter>();
-  private lastQueuedAt = performance.now();
+  private lastQueuedAt = -Infinity;
   /** The last holder that an admitted waiter has seen. */
   private holder: KeyRecord | undefined;
 
@@ -80,8 +82,9 @@ class LockQueue {
     return this.local.size + this.arriving.size + this.queued.size === 0;
   }
 
-  get isSilent(): boolean {
-    return this.queued.size === 0 && performance.now() - this.lastQueuedAt >= SILENCE_MS;
+  /** Whether a waiter has recently been at a server. Only that tells a held lock from an outage. */
+  get isAnswered(): boolean {
+    return this.queued.size > 0 || performance.now() - this.lastQueuedAt < SILENCE_MS;
   }
 
   /** Returns whether the waiter is admitted at once. */
@@ -116,6 +119,7 @@ class LockQueue {
     const { signal, value, onWait, wait } = waiter;
     // Refuses a value that cannot be sent.
     transactionCall([{ key: this.name, value }]);
+    const answerDueAt = performance.now() + SILENCE_MS;
     const stopListening = signal && onAbort(signal, () => waiter.wake?.());
     try {
       for (let hasReported = false; ;) {
@@ -126,11 +130,13 @@ class LockQueue {
           onWait(this.holder);
           continue;
         }
-        if (wait.leftMs <= 0) throw new ClientError('deadline', 'no answer within the deadline', 'notDone');
+        const graceMs = this.isAnswered ? 0 : Math.min(RECHECK_MS, answerDueAt - performance.now());
+        const leftMs = Math.max(wait.leftMs, graceMs);
+        if (leftMs <= 0) throw new ClientError('deadline', 'no answer within the deadline', 'notDone');
         let timer: NodeJS.Timeout | undefined;
         await new Promise<void>((resolve) => {
           waiter.wake = resolve;
-          if (Number.isFinite(wait.leftMs)) timer = setTimeout(resolve, timerMs(wait.leftMs));
+          if (Number.isFinite(leftMs)) timer = setTimeout(resolve, timerMs(leftMs));
         });
         clearTimeout(timer);
       }

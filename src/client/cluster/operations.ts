@@ -43,7 +43,8 @@ export class Operations {
   ): Promise<T> {
     if (FOR_CLEAN_UP in Object(options))
       return new Promise((resolve, reject) => {
-        void this.delayClosing(this.runInBackground((operation) => action(operation).then(resolve, reject)));
+        const settle = (operation: ClientOperation): Promise<void> => action(operation).then(resolve, reject);
+        void this.delayClosing(this.runInBackground(settle, UNDO_AFTER_CLOSE_MS));
       });
     const operation = new ClientOperation(effect, options, this.defaults);
     if (this.isClosed) operation.abort();
@@ -59,8 +60,11 @@ export class Operations {
   }
 
   /** Runs a write that `close` does not abort at once. Never rejects, because nobody waits for its result. */
-  async runInBackground(action: (operation: ClientOperation) => Promise<unknown>): Promise<void> {
-    const limits = { deadlineMs: DEFAULT_DEADLINE_MS, signal: this.disconnected.signal };
+  async runInBackground(
+    action: (operation: ClientOperation) => Promise<unknown>,
+    deadlineMs = DEFAULT_DEADLINE_MS,
+  ): Promise<void> {
+    const limits = { deadlineMs, signal: this.disconnected.signal };
     const operation = new ClientOperation('write', limits, this.defaults);
     await action(operation).catch(() => undefined);
     operation.end();
