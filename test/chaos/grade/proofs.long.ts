@@ -152,7 +152,10 @@ describe('grade: a proof agrees with the log of the server', function () {
 
       const [state = '', ...lines] = details.flatMap((line) => /^[\d.]+ s {2}(.*)/.exec(line)?.[1] ?? []);
       const claims = lines.flatMap((line) => claimsOf(line, proof.includes('client c')));
-      const isFirst = (logged: Logged): boolean => claims[0]?.events.some((isIt) => isIt(logged)) === true;
+      // The server may have logged any of the concurrent calls at the beginning first.
+      const concurrent = [...lines, ''].findIndex((line) => !line.endsWith('concurrent)'));
+      const isFirst = (logged: Logged): boolean =>
+        claims.slice(0, Math.max(1, concurrent)).some(({ events }) => events.some((isIt) => isIt(logged)));
       const holds = (log: readonly Logged[], said: readonly Claim[]): boolean =>
         log.some((logged, start) => isFirst(logged) && bearsOut(log, start, state, said));
       const log =
