@@ -1,7 +1,7 @@
 import { majorityOf } from '../../src/raft/config.js';
 import type { ConfigurationRecord } from '../../src/raft/membership/configuration.js';
 import type { Entry } from '../../src/raft/types.js';
-import type { StoredState } from '../../src/node/storage.js';
+import type { StoredState } from '../../src/driver/storage.js';
 import { Safety, SafetyViolation, type WatchedServer } from '../sim/safety.js';
 import type { Fingerprints } from './digest.js';
 import { checkCommit, watch } from './fields.js';

@@ -128,7 +128,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all({ atRest: (_index, core) => overdueIn(core) }, 'overdueIndex', 'tickLastIndex'),
   },
   Membership: {
-    ...all('kept', 'stored', 'rollback', 'rejectedPeers', 'bootstrap', 'legacy'),
+    ...all('kept', 'stored', 'rollback', 'rejectedPeers', 'bootstrap', 'fixed'),
     ...all('kept', 'followedCluster', 'committedIndex', 'retiredSenders'),
     ...all('ignored', 'state', 'generateId', 'mismatches', 'retired'),
   },
@@ -148,7 +148,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
       'seen',
     ),
   },
-  LegacyProtocol: all('ignored', 'state', 'stored', 'cached'),
+  FixedMembership: all('ignored', 'state', 'stored', 'cached'),
   MembershipChanges: {
     isUpgradeDue: 'kept',
     ...all('ignored', 'state', 'membership', 'leader'),

@@ -11,7 +11,7 @@ import type {
   ResponseMessage,
   Snapshot,
 } from '../../src/raft/types.js';
-import { nothingStored, type StoredState } from '../../src/node/storage.js';
+import { nothingStored, type StoredState } from '../../src/driver/storage.js';
 import { SafetyViolation } from '../sim/safety.js';
 import type { Digest } from './digest.js';
 import {

@@ -1,6 +1,6 @@
 import type { Output, StorageBatch } from '../../src/raft/output.js';
 import type { Entry, Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
-import type { StoredState } from '../../src/node/storage.js';
+import type { StoredState } from '../../src/driver/storage.js';
 
 /** The commands that remove a server, by its id. */
 export const removals = ['remove0', 'remove1', 'remove2', 'remove3', 'remove4'] as const;

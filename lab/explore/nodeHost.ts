@@ -1,6 +1,6 @@
-import type { NodeListener, WaitingCall } from '../../src/node/listener.js';
-import { RaftNode } from '../../src/node/raftNode.js';
-import type { SendOutcome, Transport } from '../../src/node/transport.js';
+import type { NodeListener, WaitingCall } from '../../src/driver/listener.js';
+import { RaftNode } from '../../src/driver/raftNode.js';
+import type { SendOutcome, Transport } from '../../src/driver/transport.js';
 import type { RaftCore } from '../../src/raft/core.js';
 import type { RequestedChange } from '../../src/raft/membership/configuration.js';
 import type { Input, StorageBatch } from '../../src/raft/output.js';
@@ -12,8 +12,8 @@ import {
   type ResponseMessage,
   type Snapshot,
 } from '../../src/raft/types.js';
-import type { StateMachine } from '../../src/node/stateMachine.js';
-import type { Storage } from '../../src/node/storage.js';
+import type { StateMachine } from '../../src/driver/stateMachine.js';
+import type { Storage } from '../../src/driver/storage.js';
 import { SafetyViolation } from '../sim/safety.js';
 import { ELECTION_TICKS } from './fields.js';
 import { COMMAND, Host, type AwaitedRequest } from './host.js';

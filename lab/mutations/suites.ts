@@ -26,7 +26,7 @@ const core = mochaSuite('core', 'src/raft/', ['test/paper', 'test/raft', 'test/i
 
 /** The parts around the core. */
 const parts = mochaSuite('parts', 'src/', [
-  'test/node',
+  'test/driver',
   'test/server/stateMachine',
   'test/server/peers',
   'test/client',

@@ -1,8 +1,8 @@
 import type { ClientSessions, NumberedCall } from '../../src/protocol/clientSessions.js';
 import { ServiceError } from '../../src/protocol/errors.js';
-import type { PendingCall } from '../../src/node/pendingRequests.js';
+import type { PendingCall } from '../../src/driver/pendingRequests.js';
 import { sessionIn, type CommandResult } from '../../src/protocol/command.js';
-import { encodeOpenSession } from '../../src/server/stateMachine/commandText.js';
+import { encodeOpenSession } from '../../src/server/stateMachine/entry/encode.js';
 import type { Prng } from '../kit/prng.js';
 import { answerTo, commandOf, isWrite, type RequestOutcome, type Request } from './requests.js';
 import { SafetyViolation } from './safety.js';

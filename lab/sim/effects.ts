@@ -1,7 +1,7 @@
 import type { Entry, NodeId } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import { recordsOf } from '../../src/server/stateMachine/chunks.js';
-import { decodeCommand } from '../../src/server/stateMachine/commandForms.js';
+import { decodeCommand } from '../../src/server/stateMachine/entry/forms.js';
 import { ServiceState, type StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import { completed } from '../../src/util/slices/sliced.js';
 import { isAsReference, Reference, sorted } from './reference.js';

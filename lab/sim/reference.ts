@@ -9,8 +9,8 @@ import {
   type RequestId,
   type RequestResult,
 } from '../../src/protocol/command.js';
-import type { Command, KeyValueChange } from '../../src/server/stateMachine/commandTable.js';
-import { decodeCommand } from '../../src/server/stateMachine/commandForms.js';
+import type { Command, ClientChange } from '../../src/server/stateMachine/commandTable.js';
+import { decodeCommand } from '../../src/server/stateMachine/entry/forms.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type {
   KeyRecord,
@@ -43,7 +43,7 @@ interface Session {
   readonly result: RequestResult;
 }
 
-type Maintenance = Exclude<Command, KeyValueChange | { readonly type: 'openSession' | 'raiseEpoch' }>;
+type Maintenance = Exclude<Command, ClientChange | { readonly type: 'openSession' | 'raiseEpoch' }>;
 
 const LEVEL_3_CHANGES = [
   'kvDeletePrefix',
@@ -242,7 +242,7 @@ export class Reference {
   }
 
   private once(
-    command: KeyValueChange,
+    command: ClientChange,
     { clientId: id, sequence, opens }: RequestId,
     { command: text, index }: Entry,
   ): Effect {
@@ -271,12 +271,12 @@ export class Reference {
     return all.slice(Math.max(0, all.length - this.sessionsMax));
   }
 
-  private run(command: KeyValueChange): Effect & { readonly result: RequestResult } {
+  private run(command: ClientChange): Effect & { readonly result: RequestResult } {
     const result = this.change(command);
     return { result, isEffective: /^(applied|txn)/.test(result) };
   }
 
-  private change(command: KeyValueChange): RequestResult {
+  private change(command: ClientChange): RequestResult {
     switch (command.type) {
       case 'updateFile': {
         const { name, version, hashList, epoch = this.epoch } = command;
@@ -448,7 +448,7 @@ export class Reference {
   }
 }
 
-function isChange(command: Command): command is KeyValueChange {
+function isChange(command: Command): command is ClientChange {
   return ['updateFile', 'kvPut', 'kvAppend', 'kvDelete', 'transact', ...LEVEL_3_CHANGES].includes(
     command.type,
   );

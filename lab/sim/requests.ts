@@ -4,7 +4,7 @@ import {
   encodeDelete,
   encodePut,
   encodeUpdateFile,
-} from '../../src/server/stateMachine/commandText.js';
+} from '../../src/server/stateMachine/entry/encode.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type { Prng } from '../kit/prng.js';
 import { plainTextOf } from '../../src/protocol/records.js';

@@ -3,7 +3,7 @@ import type { StorageBatch } from '../../src/raft/output.js';
 import { TermRuns } from '../../src/raft/termRuns.js';
 import type { Entry, EntryId, HardState, Identity, Snapshot, MemberStatus } from '../../src/raft/types.js';
 import { StagedSnapshots } from '../../src/server/storage/storage.js';
-import { nothingStored, type Storage, type StoredState } from '../../src/node/storage.js';
+import { nothingStored, type Storage, type StoredState } from '../../src/driver/storage.js';
 import type { Prng } from '../kit/prng.js';
 import { SafetyViolation, type FormerDirectory } from './safety.js';
 import type { SimHost } from './simHost.js';

@@ -1,5 +1,5 @@
 import TinyQueue from 'tinyqueue';
-import type { Clock } from '../../src/node/clock.js';
+import type { Clock } from '../../src/driver/clock.js';
 
 /** Something that will happen. */
 interface Event {

@@ -1,7 +1,7 @@
 import type { AtPlace, ServedCalls, SimNetwork, Route } from './simNetwork.js';
 import { ServiceError } from '../../src/protocol/errors.js';
-import type { LeaderCalls } from '../../src/node/leaderRouter.js';
-import type { PendingCall } from '../../src/node/pendingRequests.js';
+import type { LeaderCalls } from '../../src/driver/leaderRouter.js';
+import type { PendingCall } from '../../src/driver/pendingRequests.js';
 import type { NodeId } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import { callBytes } from './simLink.js';

@@ -1,7 +1,7 @@
 import type { VirtualTime, SimHost } from './simHost.js';
 import type { RequestMessage, ResponseMessage, Entry, Message } from '../../src/raft/types.js';
 import { bytesOnTheWire } from '../../src/wire/xml/text.js';
-import { LinkSpeed, type SendOutcome } from '../../src/node/transport.js';
+import { LinkSpeed, type SendOutcome } from '../../src/driver/transport.js';
 
 interface Upload {
   /** The service at which it has been sent completely; see {@link SimLink}. */

@@ -1,8 +1,8 @@
-import type { LeaderRouter } from '../../src/node/leaderRouter.js';
-import { waitFor } from '../../src/node/pendingRequests.js';
+import type { LeaderRouter } from '../../src/driver/leaderRouter.js';
+import { waitFor } from '../../src/driver/pendingRequests.js';
 import { type CommandResult, TIMEOUT_MS } from '../../src/protocol/command.js';
 import type { ReplicatedLog } from '../../src/server/service/replicatedLog.js';
-import { encodeCommand } from '../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../src/server/stateMachine/entry/encode.js';
 
 type SimLog = Pick<ReplicatedLog, 'linearizableRead' | 'proposeIdempotent'>;
 

@@ -1,5 +1,5 @@
 import { ServiceError } from '../../src/protocol/errors.js';
-import type { PendingCall } from '../../src/node/pendingRequests.js';
+import type { PendingCall } from '../../src/driver/pendingRequests.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import type { Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
 import {
@@ -7,7 +7,7 @@ import {
   type PeerRequestHandler,
   type SendOutcome,
   type Transport,
-} from '../../src/node/transport.js';
+} from '../../src/driver/transport.js';
 import { Exchange, mayBeLate, messageBytes, SimLink } from './simLink.js';
 import type { Prng } from '../kit/prng.js';
 import type { SimHost, VirtualTime } from './simHost.js';

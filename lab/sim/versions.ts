@@ -1,8 +1,8 @@
 // The versions in a rolling upgrade: this version, and models of releases 0.2, 0.3 and 0.4 (levels 0, 1 and 2).
-import type { NodeListener } from '../../src/node/listener.js';
-import type { RaftNodeOptions } from '../../src/node/nodeOptions.js';
-import type { PendingCall } from '../../src/node/pendingRequests.js';
-import { RaftNode } from '../../src/node/raftNode.js';
+import type { NodeListener } from '../../src/driver/listener.js';
+import type { RaftNodeOptions } from '../../src/driver/nodeOptions.js';
+import type { PendingCall } from '../../src/driver/pendingRequests.js';
+import { RaftNode } from '../../src/driver/raftNode.js';
 import type { ReplyAfter } from '../../src/raft/output.js';
 import type { Entry, Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
 import { sentEntry } from '../../src/server/upgrade/entryKinds.js';
@@ -12,7 +12,7 @@ import { withoutOpening, type CommandResult } from '../../src/protocol/command.j
 import { LEVEL_OF, LEVEL, levelIn } from '../../src/protocol/levels.js';
 import { ServiceError } from '../../src/protocol/errors.js';
 import { ServiceState, type StateLimits } from '../../src/server/stateMachine/serviceState.js';
-import { NewerVersionError } from '../../src/server/stateMachine/stateMachine.js';
+import { NewerVersionError } from '../../src/server/stateMachine/statePart.js';
 import { listed } from '../../src/util/format.js';
 import { SafetyViolation } from './safety.js';
 import type { SimHost } from './simHost.js';

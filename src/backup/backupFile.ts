@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
-import { NewerVersionError, SnapshotError } from '../server/stateMachine/stateMachine.js';
+import { NewerVersionError, SnapshotError } from '../server/stateMachine/statePart.js';
 import { utf16OrderOf } from '../util/decodeText.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { BackupError, type BackupHeader, FORMAT, FORMAT_VERSION, Seal } from '../protocol/backupFormat.js';

@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { referencedBlocks } from '../server/blocks/referencedBlocks.js';
-import { fingerprint } from '../server/stateMachine/fingerprint.js';
+import { fingerprint } from '../server/stateMachine/entry/fingerprint.js';
 import type { FileView } from '../server/stateMachine/fileMetadata.js';
 import type { Revisions } from '../server/stateMachine/revisions.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';

@@ -2,14 +2,14 @@
 // fencing tokens. It therefore begins a new timeline, above every revision that the lost cluster can have reached.
 import { randomInt } from 'node:crypto';
 import { promisify } from 'node:util';
-import type { Storage, StreamedSnapshot } from '../node/storage.js';
+import type { Storage, StreamedSnapshot } from '../driver/storage.js';
 import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
 import { LEVEL_OF } from '../protocol/levels.js';
 import { configurationEntry, type ConfigurationRecord } from '../raft/membership/configuration.js';
 import type { Identity } from '../raft/types.js';
 import { generateId } from '../server/storage/dataDirectory.js';
 import type { Command } from '../server/stateMachine/commandTable.js';
-import { encodeCommand } from '../server/stateMachine/commandText.js';
+import { encodeCommand } from '../server/stateMachine/entry/encode.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
 import { persist, stage } from '../server/storage/promised.js';
 

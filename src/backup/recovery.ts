@@ -1,5 +1,5 @@
 import { promisify } from 'node:util';
-import type { EntryReader, StoredState } from '../node/storage.js';
+import type { EntryReader, StoredState } from '../driver/storage.js';
 import { boundIdentity } from '../raft/membership/bootstrap.js';
 import { recoveredConfiguration } from '../raft/membership/configuration.js';
 import type { Identity, NodeId } from '../raft/types.js';

@@ -6,7 +6,7 @@ import { ConfigError } from '../config/clusterFile.js';
 import { expandHomePaths } from '../config/homePaths.js';
 import { printError } from '../process/journal.js';
 import { HeapTooSmallError } from '../server/admission/loadCheck.js';
-import { NewerVersionError } from '../server/stateMachine/stateMachine.js';
+import { NewerVersionError } from '../server/stateMachine/statePart.js';
 import { StorageError } from '../server/storage/storage.js';
 import { messageOf } from '../util/errors.js';
 import { redactUrls } from '../wire/net/credentials.js';

@@ -1,4 +1,4 @@
-import { SLOW_LEARNER_FIX } from '../node/peerProblems.js';
+import { SLOW_LEARNER_FIX } from '../driver/peerProblems.js';
 import { latestReport } from './backupNotes.js';
 import {
   summarize,

@@ -1,4 +1,4 @@
-import { slowDiskText } from '../node/peerProblems.js';
+import { slowDiskText } from '../driver/peerProblems.js';
 import { backupWarnings, latestReport } from './backupNotes.js';
 import { exhaustedBudgetText } from './budgetNotes.js';
 import {

@@ -11,7 +11,7 @@ export interface EntryId {
  * One entry of the replicated log.
  * - `noop` is appended by a leader when it is elected (section 8), and when it aborts a leadership transfer.
  * - `configuration` lists the members (membership/configuration.ts). The first leader appends one instead of a no-op.
- * - `cluster` and `admit` bootstrap a cluster without a configuration, and promote its learners (membership/legacy.ts).
+ * - `cluster` and `admit` bootstrap a cluster without a configuration, and promote its learners (membership/fixedMembership.ts).
  * - `command` holds text that only the state machine interprets.
  */
 export interface Entry extends EntryId {

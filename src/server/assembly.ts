@@ -43,7 +43,7 @@ import type { Replica } from './replica/replica.js';
 import { RestartCheck } from './health/restartCheck.js';
 import { type Services, buildServices } from './service/services.js';
 import type { ServerSetup } from './setup.js';
-import type { Storage } from '../node/storage.js';
+import type { Storage } from '../driver/storage.js';
 import { PrefixMarks } from './blocks/prefixMarks.js';
 import { blockLocationOf } from '../config/bucketLocation.js';
 

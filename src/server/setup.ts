@@ -5,7 +5,7 @@ import type { ServerOptions } from '../config/options.js';
 import type { TlsFiles } from '../config/tlsFiles.js';
 import type { Tokens } from '../config/tokensFile.js';
 import type { WatchedFiles } from '../config/watchedFiles.js';
-import type { NodeListener } from '../node/listener.js';
+import type { NodeListener } from '../driver/listener.js';
 
 /** A server's configuration and environment. */
 export interface ServerSetup {

@@ -10,7 +10,7 @@ const layers = [
   ['raft', 'wire'],
   ['protocol', 'config'],
   ['revert', 'process'],
-  ['node', 'client'],
+  ['driver', 'client'],
   ['health'],
   ['server', 'sync'],
   ['backup', 'certs', 'dashboard'],

@@ -13,7 +13,7 @@ import { readBackupAt } from '../../src/backup/backupAt.js';
 import { readBackup } from '../../src/backup/backupFile.js';
 import { extractBackup } from '../../src/backup/extract.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
-import { encodePut } from '../../src/server/stateMachine/commandText.js';
+import { encodePut } from '../../src/server/stateMachine/entry/encode.js';
 import { rejection } from '../server/blocks/suite.js';
 import { cleanUp, newFolder, SavedServer } from './savedServer.js';
 

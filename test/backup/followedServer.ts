@@ -9,7 +9,7 @@ import type { Moment } from '../../src/protocol/history.js';
 import { LEVEL } from '../../src/protocol/levels.js';
 import { recordOf } from '../../src/server/stateMachine/changeFeed.js';
 import type { Command } from '../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../src/server/stateMachine/entry/encode.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { atCleanUp, newFolder, SavedServer, sourceOf } from './savedServer.js';
 

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { recoveryOf as recoveryOfServer } from '../../src/backup/recovery.js';
-import type { StoredState } from '../../src/node/storage.js';
+import type { StoredState } from '../../src/driver/storage.js';
 import { readConfiguration } from '../../src/raft/membership/configuration.js';
 import type { Entry } from '../../src/raft/types.js';
 import type { Command } from '../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 
 const NOW = Date.UTC(2030, 0);

@@ -14,12 +14,12 @@ import {
   encodeCommand,
   encodeRaiseEpoch,
   encodeUpdateFile,
-} from '../../src/server/stateMachine/commandText.js';
+} from '../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { readOwner } from '../../src/server/storage/directory.js';
 import { isLockName } from '../../src/server/storage/fileNames.js';
 import { close, load } from '../../src/server/storage/promised.js';
-import type { StoredState } from '../../src/node/storage.js';
+import type { StoredState } from '../../src/driver/storage.js';
 import { rejection } from '../server/blocks/suite.js';
 import { applyTo, cleanUp, newFolder, SavedServer, sealed, serversAt } from './savedServer.js';
 

@@ -6,7 +6,7 @@ import {
   temporaryFolder,
   writeClusterFile,
 } from '../../lab/cluster/cluster.js';
-import { REPLACED } from '../../src/node/lifecycle.js';
+import { REPLACED } from '../../src/driver/lifecycle.js';
 import { TcpProxy, portOf } from '../../lab/kit/processes/tcpProxy.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';

@@ -3,7 +3,7 @@ import type { LookupFunction } from 'node:net';
 import { pino } from 'pino';
 import { HealthLog } from '../../src/server/health/healthLog.js';
 import { BudgetWatch } from '../../src/server/health/budgetWatch.js';
-import type { NodeStatus } from '../../src/node/nodeOptions.js';
+import type { NodeStatus } from '../../src/driver/nodeOptions.js';
 import { initialStatus } from '../../src/raft/status.js';
 import type { DiskReading } from '../../src/server/storage/diskSpace.js';
 

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect } from 'chai';
 import { NodeLog } from '../../src/server/health/nodeLog.js';
-import { PeerHealth } from '../../src/node/peers.js';
+import { PeerHealth } from '../../src/driver/peers.js';
 
 interface Line {
   readonly level: number;

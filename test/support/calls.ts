@@ -1,5 +1,5 @@
 import { ServiceError } from '../../src/protocol/errors.js';
-import type { PendingCall } from '../../src/node/pendingRequests.js';
+import type { PendingCall } from '../../src/driver/pendingRequests.js';
 import type { NodeId } from '../../src/raft/types.js';
 
 /** A client's call and what became of it. */

@@ -6,7 +6,7 @@ import { overTheWire } from './overTheWire.js';
 import type { Prng } from '../../lab/kit/prng.js';
 import type { SimDisk } from '../../lab/sim/simDisk.js';
 import { SafetyViolation, Safety, type WatchedServer } from '../../lab/sim/safety.js';
-import { nothingStored, type StoredState } from '../../src/node/storage.js';
+import { nothingStored, type StoredState } from '../../src/driver/storage.js';
 import { ManualStorage } from './manualStorage.js';
 
 /** A core and its disk, which outlives it. */

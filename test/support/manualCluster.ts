@@ -1,5 +1,5 @@
 import type { ReplyAfter } from '../../src/raft/output.js';
-import type { SnapshotPolicy } from '../../src/node/snapshots.js';
+import type { SnapshotPolicy } from '../../src/driver/snapshots.js';
 import { defaultRaftConfig, type RaftConfig } from '../../src/raft/config.js';
 import { isRequest, type Entry, type NodeId, type RequestMessage } from '../../src/raft/types.js';
 import { noSnapshots, SESSIONS_PLENTY } from '../../lab/sim/generatePlan.js';
@@ -8,7 +8,7 @@ import { SimCluster } from '../../lab/sim/simCluster.js';
 import type { SimNetwork } from '../../lab/sim/simNetwork.js';
 import { Trace } from '../../lab/sim/trace.js';
 import { VirtualTime } from '../../lab/sim/simHost.js';
-import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
+import { encodeUpdateFile } from '../../src/server/stateMachine/entry/encode.js';
 import { Calls, type Call } from './calls.js';
 import { ManualServer } from './manualServer.js';
 

@@ -1,5 +1,5 @@
-import type { Clock, Ticker } from '../../src/node/clock.js';
-import type { SnapshotPolicy } from '../../src/node/snapshots.js';
+import type { Clock, Ticker } from '../../src/driver/clock.js';
+import type { SnapshotPolicy } from '../../src/driver/snapshots.js';
 
 /** Time that passes when told to. */
 export class ManualClock implements Clock {

@@ -1,11 +1,11 @@
-import type { RaftNode } from '../../src/node/raftNode.js';
+import type { RaftNode } from '../../src/driver/raftNode.js';
 import type { CoreStatus } from '../../src/raft/status.js';
 import type { Entry, EntryId, NodeId } from '../../src/raft/types.js';
 import { DiskLog, type SimDisk } from '../../lab/sim/simDisk.js';
 import type { SimHost } from '../../lab/sim/simHost.js';
 import type { SimProcess, SimServer } from '../../lab/sim/simServer.js';
 import type { CommandResult } from '../../src/protocol/command.js';
-import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
+import { encodeUpdateFile } from '../../src/server/stateMachine/entry/encode.js';
 import type { FileMetadata } from '../../src/server/stateMachine/fileMetadata.js';
 
 interface Piece {

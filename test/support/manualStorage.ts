@@ -3,7 +3,7 @@ import type { Snapshot } from '../../src/raft/types.js';
 import { Prng } from '../../lab/kit/prng.js';
 import { SimDisk } from '../../lab/sim/simDisk.js';
 import { SimHost, VirtualTime } from '../../lab/sim/simHost.js';
-import type { Storage, StoredState } from '../../src/node/storage.js';
+import type { Storage, StoredState } from '../../src/driver/storage.js';
 import { deepFreeze } from './overTheWire.js';
 
 /** A disk on which writes take no time and nothing is drawn. */

@@ -1,4 +1,4 @@
-import { CutLinks } from '../../src/node/cutLinks.js';
+import { CutLinks } from '../../src/driver/cutLinks.js';
 import { PeerClient, type PeerAddress, type PeerClients } from '../../src/server/peers/peerClient.js';
 
 const open: PeerClient[] = [];

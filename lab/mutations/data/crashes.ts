@@ -3,9 +3,9 @@ import type { Mutation } from '../mutation.js';
 const core = 'src/raft/core.ts';
 const leader = 'src/raft/leader.ts';
 const progress = 'src/raft/progress.ts';
-const node = 'src/node/raftNode.ts';
-const pending = 'src/node/pendingRequests.ts';
-const persistQueue = 'src/node/persistQueue.ts';
+const node = 'src/driver/raftNode.ts';
+const pending = 'src/driver/pendingRequests.ts';
+const persistQueue = 'src/driver/persistQueue.ts';
 
 const ours = 'ours';
 const rules = 'the assignment';
@@ -36,7 +36,7 @@ export const crashes: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/node/peers.ts',
+        file: 'src/driver/peers.ts',
         find: 'else this.waiting = request;',
         replace: 'else this.waiting ??= request;',
       },
@@ -204,7 +204,7 @@ export const crashes: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/node/raftNode.ts',
+        file: 'src/driver/raftNode.ts',
         find: "    if (votersOf(configuration).length === 1) this.post({ type: 'campaign' });\n",
         replace: '',
       },

@@ -3,7 +3,7 @@ import type { Mutation } from '../mutation.js';
 const follower = 'src/raft/follower.ts';
 const leader = 'src/raft/leader.ts';
 const pacing = 'src/raft/pacing.ts';
-const groups = 'src/node/groupCommit.ts';
+const groups = 'src/driver/groupCommit.ts';
 const source = 'ours';
 
 /** Bugs in conditional commits and in group commit. */
@@ -166,7 +166,7 @@ export const earlyCommits: readonly Mutation[] = [
     source,
     edits: [
       {
-        file: 'src/node/raftNode.ts',
+        file: 'src/driver/raftNode.ts',
         find: 'for (const groups of [this.proposals, this.reads]) groups.clear();',
         replace: '',
       },
@@ -178,7 +178,7 @@ export const earlyCommits: readonly Mutation[] = [
     source,
     edits: [
       {
-        file: 'src/node/clock.ts',
+        file: 'src/driver/clock.ts',
         find: 'this.handOver(items)',
         replace: 'this.handOver(items.slice(0, 1))',
       },

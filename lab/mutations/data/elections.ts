@@ -5,7 +5,7 @@ const election = 'src/raft/election.ts';
 const electionTimer = 'src/raft/electionTimer.ts';
 const follower = 'src/raft/follower.ts';
 const state = 'src/raft/state.ts';
-const persistQueue = 'src/node/persistQueue.ts';
+const persistQueue = 'src/driver/persistQueue.ts';
 
 export const elections: readonly Mutation[] = [
   {
@@ -240,7 +240,7 @@ export const elections: readonly Mutation[] = [
     source: 'known kind, bug 28',
     edits: [
       {
-        file: 'src/node/peers.ts',
+        file: 'src/driver/peers.ts',
         find: '    for (const sent of this.inFlight.splice(0)) this.giveUp(sent);\n',
         replace: '',
       },
@@ -344,7 +344,7 @@ export const elections: readonly Mutation[] = [
     source: 'our own',
     edits: [
       {
-        file: 'src/node/raftNode.ts',
+        file: 'src/driver/raftNode.ts',
         find: '    this.options.transport.disconnect();\n',
         replace: '    if (state.length === 0) this.options.transport.disconnect();\n',
       },
@@ -390,6 +390,6 @@ export const elections: readonly Mutation[] = [
     id: 'f10',
     title: 'the failure of a request for a vote is not told to the core',
     source: 'our own',
-    edits: [{ file: 'src/node/peers.ts', find: " || type === 'requestVote'", replace: '' }],
+    edits: [{ file: 'src/driver/peers.ts', find: " || type === 'requestVote'", replace: '' }],
   },
 ];

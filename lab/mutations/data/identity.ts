@@ -5,7 +5,7 @@ const election = 'src/raft/election.ts';
 const follower = 'src/raft/follower.ts';
 const leader = 'src/raft/leader.ts';
 const membership = 'src/raft/membership/membership.ts';
-const legacy = 'src/raft/membership/legacy.ts';
+const fixed = 'src/raft/membership/fixedMembership.ts';
 const rollback = 'src/raft/membership/rollback.ts';
 const roles = 'src/raft/roles.ts';
 const state = 'src/raft/state.ts';
@@ -211,7 +211,7 @@ export const identityMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: legacy,
+        file: fixed,
         find: 'entry.command === `${state.id} ${identity.directory}`',
         replace: 'entry.command.startsWith(`${state.id} `)',
       },
@@ -264,7 +264,7 @@ export const identityMutations: readonly Mutation[] = [
     id: 'q24',
     title: 'a bootstrap member without the bootstrap entry joins as a voter',
     source: ours,
-    edits: [{ file: legacy, find: ' && this.cluster === cluster ?', replace: ' ?' }],
+    edits: [{ file: fixed, find: ' && this.cluster === cluster ?', replace: ' ?' }],
   },
   {
     id: 'q25',
@@ -326,7 +326,7 @@ export const identityMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/node/raftNode.ts',
+        file: 'src/driver/raftNode.ts',
         find: 'this.core?.voteDelayTicksLeft ?? this.voteDelayTicks',
         replace: '0',
       },
@@ -338,7 +338,7 @@ export const identityMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/node/transport.ts',
+        file: 'src/driver/transport.ts',
         find: 'return Math.ceil(bytes / this.bytesPerMs / STEP_MS) * STEP_MS;',
         replace: 'return 0;',
       },
@@ -350,7 +350,7 @@ export const identityMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/node/peers.ts',
+        file: 'src/driver/peers.ts',
         find: "  heartbeat: 'heartbeats',",
         replace: "  heartbeat: 'replication',",
       },
@@ -362,7 +362,7 @@ export const identityMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/node/peers.ts',
+        file: 'src/driver/peers.ts',
         find: 'if (epoch === this.epoch) this.reports.late(response);',
         replace: 'this.reports.late(response);',
       },
@@ -374,7 +374,7 @@ export const identityMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/node/peers.ts',
+        file: 'src/driver/peers.ts',
         find: 'oldest.request.term < request.term',
         replace: 'oldest.request.term > request.term',
       },
@@ -472,7 +472,7 @@ export const identityMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: legacy,
+        file: fixed,
         find: 'return this.counts(this.state.id, this.stored.identity ?? undefined);',
         replace: "return this.stored.identity?.standing !== 'learner';",
       },
@@ -496,7 +496,7 @@ export const identityMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: legacy,
+        file: fixed,
         find: 'return (promotions[server]?.directory ?? founders[server] ?? directory) === directory;',
         replace:
           'return server !== this.state.id || (promotions[server]?.directory ?? founders[server] ?? directory) === directory;',
@@ -509,7 +509,7 @@ export const identityMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: legacy,
+        file: fixed,
         find: "entries.filter(({ kind }) => kind === 'admit').reduce",
         replace:
           "entries.filter(({ kind, index }) => kind === 'admit' && index <= this.state.commitIndex).reduce",
@@ -521,14 +521,14 @@ export const identityMutations: readonly Mutation[] = [
     title: 'a replaced directory counts again after a restart',
     source: ours,
     edits: [
-      { file: legacy, find: 'reduce(withPromotion, stored ?? {})', replace: 'reduce(withPromotion, {})' },
+      { file: fixed, find: 'reduce(withPromotion, stored ?? {})', replace: 'reduce(withPromotion, {})' },
     ],
   },
   {
     id: 'q57',
     title: 'a replaced directory counts for a follower that got a snapshot',
     source: ours,
-    edits: [{ file: legacy, find: 'newestOf(known, message.admissions ?? {})', replace: 'known' }],
+    edits: [{ file: fixed, find: 'newestOf(known, message.admissions ?? {})', replace: 'known' }],
   },
   {
     id: 'q59',
@@ -542,7 +542,7 @@ export const identityMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: legacy,
+        file: fixed,
         find: 'message.admitted?.isCommitted === true',
         replace: 'message.admitted !== undefined',
       },
@@ -600,12 +600,12 @@ export const identityMutations: readonly Mutation[] = [
     id: 'q65',
     title: 'a process without its data directory counts for its server',
     source: ours,
-    edits: [{ file: legacy, find: "? 'peerDiskless' : null;", replace: '? null : null;' }],
+    edits: [{ file: fixed, find: "? 'peerDiskless' : null;", replace: '? null : null;' }],
   },
   {
     id: 'q66',
     title: 'a process in memory votes although its peers know its directory',
     source: ours,
-    edits: [{ file: legacy, find: "return 'selfDiskless';", replace: 'return null;' }],
+    edits: [{ file: fixed, find: "return 'selfDiskless';", replace: 'return null;' }],
   },
 ];

@@ -103,7 +103,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
     ho14: [
       'held writes are told that their outcome is unknown',
       ours,
-      'src/node/pendingRequests.ts',
+      'src/driver/pendingRequests.ts',
       'if (call.isInLog)',
       "if (call.kind === 'write')",
     ],
@@ -124,7 +124,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
     ho17: [
       'a write that may have had its effect is redirected',
       ours,
-      'src/node/leaderRouter.ts',
+      'src/driver/leaderRouter.ts',
       'this.mayBeDone ? undefined : redirection(',
       'this.ended ? undefined : redirection(',
     ],

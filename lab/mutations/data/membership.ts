@@ -158,7 +158,7 @@ export const membershipMutations: readonly Mutation[] = [
     source: rules,
     edits: [
       {
-        file: 'src/node/snapshots.ts',
+        file: 'src/driver/snapshots.ts',
         find: "    if (entry.kind === 'configuration') this.configuration = entry;\n",
         replace: '',
       },
@@ -326,8 +326,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: 'if (!this.isConfigured) return this.legacy.counts(from, sender);',
-        replace: 'if (!this.isConfigured || this.isBootstrapping) return this.legacy.counts(from, sender);',
+        find: 'if (!this.isConfigured) return this.fixed.counts(from, sender);',
+        replace: 'if (!this.isConfigured || this.isBootstrapping) return this.fixed.counts(from, sender);',
       },
       {
         file: leader,
@@ -434,7 +434,7 @@ export const membershipMutations: readonly Mutation[] = [
     source: rules,
     edits: [
       {
-        file: 'src/raft/membership/legacy.ts',
+        file: 'src/raft/membership/fixedMembership.ts',
         find: "claim?.standing !== 'learner' && this.names(",
         replace: 'this.names(',
       },

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.js';
 
-const limit = 'src/node/stateLimit.ts';
-const node = 'src/node/raftNode.ts';
+const limit = 'src/driver/stateLimit.ts';
+const node = 'src/driver/raftNode.ts';
 const ours = 'ours';
 
 /** The limit of the state. */
@@ -30,7 +30,7 @@ export const memoryMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/node/pendingRequests.ts',
+        file: 'src/driver/pendingRequests.ts',
         find: 'const call = this.take(request);\n    if (call === undefined) return;\n    this.listener.callAbandoned',
         replace:
           'const call = this.waiting.take(request);\n    if (call === undefined) return;\n    this.listener.callAbandoned',

@@ -3,8 +3,8 @@ import type { Mutation } from '../mutation.js';
 const leader = 'src/raft/leader.ts';
 const log = 'src/raft/log.ts';
 const progress = 'src/raft/progress.ts';
-const node = 'src/node/raftNode.ts';
-const persistQueue = 'src/node/persistQueue.ts';
+const node = 'src/driver/raftNode.ts';
+const persistQueue = 'src/driver/persistQueue.ts';
 const codec = 'src/server/peers/messageCodec.ts';
 
 export const nodes: readonly Mutation[] = [
@@ -92,7 +92,7 @@ export const nodes: readonly Mutation[] = [
     source: 'etcd MaxUncommittedEntriesSize, scylladb PR#31402',
     edits: [
       {
-        file: 'src/node/pendingRequests.ts',
+        file: 'src/driver/pendingRequests.ts',
         find: 'if (this.waiting.size >= Math.min(SLOTS_MAX, this.waitingMax + extraCalls)) {',
         replace: 'if (this.waitingMax < 0) {',
       },
@@ -104,7 +104,7 @@ export const nodes: readonly Mutation[] = [
     source: 'openraft, tick fix',
     edits: [
       {
-        file: 'src/node/clock.ts',
+        file: 'src/driver/clock.ts',
         find: 'this.nextMs += missed * this.tickMs;',
         replace: '',
       },
@@ -138,7 +138,7 @@ export const nodes: readonly Mutation[] = [
     id: 'k03',
     title: 'ticks that were put off come after the message that ends them',
     source: 'ours',
-    edits: [{ file: 'src/node/clock.ts', find: 'if (putOff <= 0) return;', replace: 'return;' }],
+    edits: [{ file: 'src/driver/clock.ts', find: 'if (putOff <= 0) return;', replace: 'return;' }],
   },
   {
     id: 't53',
@@ -146,7 +146,7 @@ export const nodes: readonly Mutation[] = [
     source: 'consul#566, etcd#595',
     edits: [
       {
-        file: 'src/node/peers.ts',
+        file: 'src/driver/peers.ts',
         find: '    if (this.reachable.get(peer) === false) return;\n',
         replace: '',
       },

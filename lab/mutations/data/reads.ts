@@ -3,8 +3,8 @@ import type { Mutation } from '../mutation.js';
 const leader = 'src/raft/leader.ts';
 const readIndex = 'src/raft/readIndex.ts';
 const roles = 'src/raft/roles.ts';
-const pending = 'src/node/pendingRequests.ts';
-const node = 'src/node/raftNode.ts';
+const pending = 'src/driver/pendingRequests.ts';
+const node = 'src/driver/raftNode.ts';
 const files = 'src/server/service/fileService.ts';
 
 export const readsAndClients: readonly Mutation[] = [

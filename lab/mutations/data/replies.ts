@@ -4,9 +4,9 @@ const core = 'src/raft/core.ts';
 const election = 'src/raft/election.ts';
 const follower = 'src/raft/follower.ts';
 const leader = 'src/raft/leader.ts';
-const node = 'src/node/raftNode.ts';
-const pending = 'src/node/pendingRequests.ts';
-const persistQueue = 'src/node/persistQueue.ts';
+const node = 'src/driver/raftNode.ts';
+const pending = 'src/driver/pendingRequests.ts';
+const persistQueue = 'src/driver/persistQueue.ts';
 
 const ours = 'ours';
 const rules = 'the assignment';

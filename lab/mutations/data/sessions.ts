@@ -4,10 +4,10 @@ const sessions = 'src/server/stateMachine/sessions.ts';
 const recentlyUsed = 'src/server/stateMachine/sessions.ts';
 const state = 'src/server/stateMachine/serviceState.ts';
 const commands = 'src/protocol/command.ts';
-const router = 'src/node/leaderRouter.ts';
+const router = 'src/driver/leaderRouter.ts';
 const clientSessions = 'src/protocol/clientSessions.ts';
 const clusterCaller = 'src/client/cluster/caller.ts';
-const node = 'src/node/raftNode.ts';
+const node = 'src/driver/raftNode.ts';
 const retries = 'ra#145, curvine#676';
 const ours = 'ours';
 
@@ -281,7 +281,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: 'etcd#20418',
     edits: [
       {
-        file: 'src/node/sharedReadIndex.ts',
+        file: 'src/driver/sharedReadIndex.ts',
         find: 'const round = this.next ?? this.openRound();',
         replace: 'const round = this.inFlight ?? this.next ?? this.openRound();',
       },
@@ -378,7 +378,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/stateMachine/commandForms.ts',
+        file: 'src/server/stateMachine/entry/forms.ts',
         find: 'request?.opens === undefined ?',
         replace: 'request?.opens !== null ?',
       },

@@ -10,9 +10,9 @@ const ours = 'our own';
 const figure13 = 'figure 13';
 
 const cow = 'src/server/stateMachine/copyOnWriteMap.ts';
-const taker = 'src/node/snapshots.ts';
-const receiver = 'src/node/snapshotReceiver.ts';
-const snapshots = 'src/node/snapshots.ts';
+const taker = 'src/driver/snapshots.ts';
+const receiver = 'src/driver/snapshotReceiver.ts';
+const snapshots = 'src/driver/snapshots.ts';
 
 /** Snapshots and the compaction of the log. */
 export const snapshotMutations: readonly Mutation[] = [

@@ -1,6 +1,6 @@
 import { ServiceError } from '../../../src/protocol/errors.js';
-import type { NodeListener, WaitingCall } from '../../../src/node/listener.js';
-import type { PendingCall } from '../../../src/node/pendingRequests.js';
+import type { NodeListener, WaitingCall } from '../../../src/driver/listener.js';
+import type { PendingCall } from '../../../src/driver/pendingRequests.js';
 import type { NodeId } from '../../../src/raft/types.js';
 import {
   type CommandResult,
@@ -8,7 +8,7 @@ import {
   isCommandResult,
   sessionIn,
 } from '../../../src/protocol/command.js';
-import { encodeOpenSession, encodePut } from '../../../src/server/stateMachine/commandText.js';
+import { encodeOpenSession, encodePut } from '../../../src/server/stateMachine/entry/encode.js';
 import { type KeyOperation, checkKeyValues } from '../../kit/linearizability/index.js';
 import { CLIENTS, type OnClient } from './actions.js';
 import type { CallPicture, ClientView } from './view.js';

@@ -87,7 +87,7 @@ export const reasons: Readonly<Record<RunEvent['kind'] | 'heartbeat' | 'append',
   snapshotTaken: {
     rule: 'What is applied need not be kept entry by entry: the state that comes of it is enough.',
     section: 'section 7',
-    file: 'src/node/snapshots.ts',
+    file: 'src/driver/snapshots.ts',
   },
   snapshotInstalled: {
     rule: 'A snapshot stands for all entries that it covers.',
@@ -117,7 +117,7 @@ export const reasons: Readonly<Record<RunEvent['kind'] | 'heartbeat' | 'append',
   call: {
     rule: 'Clients talk to the leader; another server refuses. Unlike in figure 2, the leader has at most one AppendEntries in flight to each follower, so some get a new entry later.',
     section: 'section 8',
-    file: 'src/node/raftNode.ts',
+    file: 'src/driver/raftNode.ts',
   },
   broken: {
     rule: 'This must never be. The page checks all servers and all answers after every event, and halts a server that breaks a rule before the harm spreads.',
@@ -127,7 +127,7 @@ export const reasons: Readonly<Record<RunEvent['kind'] | 'heartbeat' | 'append',
   answer: {
     rule: 'A client is told that its write is done when it is committed; a client whose leader is gone cannot know.',
     section: 'section 8',
-    file: 'src/node/pendingRequests.ts',
+    file: 'src/driver/pendingRequests.ts',
   },
 };
 

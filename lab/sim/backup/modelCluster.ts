@@ -12,7 +12,7 @@ import { BackupService } from '../../../src/server/service/backupService.js';
 import { NEVER_HANGS_UP } from '../../../src/server/service/context.js';
 import { recordOf } from '../../../src/server/stateMachine/changeFeed.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { completed } from '../../../src/util/slices/sliced.js';
 

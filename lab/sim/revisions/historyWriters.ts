@@ -1,6 +1,6 @@
 // The clients that send the commands of feature level 3.
 import { NEVER_HANGS_UP } from '../../../src/server/service/context.js';
-import type { KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
+import type { ClientChange } from '../../../src/server/stateMachine/commandTable.js';
 import { REVISION_PREFIX } from '../requests.js';
 import { SafetyViolation } from '../safety.js';
 import type { RevisionClient } from './revisionClient.js';
@@ -33,12 +33,12 @@ export async function writeVersions(client: RevisionClient): Promise<void> {
   await client.reachHistoryLevel();
   for (let number = 0; await client.think(); number += 1) {
     const [name, content] = [anyName(client), `${client.name}.${number}`];
-    const append: KeyValueChange = { type: 'kvAppend', key: `${HISTORY_PREFIX}a`, items: [content] };
-    const restore: KeyValueChange = {
+    const append: ClientChange = { type: 'kvAppend', key: `${HISTORY_PREFIX}a`, items: [content] };
+    const restore: ClientChange = {
       type: 'transact',
       steps: [{ file: name, restore: recentRevision(client) }],
     };
-    const command = random.pick<KeyValueChange>([
+    const command = random.pick<ClientChange>([
       ...[append, append, { ...append, key: name }, restore],
       { type: 'transact', steps: [{ key: name, value: '/w==', encoding: 'base64' }] },
       { type: 'transact', steps: [{ file: name, hashlist: [content] }] },

@@ -1,5 +1,5 @@
 import { canonicalJson } from '../../kit/linearizability/index.js';
-import { Deadline } from '../../../src/node/deadline.js';
+import { Deadline } from '../../../src/driver/deadline.js';
 import { SINGLE, type CommandResult } from '../../../src/protocol/command.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import {
@@ -11,9 +11,9 @@ import {
 } from '../../../src/protocol/records.js';
 import { hasFeature } from '../../../src/protocol/levels.js';
 import { ChangeReader, type ReadLimits } from '../../../src/server/revisions/changeReader.js';
-import { attachValues } from '../../../src/server/stateMachine/commandForms.js';
-import type { Command, KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
-import { commandOf, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { attachValues } from '../../../src/server/stateMachine/entry/forms.js';
+import type { Command, ClientChange } from '../../../src/server/stateMachine/commandTable.js';
+import { commandOf, encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { completed } from '../../../src/util/slices/sliced.js';
 import type { RevisionsPlan } from '../plan.js';
 import type { Prng } from '../../kit/prng.js';
@@ -116,7 +116,7 @@ export class RevisionClient {
   }
 
   /** Sends a change under one request id until its outcome is known. */
-  change(command: KeyValueChange): Promise<CommandResult> {
+  change(command: ClientChange): Promise<CommandResult> {
     const request = this.random.chance(SINGLE_SHARE)
       ? { clientId: `${this.name}.${(this.singles += 1)}`, sequence: SINGLE }
       : { clientId: this.name, sequence: (this.sequence += 1) };

@@ -1,7 +1,7 @@
 import { checkRevisions, type RevisionOperation } from '../../kit/linearizability/index.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import type { Entry } from '../../../src/raft/types.js';
-import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
+import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
 import { errorOf } from '../../../src/util/errors.js';
 import { catchUpMs, transferMs } from '../conditions.js';
 import type { HistoryPlan, Plan, RevisionsPlan } from '../plan.js';

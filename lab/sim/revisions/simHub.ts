@@ -1,4 +1,4 @@
-import type { Defer } from '../../../src/node/clock.js';
+import type { Defer } from '../../../src/driver/clock.js';
 import { WatchHub } from '../../../src/server/revisions/watchHub.js';
 import type { Prng } from '../../kit/prng.js';
 import type { SimProcess } from '../simServer.js';

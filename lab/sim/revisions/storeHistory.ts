@@ -1,6 +1,6 @@
 import type { NamedRecord, NameSpace } from '../../../src/protocol/records.js';
 import type { Entry } from '../../../src/raft/types.js';
-import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
+import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
 import type { Reference } from '../reference.js';
 import { ReferenceHistory } from '../referenceHistory.js';
 import { hashOf } from '../trace.js';

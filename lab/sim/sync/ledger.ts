@@ -3,7 +3,7 @@ import { foldedName } from '../../../src/protocol/treeNames.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { SafetyViolation } from '../safety.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
-import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
+import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { keyOf as hashOf } from '../../../src/protocol/blocks.js';
 import type { Content } from '../../../src/sync/plan/plan.js';

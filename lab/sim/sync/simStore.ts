@@ -15,8 +15,8 @@ import {
   encodeAppend,
   encodeCommand,
   encodeUpdateFile,
-} from '../../../src/server/stateMachine/commandText.js';
-import type { PendingCall } from '../../../src/node/pendingRequests.js';
+} from '../../../src/server/stateMachine/entry/encode.js';
+import type { PendingCall } from '../../../src/driver/pendingRequests.js';
 import type { Prng } from '../../kit/prng.js';
 import type { VirtualTime } from '../simHost.js';
 import type { SimProcess } from '../simServer.js';

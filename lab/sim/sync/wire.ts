@@ -1,5 +1,5 @@
 import { ServiceError } from '../../../src/protocol/errors.js';
-import type { PendingCall } from '../../../src/node/pendingRequests.js';
+import type { PendingCall } from '../../../src/driver/pendingRequests.js';
 import type { Prng } from '../../kit/prng.js';
 import type { SimHost, VirtualTime } from '../simHost.js';
 import type { SimProcess, SimServer } from '../simServer.js';

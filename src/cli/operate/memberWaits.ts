@@ -7,7 +7,7 @@ import {
   type SurfStoreClient,
 } from '../../client/index.js';
 import { memberIn } from '../../client/released/memberChanges.js';
-import { SLOW_LEARNER_FIX } from '../../node/peerProblems.js';
+import { SLOW_LEARNER_FIX } from '../../driver/peerProblems.js';
 import { LOST_MS, serverNames } from '../../health/clusterSummary.js';
 import { CommandError, warn } from '../shared/command.js';
 

@@ -6,7 +6,7 @@ import { recoveryOf } from '../../backup/recovery.js';
 import { serverOf } from '../../config/clusterFile.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import { close, load } from '../../server/storage/promised.js';
-import type { StoredState } from '../../node/storage.js';
+import type { StoredState } from '../../driver/storage.js';
 import { openDirectory } from '../../server/storage/dataDirectory.js';
 import { explained, firstRevisionOption } from './backupCommand.js';
 import { readCluster } from '../shared/clusterArgument.js';

@@ -18,7 +18,7 @@ import {
 import { Bootstrap, isBound, newIdentity } from './bootstrap.js';
 import { hasOtherList, haveSameClusterId } from './clusterCheck.js';
 import { memberOf, names, readConfiguration, type ConfigurationRecord } from './configuration.js';
-import { LegacyProtocol } from './legacy.js';
+import { FixedMembership } from './fixedMembership.js';
 import { RejectedPeers } from './rejectedPeers.js';
 import { RollbackDetection } from './rollback.js';
 import { StoredIdentity } from './storedIdentity.js';
@@ -44,14 +44,14 @@ type PeerMetadata = Pick<Message, 'addressee' | 'retired' | 'acknowledged' | 'me
  *                                                                            changes.ts: `refusalOf`; leader.ts: `sendableTo`
  *     C9  A directory that loses its slot is retired, and disturbs nobody (4.2.3).  here: `isRetired`
  *
- * bootstrap.ts has the rules for the first configuration, and legacy.ts those for a log without one.
+ * bootstrap.ts has the rules for the first configuration, and fixedMembership.ts those for a log without one.
  */
 export class Membership {
   readonly stored: StoredIdentity;
   readonly rollback: RollbackDetection;
   readonly rejectedPeers = new RejectedPeers();
   private readonly bootstrap: Bootstrap;
-  private readonly legacy: LegacyProtocol;
+  private readonly fixed: FixedMembership;
   /** The cluster with a configuration that this in-memory server follows. */
   private followedCluster: string | null = null;
   /** Committed entries up to this index have been applied here. */
@@ -76,11 +76,11 @@ export class Membership {
     this.stored = new StoredIdentity(known);
     this.rollback = new RollbackDetection(state, this.stored);
     this.bootstrap = new Bootstrap(state);
-    this.legacy = new LegacyProtocol(state, this.stored);
+    this.fixed = new FixedMembership(state, this.stored);
     this.followCommitted();
     if (known === null) return;
     this.stored.update({ starts: known.starts + 1, run: generateId() });
-    if (config.isLegacyRelease !== true) this.legacy.convertRecovered();
+    if (config.isLegacyRelease !== true) this.fixed.convertRecovered();
   }
 
   /** The identity of this server's data directory; null for an in-memory server. */
@@ -105,12 +105,12 @@ export class Membership {
     if (this.isBarred) return false;
     return this.isConfigured
       ? names(state.configuration, state.id, identity?.directory ?? null)
-      : this.legacy.isVoter;
+      : this.fixed.isVoter;
   }
 
   /** Rule C1, for the server that asked: whether the answer of this sender counts. */
   counts(from: NodeId, sender: Sender | undefined): boolean {
-    if (!this.isConfigured) return this.legacy.counts(from, sender);
+    if (!this.isConfigured) return this.fixed.counts(from, sender);
     return names(this.state.configuration, from, sender?.directory ?? null);
   }
 
@@ -121,7 +121,7 @@ export class Membership {
   isAddressee({ addressee }: RequestMessage): boolean {
     if (this.isBarred) return false;
     if (addressee !== undefined) return addressee === this.identity?.directory;
-    return this.legacy.isVoter && !this.isWaiting;
+    return this.fixed.isVoter && !this.isWaiting;
   }
 
   /** Rule C2: a sender with a configuration need not be a member of this server's, which may be out of date. */
@@ -207,7 +207,7 @@ export class Membership {
     const [met, retired] = [identity.met[server], this.retiredSenders.get(server)];
     const metadata: Mutable<PeerMetadata> = this.isConfigured
       ? this.addresseeOf(server)
-      : this.legacy.metadataFor(server);
+      : this.fixed.metadataFor(server);
     if (retired !== undefined) metadata.retired = retired;
     if (acknowledged > 0) metadata.acknowledged = acknowledged;
     if (met !== undefined) metadata.met = met;
@@ -222,13 +222,13 @@ export class Membership {
     const isLegacy =
       this.bootstrap.hasLegacyPeer || state.log.lastIndex > 0 || state.config.isLegacyRelease === true;
     return isLegacy
-      ? ['cluster', this.legacy.bootstrapCommand(first)]
+      ? ['cluster', this.fixed.bootstrapCommand(first)]
       : ['configuration', JSON.stringify(first)];
   }
 
   /** Without a configuration: the command of the `admit` entry that a learner needs now, if any. */
   admitCommand(server: NodeId, { directory, commitIndex }: Progress): string | undefined {
-    return directory === null ? undefined : this.legacy.admitCommand(server, directory, commitIndex);
+    return directory === null ? undefined : this.fixed.admitCommand(server, directory, commitIndex);
   }
 
   /** The first configuration of a cluster that had none; undefined until this directory is bound. */
@@ -236,7 +236,7 @@ export class Membership {
     const { identity, state } = this;
     if (identity?.standing !== 'voter' || identity.cluster === null) return undefined;
     const { cluster, directory } = identity;
-    return this.legacy.upgraded(cluster, (id) => (id === state.id ? directory : countingDirectoryOf(id)));
+    return this.fixed.upgraded(cluster, (id) => (id === state.id ? directory : countingDirectoryOf(id)));
   }
 
   takeMismatches(): PeerMismatch[] {
@@ -275,9 +275,9 @@ export class Membership {
     if (!this.rejectedPeers.isKnown(from, 'history')) this.reconcile(from);
     this.bind(from, sender);
     if (this.isRetired(from, sender)) return 'cluster';
-    this.legacy.learnFrom(message);
-    if (!this.isConfigured && this.legacy.isDisplaced(from, sender)) {
-      if (this.legacy.hasCommittedPromotionOf(from))
+    this.fixed.learnFrom(message);
+    if (!this.isConfigured && this.fixed.isDisplaced(from, sender)) {
+      if (this.fixed.hasCommittedPromotionOf(from))
         this.report({ peer: from, reason: 'replaced' }, sender.directory);
       // The sender of a request may know of a later entry than this server does.
       return isRequest(message) ? null : 'cluster';
@@ -336,7 +336,7 @@ export class Membership {
     for (const entry of log.membershipEntries) {
       if (entry.index <= committedIndex || entry.index > commitIndex) continue;
       if (entry.kind === 'configuration') this.configurationCommitted(entry);
-      else this.legacy.committed(entry);
+      else this.fixed.committed(entry);
     }
   }
 
@@ -356,7 +356,7 @@ export class Membership {
 
   /** The cluster id in the log, committed or not; null if there is none. */
   private get clusterOfLog(): string | null {
-    return this.isConfigured ? this.state.configuration.cluster : this.legacy.cluster;
+    return this.isConfigured ? this.state.configuration.cluster : this.fixed.cluster;
   }
 
   /** Whether this server belongs to a cluster with a configuration, which its own log need not hold yet. */
@@ -372,7 +372,7 @@ export class Membership {
     if (identity === null) return;
     const { addressee, retired } = message;
     const isNamed =
-      addressee === undefined ? this.legacy.isAddressee(identity, message) : addressee === identity.directory;
+      addressee === undefined ? this.fixed.isAddressee(identity, message) : addressee === identity.directory;
     if (retired === identity.directory) this.retire();
     else if (this.rollback.isRolledBack(identity, message, isNamed))
       this.stored.update({ directory: this.generateId(), standing: 'learner' });
@@ -418,7 +418,7 @@ export class Membership {
   private disklessSide(message: Message): MismatchReason | null {
     const { sender } = message;
     if (this.hasOtherList(sender) || this.hasConfiguredCluster) return null;
-    if (sender === undefined || (sender.configuration ?? 0) === 0) return this.legacy.disklessSide(message);
+    if (sender === undefined || (sender.configuration ?? 0) === 0) return this.fixed.disklessSide(message);
     return this.identity === null && this.state.commitIndex > 0 ? 'selfDiskless' : null;
   }
 
@@ -431,7 +431,7 @@ export class Membership {
       this.dropForeignLog(cluster);
       this.stored.update({
         cluster,
-        standing: this.legacy.standingIn(cluster),
+        standing: this.fixed.standingIn(cluster),
         ...(isConfigured && { isConfigured }),
       });
     } else if (isConfigured && this.state.commitIndex === 0) {

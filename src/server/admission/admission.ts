@@ -1,4 +1,4 @@
-import type { RaftNode } from '../../node/raftNode.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import { observeCollections } from '../../process/heap.js';
 import { Budget } from '../../util/budget.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';

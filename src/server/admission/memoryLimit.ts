@@ -1,11 +1,11 @@
-import type { RaftNode } from '../../node/raftNode.js';
-import { StateLimit } from '../../node/stateLimit.js';
+import type { RaftNode } from '../../driver/raftNode.js';
+import { StateLimit } from '../../driver/stateLimit.js';
 import { storeFull } from '../../protocol/errors.js';
 import type { MemorySample } from '../../protocol/sample.js';
 import type { MemoryReport } from '../peers/messageCodec.js';
 import type { Heap } from '../../process/heap.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
-import { BYTES_PER_CHAR_MAX } from '../stateMachine/stateMachine.js';
+import { BYTES_PER_CHAR_MAX } from '../stateMachine/statePart.js';
 import { excessOfHistory, freesSpace } from '../storage/diskLimit.js';
 import { HeapGuard } from './heapGuard.js';
 import { type HeapUsers, MemoryAccount } from './memoryAccount.js';

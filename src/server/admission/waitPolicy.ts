@@ -1,5 +1,5 @@
 // The calls that do not wait like the others.
-import type { RaftNode } from '../../node/raftNode.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import { TIMEOUT_MS_MAX } from '../../protocol/command.js';
 import { notTaken } from '../../protocol/errors.js';
 import { FORWARD_HEADER } from '../../protocol/members.js';

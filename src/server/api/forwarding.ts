@@ -1,4 +1,4 @@
-import type { WhenElsewhere } from '../../node/leaderRouter.js';
+import type { WhenElsewhere } from '../../driver/leaderRouter.js';
 import { FORWARD_HEADER } from '../../protocol/members.js';
 import { HttpCall } from '../../wire/http/httpCall.js';
 

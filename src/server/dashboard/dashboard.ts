@@ -4,7 +4,7 @@ import type { ChaosHooks } from '../replica/chaosHooks.js';
 import type { Route } from '../api/apis.js';
 import { sendJson, queryOf, answerFailure } from '../api/http/jsonCall.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
-import type { RaftNode } from '../../node/raftNode.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import type { StatusSource } from '../replica/statusSource.js';
 import type { BrowseService } from '../service/browseService.js';
 import { requireLevel } from '../service/permissions.js';

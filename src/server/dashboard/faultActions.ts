@@ -1,5 +1,5 @@
 import type { ChaosHooks } from '../replica/chaosHooks.js';
-import type { RaftNode } from '../../node/raftNode.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import type { DashboardCalls } from '../peers/dashboardCalls.js';
 import type { FaultAction, ServerSample } from '../../protocol/sample.js';
 

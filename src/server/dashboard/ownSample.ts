@@ -1,5 +1,5 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
-import { mismatchesOf } from '../../node/peerProblems.js';
+import { mismatchesOf } from '../../driver/peerProblems.js';
 import type { ElectionLog } from '../../health/electionLog.js';
 import type {
   AlertConditions,

@@ -1,10 +1,10 @@
 import type { Logger } from 'pino';
-import { mismatchText } from '../../node/peerProblems.js';
-import { type LifecycleState, REPLACED } from '../../node/lifecycle.js';
-import type { NodeListener } from '../../node/listener.js';
+import { mismatchText } from '../../driver/peerProblems.js';
+import { type LifecycleState, REPLACED } from '../../driver/lifecycle.js';
+import type { NodeListener } from '../../driver/listener.js';
 import { type PeerMismatch, type RoleChange, type TraceRecord, traceText } from '../../raft/output.js';
 import type { EntryId, NodeId } from '../../raft/types.js';
-import { NewerVersionError } from '../stateMachine/stateMachine.js';
+import { NewerVersionError } from '../stateMachine/statePart.js';
 import { StorageError } from '../storage/storage.js';
 
 /**

@@ -1,6 +1,6 @@
 import type { DiskLimit } from '../storage/diskLimit.js';
 import type { ServerSample } from '../../protocol/sample.js';
-import type { NodeStatus } from '../../node/nodeOptions.js';
+import type { NodeStatus } from '../../driver/nodeOptions.js';
 
 interface PeerDisksParts {
   readonly node: { readonly isLeader: boolean; readonly status: Pick<NodeStatus, 'reachablePeers'> };

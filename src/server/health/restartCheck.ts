@@ -19,7 +19,7 @@ import { RetriedCheck } from '../../process/retriedCheck.js';
 import type { ServerSetup } from '../setup.js';
 import { acknowledgedPathOf } from '../storage/directory.js';
 import { WriteAheadLog } from '../storage/writeAheadLog.js';
-import type { Storage } from '../../node/storage.js';
+import type { Storage } from '../../driver/storage.js';
 
 /** How often the server checks that its data directory is still in place. */
 const PERIOD_MS = 5_000;

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { systemClock, systemDefer, type Clock, type Defer } from '../../node/clock.js';
+import { systemClock, systemDefer, type Clock, type Defer } from '../../driver/clock.js';
 import { sliceQueue } from '../../util/slices/sliceQueue.js';
 
 /** The longest that a new connection is deferred while more connections arrive. */

@@ -1,7 +1,7 @@
 import type { Registry } from 'prom-client';
 import type { CallEvents, CountedCall } from '../../wire/http/clientCall.js';
 import { ServiceError, errorKindOf, errorTable } from '../../protocol/errors.js';
-import type { NodeListener, RequestInFlight, WaitingCall } from '../../node/listener.js';
+import type { NodeListener, RequestInFlight, WaitingCall } from '../../driver/listener.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
 import type { RoleChange } from '../../raft/output.js';
 import type { NodeId, RequestMessage } from '../../raft/types.js';

@@ -1,8 +1,8 @@
 import { Gauge, type Registry } from 'prom-client';
 import type { CallReading, Readings } from '../../protocol/sample.js';
 import { memberStates } from '../peers/members.js';
-import type { NodeStatus } from '../../node/nodeOptions.js';
-import { whyNotReady } from '../../node/readiness.js';
+import type { NodeStatus } from '../../driver/nodeOptions.js';
+import { whyNotReady } from '../../driver/readiness.js';
 import type { StatusSource, StateCounts } from '../replica/statusSource.js';
 
 /** A server's status at one time. */

@@ -1,4 +1,4 @@
-import type { PeerRequestHandler, Transport } from '../../node/transport.js';
+import type { PeerRequestHandler, Transport } from '../../driver/transport.js';
 import type { NodeId, RequestMessage } from '../../raft/types.js';
 import type { ClusterReport } from '../../protocol/clusterReport.js';
 import type { Members } from './members.js';

@@ -1,9 +1,9 @@
 import { InputError } from '../../protocol/inputError.js';
 import { inSlices, whenReady } from '../../util/slices/inSlices.js';
 import { errorKindOf, errorTable, ServiceError, storeLimitIn } from '../../protocol/errors.js';
-import { LeaderBusyError, type LeaderCalls, REFUSAL_MS } from '../../node/leaderRouter.js';
-import type { PendingCall } from '../../node/pendingRequests.js';
-import { renewsLeases } from '../../node/urgentCommands.js';
+import { LeaderBusyError, type LeaderCalls, REFUSAL_MS } from '../../driver/leaderRouter.js';
+import type { PendingCall } from '../../driver/pendingRequests.js';
+import { renewsLeases } from '../../driver/urgentCommands.js';
 import { hasAttachments } from '../../util/bytes/attachments.js';
 import { partsOfText, SLICE_CHARS } from '../../util/slices/sliced.js';
 import { isCommandResult, type CommandResult } from '../../protocol/command.js';

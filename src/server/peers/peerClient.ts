@@ -1,5 +1,5 @@
 import type { LookupFunction } from 'node:net';
-import type { PendingCall } from '../../node/pendingRequests.js';
+import type { PendingCall } from '../../driver/pendingRequests.js';
 import type { NodeId } from '../../raft/types.js';
 import { HttpClient, HttpError, type HttpRequest } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';
@@ -7,7 +7,7 @@ import { isAnswered, requestWithIdleTimeout } from '../../wire/http/idleTimeoutR
 import type { Credentials } from '../../wire/net/credentials.js';
 import type { SilenceLimit } from '../../wire/net/silence.js';
 import { XmlRpcClient, type ParsedValue, type XmlRpcValue } from '../../wire/xmlrpc/index.js';
-import type { CutLinks } from '../../node/cutLinks.js';
+import type { CutLinks } from '../../driver/cutLinks.js';
 import { headersFor, MISDIRECTED, type Recipient } from './recipient.js';
 
 /** Identifies a connection as a peer's to a server that is at its connection limit. It grants no permission. */

@@ -1,5 +1,5 @@
 import { addressOf, rosterOf } from '../../config/clusterFile.js';
-import type { RaftNode } from '../../node/raftNode.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import { haveSameClusterId } from '../../raft/membership/clusterCheck.js';
 import type { NodeId } from '../../raft/types.js';
 import type { BlockPeer } from '../blocks/clusterBlocks.js';
@@ -9,7 +9,7 @@ import { AddressBook } from '../../wire/net/addressBook.js';
 import { AddressSelector } from './addressSelector.js';
 import { HttpBlockPeer } from './blockPeer.js';
 import { BootstrapGuard } from './bootstrapGuard.js';
-import { CutLinks } from '../../node/cutLinks.js';
+import { CutLinks } from '../../driver/cutLinks.js';
 import { DashboardCalls } from './dashboardCalls.js';
 import { DenialLog } from './denialLog.js';
 import { RpcLeaderCalls } from './leaderCalls.js';

@@ -1,6 +1,6 @@
 import type { Message, NodeId } from '../../raft/types.js';
 import type { PeerReport } from './messageCodec.js';
-import type { PeerRequestHandler, Transport } from '../../node/transport.js';
+import type { PeerRequestHandler, Transport } from '../../driver/transport.js';
 
 /** When heartbeats are replaced by other traffic, a report is attached to one message per this interval. */
 const REPORT_MS = 1_000;

@@ -1,4 +1,4 @@
-import type { PendingCall } from '../../node/pendingRequests.js';
+import type { PendingCall } from '../../driver/pendingRequests.js';
 import { SLICE_CHARS } from '../../util/slices/sliced.js';
 import {
   FAULT_CODES,

@@ -1,4 +1,4 @@
-import type { RaftNode } from '../../node/raftNode.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import type { RaftConfig } from '../../raft/config.js';
 import type { NodeId, RequestMessage, ResponseMessage } from '../../raft/types.js';
 import { inSlices } from '../../util/slices/inSlices.js';
@@ -10,7 +10,7 @@ import type { Members } from './members.js';
 import type { PeerNetwork } from './peerNetwork.js';
 import { PeerWatch } from './peerWatch.js';
 import { wrongAddressText } from './recipient.js';
-import type { PeerRequestHandler } from '../../node/transport.js';
+import type { PeerRequestHandler } from '../../driver/transport.js';
 
 /** The receiving end of `RpcTransport`: passes requests to the node, and notifies it when the leader is found dead. */
 export class RaftReceiver {

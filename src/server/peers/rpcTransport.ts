@@ -13,7 +13,7 @@ import {
 import { decodeResponse } from './messageCodec.js';
 import { messageXml } from './messageXml.js';
 import { unknownAddressText, type PeerClients } from './peerClient.js';
-import { LinkSpeed, type SendOutcome, type Transport } from '../../node/transport.js';
+import { LinkSpeed, type SendOutcome, type Transport } from '../../driver/transport.js';
 
 /** The method that carries each kind of request; its only parameter is the message as JSON. */
 export const methodOfRequest = {

@@ -1,5 +1,5 @@
 import { cutOffText } from '../../protocol/errors.js';
-import type { RaftNode } from '../../node/raftNode.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 
 /** The fault injection hooks. `caller` is the address that the call came from. */
 export interface ChaosHooks {

@@ -1,4 +1,4 @@
-import { Deadline } from '../../node/deadline.js';
+import { Deadline } from '../../driver/deadline.js';
 import { messageOf } from '../../util/errors.js';
 import type { Replica } from './replica.js';
 import { BlocksUnavailableError, type Contact } from '../blocks/clusterBlocks.js';

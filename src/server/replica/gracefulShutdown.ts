@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Logger } from 'pino';
-import { systemClock, type Clock } from '../../node/clock.js';
-import type { LeaderRouter } from '../../node/leaderRouter.js';
-import type { RaftNode } from '../../node/raftNode.js';
+import { systemClock, type Clock } from '../../driver/clock.js';
+import type { LeaderRouter } from '../../driver/leaderRouter.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import type { LeadershipTransferResult } from '../../raft/output.js';
 import { hasUnappliedEntries } from './historyDater.js';
 import type { Replica } from './replica.js';

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { NodeListener } from '../../node/listener.js';
+import type { NodeListener } from '../../driver/listener.js';
 import { names, type Change, type Configuration } from '../../raft/membership/configuration.js';
 import type { Identity } from '../../raft/types.js';
 import type { Members } from '../peers/members.js';

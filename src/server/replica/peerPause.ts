@@ -1,6 +1,6 @@
 import { defaultOptions, type ServerOptions } from '../../config/options.js';
-import type { Clock } from '../../node/clock.js';
-import type { NodeListener } from '../../node/listener.js';
+import type { Clock } from '../../driver/clock.js';
+import type { NodeListener } from '../../driver/listener.js';
 import type { Entry } from '../../raft/types.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 

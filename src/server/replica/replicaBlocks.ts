@@ -2,7 +2,7 @@ import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { blockLocationOf } from '../../config/bucketLocation.js';
-import { whyNotReady } from '../../node/readiness.js';
+import { whyNotReady } from '../../driver/readiness.js';
 import type { HashList } from '../../protocol/command.js';
 import { codeOf } from '../../util/errors.js';
 import { Backfill } from '../blocks/backfill.js';

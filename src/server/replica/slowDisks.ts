@@ -1,4 +1,4 @@
-import type { NodeListener, TimedOperation } from '../../node/listener.js';
+import type { NodeListener, TimedOperation } from '../../driver/listener.js';
 import type { NodeId } from '../../raft/types.js';
 
 /** A peer repeats its report every second while its disk is slow. */

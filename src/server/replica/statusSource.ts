@@ -1,4 +1,4 @@
-import type { RaftNode } from '../../node/raftNode.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Members } from '../peers/members.js';

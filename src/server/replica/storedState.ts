@@ -1,13 +1,13 @@
 import { DiskLimit } from '../storage/diskLimit.js';
 import { migrate } from '../upgrade/leveldb/migrate.js';
-import type { NodeListener } from '../../node/listener.js';
-import type { StateLimit } from '../../node/stateLimit.js';
+import type { NodeListener } from '../../driver/listener.js';
+import type { StateLimit } from '../../driver/stateLimit.js';
 import { ServiceState } from '../stateMachine/serviceState.js';
-import { BYTES_PER_CHAR_MAX } from '../stateMachine/stateMachine.js';
-import type { SnapshotReader } from '../../node/stateMachine.js';
+import { BYTES_PER_CHAR_MAX } from '../stateMachine/statePart.js';
+import type { SnapshotReader } from '../../driver/stateMachine.js';
 import { DiskWatch } from '../storage/diskSpace.js';
 import { MemoryStorage } from '../storage/storage.js';
-import type { Storage } from '../../node/storage.js';
+import type { Storage } from '../../driver/storage.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { openDirectory, ownerOf } from '../storage/dataDirectory.js';
 import { processHeap } from '../../process/heap.js';

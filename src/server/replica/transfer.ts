@@ -1,5 +1,5 @@
 import { notTaken, ServiceError } from '../../protocol/errors.js';
-import type { RaftNode } from '../../node/raftNode.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import type { LeadershipTransferResult, LeadershipTransferFailure } from '../../raft/output.js';
 import type { NodeId } from '../../raft/types.js';
 

@@ -1,5 +1,5 @@
 // The bursts in the history of a cluster.
-import type { Caller } from '../../node/pendingRequests.js';
+import type { Caller } from '../../driver/pendingRequests.js';
 import type { Activity } from '../../protocol/activity.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import type { Sliced } from '../../util/slices/sliced.js';

@@ -1,7 +1,7 @@
-import type { Clock } from '../../node/clock.js';
-import { Deadline } from '../../node/deadline.js';
-import { asNotDone, type RoutedResult } from '../../node/leaderRouter.js';
-import { type Caller, waitFor } from '../../node/pendingRequests.js';
+import type { Clock } from '../../driver/clock.js';
+import { Deadline } from '../../driver/deadline.js';
+import { asNotDone, type RoutedResult } from '../../driver/leaderRouter.js';
+import { type Caller, waitFor } from '../../driver/pendingRequests.js';
 import { type CommandResult, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { LEVEL_OF } from '../../protocol/levels.js';

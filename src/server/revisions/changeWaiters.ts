@@ -1,5 +1,5 @@
-import type { Clock } from '../../node/clock.js';
-import type { PendingCall } from '../../node/pendingRequests.js';
+import type { Clock } from '../../driver/clock.js';
+import type { PendingCall } from '../../driver/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { errorOf } from '../../util/errors.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../node/clock.js';
+import type { Clock } from '../../driver/clock.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import { SortedSet } from '../stateMachine/sortedSet.js';
 import type { Expiry } from '../stateMachine/storedValue.js';

@@ -1,5 +1,5 @@
-import type { Clock } from '../../node/clock.js';
-import type { RaftNode } from '../../node/raftNode.js';
+import type { Clock } from '../../driver/clock.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import type { CommandResult } from '../../protocol/command.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../node/clock.js';
+import type { Clock } from '../../driver/clock.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 /** This much of the newest changes always stays in memory after a compaction. */

@@ -1,4 +1,4 @@
-import type { Clock } from '../../node/clock.js';
+import type { Clock } from '../../driver/clock.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 /** How long a poll keeps the later changes. A follower polls every server at least twice in this time. */

@@ -1,4 +1,4 @@
-import type { Clock, Defer } from '../../node/clock.js';
+import type { Clock, Defer } from '../../driver/clock.js';
 import { bytesOfName } from '../../protocol/binaryNames.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { Share } from '../../util/budget.js';

@@ -1,4 +1,4 @@
-import type { SnapshotReader } from '../../node/stateMachine.js';
+import type { SnapshotReader } from '../../driver/stateMachine.js';
 import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '../../protocol/backupFormat.js';
 import { BACKUP_LEVEL_MAX } from '../../protocol/levels.js';
 import { ServiceError } from '../../protocol/errors.js';

@@ -1,7 +1,7 @@
-import { systemClock } from '../../node/clock.js';
-import { waitFor } from '../../node/pendingRequests.js';
-import { SharedReadIndex } from '../../node/sharedReadIndex.js';
-import type { TracedEvent } from '../../node/traceRing.js';
+import { systemClock } from '../../driver/clock.js';
+import { waitFor } from '../../driver/pendingRequests.js';
+import { SharedReadIndex } from '../../driver/sharedReadIndex.js';
+import type { TracedEvent } from '../../driver/traceRing.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { NodeId } from '../../raft/types.js';
 import type { Members } from '../peers/members.js';

@@ -1,13 +1,13 @@
-import { Deadline } from '../../node/deadline.js';
-import type { WhenElsewhere } from '../../node/leaderRouter.js';
-import type { Caller as HangUps } from '../../node/pendingRequests.js';
+import { Deadline } from '../../driver/deadline.js';
+import type { WhenElsewhere } from '../../driver/leaderRouter.js';
+import type { Caller as HangUps } from '../../driver/pendingRequests.js';
 import type { Principal } from '../../config/tokensFile.js';
 import { ANONYMOUS } from '../../protocol/authors.js';
 import { type RequestId, TIMEOUT_MS } from '../../protocol/command.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import { checkingEachSlice, type Sliced } from '../../util/slices/sliced.js';
 import type { Ticket } from '../../wire/ticket.js';
-import { type AuthorText, encodeAuthor } from '../stateMachine/authorText.js';
+import { type AuthorText, encodeAuthor } from '../stateMachine/entry/author.js';
 
 /** The source of a call. The server's own short calls have no ticket. */
 export interface Caller extends HangUps {

@@ -1,6 +1,6 @@
 import type { Principal } from '../../config/tokensFile.js';
-import { Deadline } from '../../node/deadline.js';
-import { waitFor } from '../../node/pendingRequests.js';
+import { Deadline } from '../../driver/deadline.js';
+import { waitFor } from '../../driver/pendingRequests.js';
 import type { CommandResult, HashList } from '../../protocol/command.js';
 import { notTaken } from '../../protocol/errors.js';
 import { InputError } from '../../protocol/inputError.js';
@@ -10,8 +10,8 @@ import { whenReady } from '../../util/slices/inSlices.js';
 import { FREE_REPLY_BYTES } from '../../wire/replyMemory.js';
 import type { Replica } from '../replica/replica.js';
 import type { ChangeWaiters } from '../revisions/changeWaiters.js';
-import type { KeyValueChange } from '../stateMachine/commandTable.js';
-import { commandOf } from '../stateMachine/commandText.js';
+import type { ClientChange } from '../stateMachine/commandTable.js';
+import { commandOf } from '../stateMachine/entry/encode.js';
 import type { FileList } from '../stateMachine/fileMetadata.js';
 import { requireKnown } from './commandResults.js';
 import type { RequestContext } from './context.js';
@@ -153,7 +153,7 @@ export class FileService {
       : this.log.readAsLeader(context.caller);
   }
 
-  private async forward(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
+  private async forward(change: ClientChange, context: RequestContext): Promise<CommandResult> {
     const { node } = this.replica;
     try {
       return await this.log.propose(change, context);

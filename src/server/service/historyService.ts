@@ -1,4 +1,4 @@
-import { systemClock } from '../../node/clock.js';
+import { systemClock } from '../../driver/clock.js';
 import type { Activity } from '../../protocol/activity.js';
 import type { AllChangesPage } from '../../protocol/allChanges.js';
 import type { BackupReport } from '../../protocol/backupReport.js';

@@ -1,6 +1,6 @@
-import { type Clock, systemClock } from '../../node/clock.js';
-import { Deadline } from '../../node/deadline.js';
-import type { Caller } from '../../node/pendingRequests.js';
+import { type Clock, systemClock } from '../../driver/clock.js';
+import { Deadline } from '../../driver/deadline.js';
+import type { Caller } from '../../driver/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { Leases } from '../stateMachine/leases.js';
 import { NEVER_HANGS_UP, type WaitContext } from './context.js';

@@ -1,5 +1,5 @@
 import type { ServerOptions } from '../../config/options.js';
-import { isUrgent } from '../../node/urgentCommands.js';
+import { isUrgent } from '../../driver/urgentCommands.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { FREE_REQUEST_BYTES } from '../../wire/ticket.js';
 import type { ServerBudgets } from '../admission/budgets.js';

@@ -1,7 +1,7 @@
 import { areSameServers } from '../../config/clusterFile.js';
 import type { ServerOptions } from '../../config/options.js';
-import { slowDiskText, mismatchText, WITHOUT_DIRECTORY } from '../../node/peerProblems.js';
-import { waitFor } from '../../node/pendingRequests.js';
+import { slowDiskText, mismatchText, WITHOUT_DIRECTORY } from '../../driver/peerProblems.js';
+import { waitFor } from '../../driver/pendingRequests.js';
 import { ServiceError, notTaken } from '../../protocol/errors.js';
 import type { ClusterMember } from '../../protocol/members.js';
 import { votersOf } from '../../raft/membership/configuration.js';

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isAtLeast } from '../../config/tokensFile.js';
-import { systemClock, systemDefer } from '../../node/clock.js';
-import { Deadline } from '../../node/deadline.js';
+import { systemClock, systemDefer } from '../../driver/clock.js';
+import { Deadline } from '../../driver/deadline.js';
 import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { type Moment, REMOVED_KEYS_MAX } from '../../protocol/history.js';

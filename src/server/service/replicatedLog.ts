@@ -1,8 +1,8 @@
 import { UNRESTRICTED } from '../../config/tokensFile.js';
-import { Deadline } from '../../node/deadline.js';
-import { asNotDone, type LeaderRouter, type RoutedResult } from '../../node/leaderRouter.js';
-import { waitFor } from '../../node/pendingRequests.js';
-import type { RaftNode } from '../../node/raftNode.js';
+import { Deadline } from '../../driver/deadline.js';
+import { asNotDone, type LeaderRouter, type RoutedResult } from '../../driver/leaderRouter.js';
+import { waitFor } from '../../driver/pendingRequests.js';
+import type { RaftNode } from '../../driver/raftNode.js';
 import { ClientSessions, type NumberedCall } from '../../protocol/clientSessions.js';
 import { type CommandResult, type RequestId, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
@@ -10,8 +10,8 @@ import { InputError } from '../../protocol/inputError.js';
 import type { ReplyAfter } from '../../raft/output.js';
 import type { NodeId } from '../../raft/types.js';
 import { whenReady } from '../../util/slices/inSlices.js';
-import type { Command, KeyValueChange } from '../stateMachine/commandTable.js';
-import { commandOf, encodeCommand } from '../stateMachine/commandText.js';
+import type { Command, ClientChange } from '../stateMachine/commandTable.js';
+import { commandOf, encodeCommand } from '../stateMachine/entry/encode.js';
 import { requireKnown } from './commandResults.js';
 import { type Caller, type RequestContext, type WaitContext, authorOf } from './context.js';
 import type { LogAdmission } from './logAdmission.js';
@@ -63,7 +63,7 @@ export class ReplicatedLog {
   }
 
   /** Makes a change take effect once, on any server and across elections. @throws TooLargeError */
-  propose(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
+  propose(change: ClientChange, context: RequestContext): Promise<CommandResult> {
     const { deadline = new Deadline(TIMEOUT_MS), caller } = context;
     const propose = (): Promise<CommandResult> => this.proposeOnce(change, context, deadline);
     return unlessAbandoned(
@@ -73,7 +73,7 @@ export class ReplicatedLog {
   }
 
   private async proposeOnce(
-    change: KeyValueChange,
+    change: ClientChange,
     context: RequestContext,
     deadline: Deadline,
   ): Promise<CommandResult> {

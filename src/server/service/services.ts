@@ -1,5 +1,5 @@
 import type { ServerOptions } from '../../config/options.js';
-import { systemClock } from '../../node/clock.js';
+import { systemClock } from '../../driver/clock.js';
 import type { NodeId } from '../../raft/types.js';
 import type { ServerBudgets } from '../admission/budgets.js';
 import { type Replica, randomSessionDigits } from '../replica/replica.js';

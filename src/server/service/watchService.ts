@@ -1,6 +1,6 @@
-import { systemClock, systemDefer } from '../../node/clock.js';
-import { Deadline } from '../../node/deadline.js';
-import type { PendingCall } from '../../node/pendingRequests.js';
+import { systemClock, systemDefer } from '../../driver/clock.js';
+import { Deadline } from '../../driver/deadline.js';
+import type { PendingCall } from '../../driver/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { Budget } from '../../util/budget.js';
 import { inSlices } from '../../util/slices/inSlices.js';

@@ -4,7 +4,7 @@ import { changeOrder, RemovedNames } from './removedNames.js';
 import { isWholeNumber, type Revisions } from './revisions.js';
 import { SortedKeys } from './sortedKeys.js';
 import type { SortedSet } from './sortedSet.js';
-import { chained, recordsFrom, SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
+import { chained, recordsFrom, SnapshotError, type PartLoader, type StatePart } from './statePart.js';
 
 /** The size of the list of removed names: about 100,000 names. Must be the same on every server. */
 const REMOVED_BYTES_MAX = 16 * 1024 * 1024;

@@ -1,5 +1,5 @@
 // The chunks of a snapshot: JSON arrays of records, from feature level 6 on with their long values attached.
-import type { SnapshotReader } from '../../node/stateMachine.js';
+import type { SnapshotReader } from '../../driver/stateMachine.js';
 import { attach, type Attachment, detach, hasAttachments } from '../../util/bytes/attachments.js';
 import type { ByteString } from '../../util/bytes/byteStrings.js';
 import { packJson, unpackJson, writeUnlessEscaped } from '../../util/slices/packedJson.js';
@@ -7,7 +7,7 @@ import { parseJson } from '../../util/slices/parseJson.js';
 import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { writeJson } from '../../util/slices/writeJson.js';
 import { fromAttachment, toAttachment } from './longValues.js';
-import { SnapshotError } from './stateMachine.js';
+import { SnapshotError } from './statePart.js';
 
 interface ReadRecord {
   readonly record: unknown;

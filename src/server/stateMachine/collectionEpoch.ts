@@ -1,5 +1,5 @@
 import type { ChangeResult } from '../../protocol/command.js';
-import { type PartLoader, SnapshotError, type StatePart } from './stateMachine.js';
+import { type PartLoader, SnapshotError, type StatePart } from './statePart.js';
 
 /** The snapshot record of the epoch; omitted while the epoch is 0. */
 export interface EpochRecord {

@@ -384,7 +384,7 @@ const definitions = [
 export type Command = ReturnType<(typeof definitions)[number]['write']>;
 
 /** A change of files or keys: a command that may have a request id. */
-export type KeyValueChange = Exclude<Command, { readonly request?: never }>;
+export type ClientChange = Exclude<Command, { readonly request?: never }>;
 
 /** The definitions by type, for looking up unvalidated input. */
 export const commandTable: ReadonlyMap<unknown, (typeof definitions)[number]> = new Map(

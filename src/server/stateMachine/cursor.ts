@@ -1,5 +1,5 @@
 // The cursor of a listing or change feed. It holds the reader's whole position, so servers keep no state per reader.
-import { fingerprint } from './fingerprint.js';
+import { fingerprint } from './entry/fingerprint.js';
 import { isWholeNumber } from './revisions.js';
 
 export interface Cursor {

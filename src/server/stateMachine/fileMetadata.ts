@@ -7,7 +7,7 @@ import { type HistoryRecord, historyRecords, HistoryLoader } from './historyReco
 import { isWholeNumber } from './revisions.js';
 import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 import { SizedMap } from './sizedMap.js';
-import { type PartLoader, SnapshotError, type StatePart, chained, recordsFrom } from './stateMachine.js';
+import { type PartLoader, SnapshotError, type StatePart, chained, recordsFrom } from './statePart.js';
 
 /** The record of a file. Never changed in place: an update makes a new record. */
 export interface StoredFile extends Revised {

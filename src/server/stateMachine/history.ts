@@ -1,6 +1,6 @@
 import type { ByteString } from '../../protocol/binaryNames.js';
 import type { NamedChange } from '../../protocol/records.js';
-import type { AuthorText } from './authorText.js';
+import type { AuthorText } from './entry/author.js';
 import type { Revised } from './changeIndex.js';
 import { estimatePadding, type Footprint } from './footprint.js';
 import { HistoryAuthors, type SharedAuthor } from './historyAuthors.js';

@@ -1,5 +1,5 @@
 import type { Attribution } from '../../protocol/authors.js';
-import { ANONYMOUS_AUTHOR, type AuthorText, decodeAuthor, EXPIRY_AUTHOR } from './authorText.js';
+import { ANONYMOUS_AUTHOR, type AuthorText, decodeAuthor, EXPIRY_AUTHOR } from './entry/author.js';
 
 /** The memory of an entry of the table, besides its texts. Replicated, like the sizes of `protocol/sizes.ts`. */
 const ENTRY_BYTES = 256;

@@ -1,12 +1,12 @@
 // A history in a snapshot: its retention, its dates and its changes, oldest first, after the current records.
 import type { NameSpace } from '../../protocol/records.js';
-import type { AuthorText } from './authorText.js';
+import type { AuthorText } from './entry/author.js';
 import type { Revised } from './changeIndex.js';
 import { History, type Versioned, type Retention } from './history.js';
 import type { SharedAuthor } from './historyAuthors.js';
 import type { DateMark } from './historyDates.js';
 import { isWholeNumber } from './revisions.js';
-import { SnapshotError } from './stateMachine.js';
+import { SnapshotError } from './statePart.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 

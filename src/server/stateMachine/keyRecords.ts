@@ -6,7 +6,7 @@ import type { VersionCodec } from './historyRecords.js';
 import { isWholeNumber } from './revisions.js';
 import { charsOfItem } from '../../protocol/sizes.js';
 import type { SizedMap } from './sizedMap.js';
-import { SnapshotError } from './stateMachine.js';
+import { SnapshotError } from './statePart.js';
 import {
   type StoredValue,
   type KeyMetadata,

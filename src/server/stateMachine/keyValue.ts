@@ -15,7 +15,7 @@ import {
   addRecord,
 } from './keyRecords.js';
 import { SortedKeys, type KeyQuery } from './sortedKeys.js';
-import { recordsFrom, type PartLoader, type StatePart } from './stateMachine.js';
+import { recordsFrom, type PartLoader, type StatePart } from './statePart.js';
 import {
   type KeyMetadata,
   type StoredValue,

@@ -5,7 +5,7 @@ import { type Revisions, isWholeNumber } from './revisions.js';
 import { bytesOfRecord } from '../../protocol/sizes.js';
 import { SizedMap } from './sizedMap.js';
 import { SortedKeys } from './sortedKeys.js';
-import { type StatePart, recordsFrom, type PartLoader, SnapshotError } from './stateMachine.js';
+import { type StatePart, recordsFrom, type PartLoader, SnapshotError } from './statePart.js';
 import type { Expiry } from './storedValue.js';
 
 /** The snapshot record of a lease. Its keys name it in their own records. */

@@ -1,6 +1,6 @@
 import type { ChangeResult } from '../../protocol/command.js';
 import { BACKUP_LEVEL_MAX, type Feature, hasFeature, LEVEL } from '../../protocol/levels.js';
-import { NewerVersionError, SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
+import { NewerVersionError, SnapshotError, type PartLoader, type StatePart } from './statePart.js';
 
 /** The first record of a snapshot. It is omitted at feature level 0, whose snapshots older versions must read. */
 export interface LevelRecord {

@@ -1,5 +1,5 @@
 import type { ChangeResult } from '../../protocol/command.js';
-import { SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
+import { SnapshotError, type PartLoader, type StatePart } from './statePart.js';
 
 /** The number of timelines that are remembered. Must be the same on every server. */
 const TIMELINES_MAX = 1_000;

@@ -1,8 +1,8 @@
 import { isRequestResult, SINGLE, type RequestResult, type RequestId } from '../../protocol/command.js';
 import { hasFeature, LEVEL_OF } from '../../protocol/levels.js';
 import { CopyOnWriteMap, type FrozenView } from './copyOnWriteMap.js';
-import { isChecksumPrint } from './fingerprint.js';
-import { SnapshotError, chained, recordsFrom, type PartLoader, type StatePart } from './stateMachine.js';
+import { isChecksumPrint } from './entry/fingerprint.js';
+import { SnapshotError, chained, recordsFrom, type PartLoader, type StatePart } from './statePart.js';
 
 /**
  * How many sessions, and how many single requests, are remembered: the most recently used in log order. Must be the

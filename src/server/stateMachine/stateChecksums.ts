@@ -1,4 +1,4 @@
-import { SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
+import { SnapshotError, type PartLoader, type StatePart } from './statePart.js';
 
 /** The CRC-32 over the results of all entries up to `index`, as eight hex digits. */
 export interface StateChecksum {

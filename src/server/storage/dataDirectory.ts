@@ -7,7 +7,7 @@ import type { ConfigurationRecord } from '../../raft/membership/configuration.js
 import { addressOf } from '../../wire/net/connections.js';
 import type { DirectoryOwner } from './directory.js';
 import { LEVEL, levelIn } from '../../protocol/levels.js';
-import { isNewerCommand } from '../stateMachine/commandText.js';
+import { isNewerCommand } from '../stateMachine/entry/encode.js';
 import type { SegmentSizes } from './logFiles.js';
 import { WriteAheadLog } from './writeAheadLog.js';
 

@@ -1,7 +1,7 @@
 import { storeFull } from '../../protocol/errors.js';
-import type { StateLimit } from '../../node/stateLimit.js';
+import type { StateLimit } from '../../driver/stateLimit.js';
 import { definitionOf } from '../stateMachine/commandTable.js';
-import { decodeCommand } from '../stateMachine/commandForms.js';
+import { decodeCommand } from '../stateMachine/entry/forms.js';
 import type { DiskReading, DiskWatch } from './diskSpace.js';
 import { chooseEncoding } from './textEncodings.js';
 

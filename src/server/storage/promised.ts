@@ -1,7 +1,7 @@
 // Promise wrappers for `Storage`, for offline tools that work on the directory of a stopped server.
 import type { StorageBatch } from '../../raft/output.js';
 import type { Snapshot } from '../../raft/types.js';
-import type { Storage, StoredState } from '../../node/storage.js';
+import type { Storage, StoredState } from '../../driver/storage.js';
 
 export function load(storage: Storage): Promise<StoredState> {
   return new Promise((resolve, reject) =>

@@ -10,7 +10,7 @@ import type { LogMeta } from './logMeta.js';
 import { ALIGNMENT, groupAt, recordsOf, seedOf, type Group, type LogRecord } from './records.js';
 import { isZero, segmentPathOf, segmentsOf } from './logFiles.js';
 import { Corruption, NewerData } from './storage.js';
-import { nothingStored } from '../../node/storage.js';
+import { nothingStored } from '../../driver/storage.js';
 
 /** The number of bytes to read before yielding to the event loop. */
 const SLICE_BYTES = 256 * 1024;

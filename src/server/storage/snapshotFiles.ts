@@ -2,7 +2,7 @@ import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { open, readdir, unlink, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { SnapshotAbandoned, type StreamedSnapshot } from '../../node/storage.js';
+import { SnapshotAbandoned, type StreamedSnapshot } from '../../driver/storage.js';
 import type { Entry, EntryId, Snapshot, SnapshotChunks } from '../../raft/types.js';
 import { codeOf } from '../../util/errors.js';
 import { snapshotNameOf, snapshotsAmong } from './fileNames.js';

@@ -1,7 +1,7 @@
 import type { StorageBatch } from '../../raft/output.js';
 import type { Entry, EntryId, Snapshot } from '../../raft/types.js';
 import { messageOf } from '../../util/errors.js';
-import { type StoredState, nothingStored, type Storage } from '../../node/storage.js';
+import { type StoredState, nothingStored, type Storage } from '../../driver/storage.js';
 
 /** Whether two ids refer to the same entry. */
 export function isSame(a: EntryId, b: EntryId): boolean {

@@ -48,7 +48,7 @@ import {
   type Storage,
   type StoredState,
   type StreamedSnapshot,
-} from '../../node/storage.js';
+} from '../../driver/storage.js';
 
 type Done = (error: Error | null) => void;
 type LoadDone = (error: Error | null, stored: StoredState) => void;

@@ -1,16 +1,16 @@
-import type { RaftNodeOptions } from '../../node/nodeOptions.js';
-import type { PendingCall } from '../../node/pendingRequests.js';
-import { RaftNode } from '../../node/raftNode.js';
+import type { RaftNodeOptions } from '../../driver/nodeOptions.js';
+import type { PendingCall } from '../../driver/pendingRequests.js';
+import { RaftNode } from '../../driver/raftNode.js';
 import type { Configuration, RequestedChange } from '../../raft/membership/configuration.js';
 import type { ReplyAfter } from '../../raft/output.js';
 import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
 import { openerOf, withoutOpening, type CommandResult } from '../../protocol/command.js';
 import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
 import { HISTORY_BYTES } from '../../protocol/history.js';
-import { authorIn, withoutAuthor, type AuthorText, withAuthor } from '../stateMachine/authorText.js';
+import { authorIn, withoutAuthor, type AuthorText, withAuthor } from '../stateMachine/entry/author.js';
 import { commandTable } from '../stateMachine/commandTable.js';
-import { encodeCommand } from '../stateMachine/commandText.js';
-import { levelOfForm } from '../stateMachine/commandForms.js';
+import { encodeCommand } from '../stateMachine/entry/encode.js';
+import { levelOfForm } from '../stateMachine/entry/forms.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { Levels } from './levels.js';
 

@@ -1,4 +1,4 @@
-import type { Transport } from '../../node/transport.js';
+import type { Transport } from '../../driver/transport.js';
 import { type Feature, hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
 import { majorityOf, type RaftConfig } from '../../raft/config.js';
 import type { Configuration } from '../../raft/membership/configuration.js';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { LegacyProtocol } from '../../../src/raft/membership/legacy.js';
+import { FixedMembership } from '../../../src/raft/membership/fixedMembership.js';
 import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
 import { plantedIn } from '../explore/support.js';
@@ -26,7 +26,7 @@ describe('a simulated server that is restarted without its data directory', () =
     });
 
   describe('in a core that counts it as a voter', () => {
-    plantedIn(LegacyProtocol.prototype, { disklessSide: () => null, names: () => true });
+    plantedIn(FixedMembership.prototype, { disklessSide: () => null, names: () => true });
 
     it('elects a leader that lacks a committed entry', async () => {
       expect((await violationsOf(true)).join()).to.include('leader completeness');

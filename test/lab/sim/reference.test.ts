@@ -12,7 +12,7 @@ import {
   encodePut,
   encodeRaiseEpoch,
   encodeUpdateFile,
-} from '../../../src/server/stateMachine/commandText.js';
+} from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import type { KeyOperation } from '../../../lab/kit/linearizability/index.js';
 

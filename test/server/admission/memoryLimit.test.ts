@@ -7,7 +7,7 @@ import type { Heap } from '../../../src/process/heap.js';
 import { historyCompactor } from '../../../src/server/replica/historyCompaction.js';
 import { type MemoryCollaborators, MemoryLimit } from '../../../src/server/admission/memoryLimit.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { messageOf } from '../../../src/util/errors.js';
 

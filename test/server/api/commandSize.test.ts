@@ -4,7 +4,7 @@ import { TooLargeError } from '../../../src/protocol/inputError.js';
 import { Proposals } from '../../../src/server/service/proposals.js';
 import type { HashList } from '../../../src/protocol/command.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { encodeMessage } from '../../../src/server/peers/messageCodec.js';
 import { bytesOnTheWire } from '../../../src/wire/xml/text.js';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { systemClock } from '../../../src/node/clock.js';
+import { systemClock } from '../../../src/driver/clock.js';
 import { eventually, Service } from './service.js';
 
 describe('the steps of a call share one deadline:', () => {

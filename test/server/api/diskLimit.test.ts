@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { DiskLimit } from '../../../src/server/storage/diskLimit.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
-import { StateLimit } from '../../../src/node/stateLimit.js';
+import { StateLimit } from '../../../src/driver/stateLimit.js';
 import {
   encodeAppend,
   encodeCommand,
@@ -9,9 +9,9 @@ import {
   encodeOpenSession,
   encodePut,
   encodeUpdateFile,
-} from '../../../src/server/stateMachine/commandText.js';
+} from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';
+import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/statePart.js';
 import type { DiskReading } from '../../../src/server/storage/diskSpace.js';
 import { enableRevisions, transact } from '../stateMachine/revisedStates.js';
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
-import { Deadline } from '../../../src/node/deadline.js';
+import { Deadline } from '../../../src/driver/deadline.js';
 import { RecordService } from '../../../src/server/service/recordService.js';
 import type { ChangeReader } from '../../../src/server/revisions/changeReader.js';
 import { revisedState } from '../stateMachine/revisedStates.js';

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { hashListFromXml } from '../../../src/server/api/xmlrpc/fileXml.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { serializeValue, type ParsedValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { enableRevisions } from '../stateMachine/revisedStates.js';
 import { parsedValues, Service } from './service.js';

@@ -9,29 +9,29 @@ import { revisionMethods } from '../../../src/server/api/xmlrpc/revisionMethods.
 import { surfstoreMethods } from '../../../src/server/api/xmlrpc/surfstoreMethods.js';
 import { XmlRpcApi } from '../../../src/server/api/xmlrpc/xmlrpcApi.js';
 import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
-import { systemClock, systemDefer } from '../../../src/node/clock.js';
+import { systemClock, systemDefer } from '../../../src/driver/clock.js';
 import type { LeaderAddress } from '../../../src/protocol/errors.js';
 import { defaultOptions, type ServerOptions } from '../../../src/config/options.js';
 import { ElectionLog } from '../../../src/health/electionLog.js';
 import type { Replica } from '../../../src/server/replica/replica.js';
-import { LeaderRouter } from '../../../src/node/leaderRouter.js';
-import { TraceRing } from '../../../src/node/traceRing.js';
-import { RaftNode } from '../../../src/node/raftNode.js';
+import { LeaderRouter } from '../../../src/driver/leaderRouter.js';
+import { TraceRing } from '../../../src/driver/traceRing.js';
+import { RaftNode } from '../../../src/driver/raftNode.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { RefusalReason, RequestMessage, ResponseMessage } from '../../../src/raft/types.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { WallClock } from '../../../src/server/replica/wallClock.js';
 import { buildServices, type Services } from '../../../src/server/service/services.js';
 import type { FileMetadata } from '../../../src/server/stateMachine/fileMetadata.js';
-import { StateLimit } from '../../../src/node/stateLimit.js';
-import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';
+import { StateLimit } from '../../../src/driver/stateLimit.js';
+import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/statePart.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import { Levels } from '../../../src/server/upgrade/levels.js';
 import { answerPeer } from '../../../src/server/peers/raftReceiver.js';
 import { Members } from '../../../src/server/peers/members.js';
 import { peerMethods } from '../../../src/server/api/xmlrpc/peerMethods.js';
-import type { SendOutcome, Transport } from '../../../src/node/transport.js';
+import type { SendOutcome, Transport } from '../../../src/driver/transport.js';
 import {
   XmlRpcDateTime,
   XmlRpcDouble,

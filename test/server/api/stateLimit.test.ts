@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { ServiceError } from '../../../src/protocol/errors.js';
-import { PendingRequests } from '../../../src/node/pendingRequests.js';
-import { StateLimit } from '../../../src/node/stateLimit.js';
+import { PendingRequests } from '../../../src/driver/pendingRequests.js';
+import { StateLimit } from '../../../src/driver/stateLimit.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
-import { encodeAppend, encodeDelete, encodePut } from '../../../src/server/stateMachine/commandText.js';
-import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';
+import { encodeAppend, encodeDelete, encodePut } from '../../../src/server/stateMachine/entry/encode.js';
+import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/statePart.js';
 import { Service } from './service.js';
 
 const LIMIT = 10_000;

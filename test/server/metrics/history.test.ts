@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { MeteredServer, stopServers } from './meteredServer.js';
 
 const HOUR_MS = 60 * 60 * 1000;

@@ -1,14 +1,14 @@
 import { expect } from 'chai';
-import { systemClock } from '../../../src/node/clock.js';
-import { LeaderBusyError, LeaderRouter, type RoutedNode } from '../../../src/node/leaderRouter.js';
+import { systemClock } from '../../../src/driver/clock.js';
+import { LeaderBusyError, LeaderRouter, type RoutedNode } from '../../../src/driver/leaderRouter.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { createBudgets, type ServerBudgets } from '../../../src/server/admission/budgets.js';
 import { waitPolicyOf } from '../../../src/server/admission/waitPolicy.js';
 import { RpcLeaderCalls } from '../../../src/server/peers/leaderCalls.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { BodyBudget } from '../../../src/util/bodyBudget.js';
 import { Budget } from '../../../src/util/budget.js';
-import { failure, kindOf, RouterBench, turn } from '../../node/routerBench.js';
+import { failure, kindOf, RouterBench, turn } from '../../driver/routerBench.js';
 import { closePeerClients, peerAt } from '../../support/peerClients.js';
 import { occupy } from '../../support/tickets.js';
 import { until } from '../../support/xmlrpcServer.js';

@@ -1,11 +1,11 @@
 import { createServer, type AddressInfo } from 'node:net';
 import { expect } from 'chai';
-import { CutLinks } from '../../../src/node/cutLinks.js';
+import { CutLinks } from '../../../src/driver/cutLinks.js';
 import { RpcLeaderCalls } from '../../../src/server/peers/leaderCalls.js';
 import { errorTable, ServiceError, type ErrorKind } from '../../../src/protocol/errors.js';
-import type { PendingCall } from '../../../src/node/pendingRequests.js';
-import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
-import { encodePut } from '../../../src/server/stateMachine/commandText.js';
+import type { PendingCall } from '../../../src/driver/pendingRequests.js';
+import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
+import { encodePut } from '../../../src/server/stateMachine/entry/encode.js';
 import { XmlRpcFault, type Dispatch, type ParsedValue } from '../../../src/wire/xmlrpc/index.js';
 import { closePeerClients, peerAt } from '../../support/peerClients.js';
 import { closeServers, startServer, until } from '../../support/xmlrpcServer.js';

@@ -7,7 +7,7 @@ import {
   type PeerReport,
 } from '../../../src/server/peers/messageCodec.js';
 import { PeerReports } from '../../../src/server/peers/peerReports.js';
-import type { Transport } from '../../../src/node/transport.js';
+import type { Transport } from '../../../src/driver/transport.js';
 import type { Heartbeat, ResponseMessage } from '../../../src/raft/types.js';
 import { ChecksumComparison } from '../../../src/server/replica/checksumComparison.js';
 

@@ -9,7 +9,7 @@ import { ServiceError } from '../../../src/protocol/errors.js';
 import type { RequestMessage, ResponseMessage } from '../../../src/raft/types.js';
 import { answerPeer } from '../../../src/server/peers/raftReceiver.js';
 import { methodOfRequest, RpcTransport } from '../../../src/server/peers/rpcTransport.js';
-import type { PeerRequestHandler, SendOutcome } from '../../../src/node/transport.js';
+import type { PeerRequestHandler, SendOutcome } from '../../../src/driver/transport.js';
 import {
   handleXmlRpc,
   XmlRpcFault,

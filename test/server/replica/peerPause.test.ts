@@ -3,7 +3,7 @@ import { defaultOptions } from '../../../src/config/options.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { PeerPause } from '../../../src/server/replica/peerPause.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 
 const MIB = 1024 * 1024;
 

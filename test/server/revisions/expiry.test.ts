@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import { ExpiryTimer } from '../../../src/server/revisions/expiry.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ManualClock } from '../../support/manualParts.js';
 import { turn } from '../api/service.js';
 import { copyOf, revisedState, transact } from '../stateMachine/revisedStates.js';

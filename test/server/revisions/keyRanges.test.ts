@@ -6,7 +6,7 @@ import type { KeyRecord } from '../../../src/protocol/records.js';
 import { KeyView } from '../../../src/server/revisions/keyView.js';
 import { type EventPage, WatchHub } from '../../../src/server/revisions/watchHub.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { commandOf, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { commandOf, encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import {
   boundsOf,
   isWithin,

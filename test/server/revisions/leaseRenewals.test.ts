@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { simLogOf } from '../../../lab/sim/simLog.js';
-import { Deadline } from '../../../src/node/deadline.js';
+import { Deadline } from '../../../src/driver/deadline.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import { LeaseRenewals } from '../../../src/server/service/leaseRenewals.js';
 import { ManualClock } from '../../support/manualParts.js';

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { LeaseTimer } from '../../../src/server/revisions/leaseTimer.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ManualClock } from '../../support/manualParts.js';
 import { turn } from '../api/service.js';
 import { stateWithHistory } from '../stateMachine/revisedStates.js';

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { LEVEL } from '../../../src/protocol/levels.js';
 import { UnreadChanges } from '../../../src/server/revisions/unreadChanges.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 
 describe('the changes that a continuous backup has not read', () => {

@@ -11,11 +11,11 @@ import {
   encodeBinaryRequest,
 } from '../../../src/server/peers/binaryRequests.js';
 import { MessageError } from '../../../src/server/peers/messageCodec.js';
-import { encodeAuthor, withAuthor } from '../../../src/server/stateMachine/authorText.js';
-import { attachValues, decodeCommand, packCommand } from '../../../src/server/stateMachine/commandForms.js';
-import { commandOf, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeAuthor, withAuthor } from '../../../src/server/stateMachine/entry/author.js';
+import { attachValues, decodeCommand, packCommand } from '../../../src/server/stateMachine/entry/forms.js';
+import { commandOf, encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
+import { SnapshotError } from '../../../src/server/stateMachine/statePart.js';
 import { hasAttachments } from '../../../src/util/bytes/attachments.js';
 import * as native from '../../../src/util/bytes/byteStrings.js';
 import { completed } from '../../../src/util/slices/sliced.js';

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { LEVEL } from '../../../src/protocol/levels.js';
 import { Proposals } from '../../../src/server/service/proposals.js';
-import { authorIn, encodeAuthor, withAuthor } from '../../../src/server/stateMachine/authorText.js';
-import { encodeCommand, encodePut } from '../../../src/server/stateMachine/commandText.js';
-import { packCommand } from '../../../src/server/stateMachine/commandForms.js';
+import { authorIn, encodeAuthor, withAuthor } from '../../../src/server/stateMachine/entry/author.js';
+import { encodeCommand, encodePut } from '../../../src/server/stateMachine/entry/encode.js';
+import { packCommand } from '../../../src/server/stateMachine/entry/forms.js';
 import { versionPage } from '../../../src/server/stateMachine/pastReads.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { completed } from '../../../src/util/slices/sliced.js';

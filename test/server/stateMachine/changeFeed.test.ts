@@ -3,7 +3,7 @@ import type { ChangePage, NamedRecord } from '../../../src/protocol/records.js';
 import fc from 'fast-check';
 import { changePage, recordOf, type ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { CursorError } from '../../../src/server/stateMachine/cursor.js';
 import type { ServiceState, StateLimits } from '../../../src/server/stateMachine/serviceState.js';
 import {

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { completed } from '../../../src/util/slices/sliced.js';
 import fc from 'fast-check';
 import { ChunkReader, recordsOf } from '../../../src/server/stateMachine/chunks.js';
-import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
+import { SnapshotError } from '../../../src/server/stateMachine/statePart.js';
 import { anyCodePoint } from '../../support/anyCodePoint.js';
 
 const recordsIn = (chunk: string): readonly unknown[] => completed(recordsOf(chunk));

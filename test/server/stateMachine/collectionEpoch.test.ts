@@ -6,10 +6,10 @@ import {
   firstConfiguration,
   type Change,
 } from '../../../src/raft/membership/configuration.js';
-import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
-import { encodeRaiseEpoch, encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
+import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
+import { encodeRaiseEpoch, encodeUpdateFile } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
+import { SnapshotError } from '../../../src/server/stateMachine/statePart.js';
 
 /** A state and the log that leads to it. */
 class Log {

@@ -9,15 +9,15 @@ import {
   type JsonValue,
   type RequestId,
 } from '../../../src/protocol/command.js';
-import type { KeyValueChange, Command } from '../../../src/server/stateMachine/commandTable.js';
-import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
+import type { ClientChange, Command } from '../../../src/server/stateMachine/commandTable.js';
+import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
 import {
   encodeAppend,
   encodeCommand,
   encodeOpenSession,
   encodePut,
   encodeUpdateFile,
-} from '../../../src/server/stateMachine/commandText.js';
+} from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { anyText } from '../../support/xmlrpcArbitraries.js';
 import { applyTexts } from './serviceStates.js';
@@ -29,7 +29,7 @@ const request: fc.Arbitrary<RequestId | undefined> = fc.option(
 );
 
 /** The command, with the request id if there is one. */
-function of(command: KeyValueChange, id: RequestId | undefined): Command {
+function of(command: ClientChange, id: RequestId | undefined): Command {
   return { ...command, ...named(id) };
 }
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { commandTable, type Command } from '../../../src/server/stateMachine/commandTable.js';
-import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
-import { commandOf, encodeCommand, entryLabel } from '../../../src/server/stateMachine/commandText.js';
+import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
+import { commandOf, encodeCommand, entryLabel } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { HashList } from '../../../src/protocol/command.js';
-import { encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
+import { encodeUpdateFile } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
-import type { SnapshotReader } from '../../../src/node/stateMachine.js';
+import { SnapshotError } from '../../../src/server/stateMachine/statePart.js';
+import type { SnapshotReader } from '../../../src/driver/stateMachine.js';
 import { viewsKept } from '../../support/viewsKept.js';
 import { anyCodePoint } from '../../support/anyCodePoint.js';
 

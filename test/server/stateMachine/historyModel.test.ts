@@ -6,7 +6,7 @@ import { checkChanges, checkListing } from '../../../lab/sim/revisions/pastReade
 import { StoreHistory } from '../../../lab/sim/revisions/storeHistory.js';
 import type { NameSpace } from '../../../src/protocol/records.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { allPages, anyCommand, enableRevisions, newState, transact } from './revisedStates.js';

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { SINGLE, type JsonValue } from '../../../src/protocol/command.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
+import { SnapshotError } from '../../../src/server/stateMachine/statePart.js';
 import { viewsKept } from '../../support/viewsKept.js';
 import { allOf, append, apply, install, numbered, opened, put } from './serviceStates.js';
 

@@ -6,7 +6,7 @@ import {
   encodePut,
   encodeUpdateFile,
   entryLabel,
-} from '../../../src/server/stateMachine/commandText.js';
+} from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { counted } from '../../support/slices.js';
 

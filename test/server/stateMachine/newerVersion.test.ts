@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { NewerVersionError } from '../../../src/server/stateMachine/stateMachine.js';
+import { NewerVersionError } from '../../../src/server/stateMachine/statePart.js';
 
 describe('ServiceState: what a newer version wrote', () => {
   function apply(command: string): unknown {

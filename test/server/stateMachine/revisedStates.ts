@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { SINGLE, type HashList } from '../../../src/protocol/command.js';
-import type { Command, KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
+import type { Command, ClientChange } from '../../../src/server/stateMachine/commandTable.js';
 import { ServiceState, type StateLimits } from '../../../src/server/stateMachine/serviceState.js';
 import { bytesOfRecord } from '../../../src/protocol/sizes.js';
 import { changePage, type ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';
@@ -57,11 +57,11 @@ export function copyOf(state: ServiceState, limits?: StateLimits): ServiceState 
   return copy;
 }
 
-export function write(name: string, version: number, hashList: HashList = ['h']): KeyValueChange {
+export function write(name: string, version: number, hashList: HashList = ['h']): ClientChange {
   return { type: 'updateFile', name, version, hashList };
 }
 
-export function transact(...steps: readonly Step[]): KeyValueChange {
+export function transact(...steps: readonly Step[]): ClientChange {
   return { type: 'transact', steps };
 }
 

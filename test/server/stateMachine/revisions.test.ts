@@ -5,9 +5,9 @@ import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 import { levelIn } from '../../../src/protocol/levels.js';
 import { recordOf } from '../../../src/server/stateMachine/changeFeed.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { SESSIONS_MAX } from '../../../src/server/stateMachine/sessions.js';
-import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
+import { SnapshotError } from '../../../src/server/stateMachine/statePart.js';
 import {
   anyCommand,
   copyOf,

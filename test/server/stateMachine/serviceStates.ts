@@ -1,8 +1,8 @@
 import { named, sessionIn, type CommandResult, type JsonValue } from '../../../src/protocol/command.js';
-import type { KeyValueChange, Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import type { ClientChange, Command } from '../../../src/server/stateMachine/commandTable.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import type { SnapshotReader, StateMachine } from '../../../src/node/stateMachine.js';
+import type { SnapshotReader, StateMachine } from '../../../src/driver/stateMachine.js';
 
 /** Applies the texts one after another, each as the next entry, and returns the results. */
 export function applyTexts(state: ServiceState, ...texts: readonly string[]): CommandResult[] {
@@ -45,19 +45,19 @@ export const SALT = '0000000000';
 
 export const openSession: Command = { type: 'openSession', salt: SALT };
 
-export function put(key: string, value: JsonValue): KeyValueChange {
+export function put(key: string, value: JsonValue): ClientChange {
   return { type: 'kvPut', key, value };
 }
 
-export function append(key: string, ...items: readonly JsonValue[]): KeyValueChange {
+export function append(key: string, ...items: readonly JsonValue[]): ClientChange {
   return { type: 'kvAppend', key, items };
 }
 
-export function remove(key: string): KeyValueChange {
+export function remove(key: string): ClientChange {
   return { type: 'kvDelete', key };
 }
 
 /** As `change`, as a request of a session. */
-export function numbered(clientId: string, sequence: number, change: KeyValueChange): Command {
+export function numbered(clientId: string, sequence: number, change: ClientChange): Command {
   return { ...change, ...named({ clientId, sequence }) };
 }

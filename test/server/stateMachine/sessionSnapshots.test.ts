@@ -2,16 +2,16 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { contentsOf } from '../../../lab/sim/effects.js';
 import { SINGLE } from '../../../src/protocol/command.js';
-import type { KeyValueChange, Command } from '../../../src/server/stateMachine/commandTable.js';
+import type { ClientChange, Command } from '../../../src/server/stateMachine/commandTable.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
+import { SnapshotError } from '../../../src/server/stateMachine/statePart.js';
 import { viewsKept } from '../../support/viewsKept.js';
 import { allOf, append, apply, install, numbered, opened, openSession, put } from './serviceStates.js';
 
 /** Few enough that most sequences of commands make it forget clients. */
 const sessionsMax = fc.integer({ min: 1, max: 4 });
 
-const operation: fc.Arbitrary<KeyValueChange> = fc.oneof(
+const operation: fc.Arbitrary<ClientChange> = fc.oneof(
   fc.tuple(fc.constantFrom('a', 'b'), fc.nat(2)).map(([key, item]) => append(key, item)),
   fc.constantFrom(put('a', 'text'), put('b', []), put('b', ['x'])),
   fc.record({

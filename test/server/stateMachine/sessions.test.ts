@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { SINGLE, type ChangeResult, type CommandResult } from '../../../src/protocol/command.js';
-import type { KeyValueChange, Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import type { ClientChange, Command } from '../../../src/server/stateMachine/commandTable.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { SESSIONS_MAX } from '../../../src/server/stateMachine/sessions.js';
 import {
@@ -17,7 +17,7 @@ import {
   put,
 } from './serviceStates.js';
 
-function update(name: string, version: number): KeyValueChange {
+function update(name: string, version: number): ClientChange {
   return { type: 'updateFile', name, version, hashList: [`${name}${version}`] };
 }
 
@@ -98,7 +98,7 @@ describe('sessions', () => {
   });
 
   describe('a request id that comes with another command is reused, and takes no effect', () => {
-    const others: Record<string, KeyValueChange> = {
+    const others: Record<string, ClientChange> = {
       'another item': append('a', 'y'),
       'another key': append('b', 'x'),
       'another kind': put('a', ['x']),

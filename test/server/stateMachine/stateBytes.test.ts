@@ -2,9 +2,9 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import type { JsonValue } from '../../../src/protocol/command.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';
+import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/statePart.js';
 import { allOf, append, apply, install, put, remove } from './serviceStates.js';
 
 /** The values that JSON.parse can return. */

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { recordOf } from '../../../src/server/stateMachine/changeFeed.js';
 import { definitionOf, type Command } from '../../../src/server/stateMachine/commandTable.js';
-import { decodeCommand } from '../../../src/server/stateMachine/commandForms.js';
-import { commandOf, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
+import { commandOf, encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { copyOf, revisedState, transact, write } from './revisedStates.js';
 import { append, apply, numbered, put } from './serviceStates.js';
 

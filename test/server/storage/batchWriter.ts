@@ -1,6 +1,6 @@
 import type { StorageBatch } from '../../../src/raft/output.js';
 import type { EntryId, Snapshot } from '../../../src/raft/types.js';
-import type { Storage, StoredState } from '../../../src/node/storage.js';
+import type { Storage, StoredState } from '../../../src/driver/storage.js';
 
 /** Hands a storage batches as a driver does: numbered, and each with the log's last entry after it. */
 export class BatchWriter {

@@ -13,7 +13,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { Prng } from '../../../lab/kit/prng.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
-import type { StoredState } from '../../../src/node/storage.js';
+import type { StoredState } from '../../../src/driver/storage.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { BatchWriter, close, load, snapshotUpTo } from './batchWriter.js';
 import { bytesOf, corruptOneFile, filesOf } from './corruption.js';

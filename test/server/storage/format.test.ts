@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
-import type { StoredState } from '../../../src/node/storage.js';
+import type { StoredState } from '../../../src/driver/storage.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { close, load } from './batchWriter.js';
 import { temporaryDirectories } from './dataDirectories.js';

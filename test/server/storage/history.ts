@@ -2,7 +2,7 @@ import type { Entry } from '../../../src/raft/types.js';
 import type { Prng } from '../../../lab/kit/prng.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
-import type { StoredState } from '../../../src/node/storage.js';
+import type { StoredState } from '../../../src/driver/storage.js';
 import type { StorageBatch } from '../../../src/raft/output.js';
 import { BatchWriter, close, load, persist, snapshotUpTo, stage } from './batchWriter.js';
 import { identity } from './dataDirectories.js';

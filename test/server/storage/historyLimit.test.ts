@@ -3,9 +3,9 @@ import { expect } from 'chai';
 import { historiesAtRisk } from '../../../src/server/health/retentionRisk.js';
 import { historyCompactor } from '../../../src/server/replica/historyCompaction.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';
+import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/statePart.js';
 import { DiskLimit } from '../../../src/server/storage/diskLimit.js';
 import { rejection } from '../blocks/suite.js';
 

@@ -2,7 +2,7 @@ import { Prng } from '../../../lab/kit/prng.js';
 import { SimDisk } from '../../../lab/sim/simDisk.js';
 import { SimHost, VirtualTime } from '../../../lab/sim/simHost.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
-import type { Storage } from '../../../src/node/storage.js';
+import type { Storage } from '../../../src/driver/storage.js';
 import { ManualStorage } from '../../support/manualStorage.js';
 import { committedElsewhere } from './snapshotSuite.js';
 import { itKeepsTheContractOfStorage } from './suite.js';

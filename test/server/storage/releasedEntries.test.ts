@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
 import { Prng } from '../../../lab/kit/prng.js';
-import { SnapshotAbandoned } from '../../../src/node/storage.js';
+import { SnapshotAbandoned } from '../../../src/driver/storage.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { HELD_BYTES_MAX } from '../../../src/server/storage/recovery.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';

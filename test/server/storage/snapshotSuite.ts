@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { nothingStored } from '../../../src/node/storage.js';
+import { nothingStored } from '../../../src/driver/storage.js';
 import { configurationEntry, firstConfiguration } from '../../../src/raft/membership/configuration.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { snapshotUpTo, type WithStorage } from './batchWriter.js';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { Entry } from '../../../src/raft/types.js';
-import { nothingStored, type Storage } from '../../../src/node/storage.js';
+import { nothingStored, type Storage } from '../../../src/driver/storage.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { BatchWriter, type WithStorage } from './batchWriter.js';
 import { itKeepsSnapshots } from './snapshotSuite.js';

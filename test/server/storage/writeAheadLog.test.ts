@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { Segment } from '../../../src/server/storage/logFiles.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
-import { nothingStored, type Storage } from '../../../src/node/storage.js';
+import { nothingStored, type Storage } from '../../../src/driver/storage.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { BatchWriter, close, load, persist, snapshotUpTo, stage } from './batchWriter.js';
 import { identity, refusalOf, temporaryDirectories } from './dataDirectories.js';

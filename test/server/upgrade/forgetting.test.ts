@@ -3,7 +3,7 @@ import { levelNotes } from '../../../src/cli/operate/levelNotes.js';
 import type { ServerStatus } from '../../../src/client/index.js';
 import { asStatus } from '../../../src/client/cluster/values.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import type { ParsedValue } from '../../../src/wire/xmlrpc/index.js';
 import { Service } from '../api/service.js';
 

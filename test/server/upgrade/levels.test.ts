@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { decodeRequest, decodeResponse, encodeMessage } from '../../../src/server/peers/messageCodec.js';
 import { messageXml } from '../../../src/server/peers/messageXml.js';
-import type { SendOutcome, Transport } from '../../../src/node/transport.js';
+import type { SendOutcome, Transport } from '../../../src/driver/transport.js';
 import { LEVEL } from '../../../src/protocol/levels.js';
 import type { AppendEntries, RequestMessage, ResponseMessage, Sender } from '../../../src/raft/types.js';
 import { sentEntry } from '../../../src/server/upgrade/entryKinds.js';

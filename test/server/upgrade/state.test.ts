@@ -4,9 +4,9 @@ import { crc32 } from 'node:zlib';
 import type { HashList } from '../../../src/protocol/command.js';
 import { LEVEL, levelIn } from '../../../src/protocol/levels.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
-import { encodeCommand, isNewerCommand } from '../../../src/server/stateMachine/commandText.js';
+import { encodeCommand, isNewerCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { NewerVersionError, SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
+import { NewerVersionError, SnapshotError } from '../../../src/server/stateMachine/statePart.js';
 import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 import { allOf, apply, install, put, remove } from '../stateMachine/serviceStates.js';
 

@@ -1,4 +1,4 @@
-import { Deadline } from '../../../node/deadline.js';
+import { Deadline } from '../../../driver/deadline.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import type { StatusSource } from '../../replica/statusSource.js';
 import type { ClusterService } from '../../service/clusterService.js';

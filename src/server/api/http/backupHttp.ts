@@ -1,5 +1,5 @@
 import type { Principal } from '../../../config/tokensFile.js';
-import { Deadline } from '../../../node/deadline.js';
+import { Deadline } from '../../../driver/deadline.js';
 import { RETIRE_PATH } from '../../../protocol/backupReport.js';
 import { TIMEOUT_MS } from '../../../protocol/command.js';
 import { ServiceError } from '../../../protocol/errors.js';

@@ -1,5 +1,5 @@
 import type { Principal } from '../../../config/tokensFile.js';
-import type { CutLinks } from '../../../node/cutLinks.js';
+import type { CutLinks } from '../../../driver/cutLinks.js';
 import { unpackBlocks } from '../../../protocol/blockBatches.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { BLOCK_BYTES_MAX, isKey } from '../../../protocol/blocks.js';

@@ -1,6 +1,6 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { Principal } from '../../../config/tokensFile.js';
-import { Deadline } from '../../../node/deadline.js';
+import { Deadline } from '../../../driver/deadline.js';
 import { checkFileName } from '../../../protocol/fileInput.js';
 import type { Moment } from '../../../protocol/history.js';
 import { InputError } from '../../../protocol/inputError.js';

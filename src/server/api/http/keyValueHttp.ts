@@ -1,5 +1,5 @@
 import type { Principal } from '../../../config/tokensFile.js';
-import { Deadline } from '../../../node/deadline.js';
+import { Deadline } from '../../../driver/deadline.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import type { Sliced } from '../../../util/slices/sliced.js';

@@ -1,7 +1,7 @@
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { addressOf } from '../../../wire/net/connections.js';
 import type { LeaderAddress } from '../../../protocol/errors.js';
-import { whyNotReady } from '../../../node/readiness.js';
+import { whyNotReady } from '../../../driver/readiness.js';
 import { whenReady } from '../../../util/slices/inSlices.js';
 import { escapeText } from '../../../wire/xmlrpc/index.js';
 import type { StatusSource } from '../../replica/statusSource.js';

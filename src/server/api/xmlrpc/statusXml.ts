@@ -1,5 +1,5 @@
-import { mismatchesOf } from '../../../node/peerProblems.js';
-import type { TracedEvent } from '../../../node/traceRing.js';
+import { mismatchesOf } from '../../../driver/peerProblems.js';
+import type { TracedEvent } from '../../../driver/traceRing.js';
 import { toMiB } from '../../../protocol/memory.js';
 import type { XmlRpcValue } from '../../../wire/xmlrpc/index.js';
 import { type StatusSource, addressOrNothing } from '../../replica/statusSource.js';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { newIdentity } from '../../../raft/membership/bootstrap.js';
 import { MIGRATED } from '../../../raft/membership/clusterCheck.js';
 import type { Entry, Identity } from '../../../raft/types.js';
-import { decodeCommand } from '../../stateMachine/commandForms.js';
+import { decodeCommand } from '../../stateMachine/entry/forms.js';
 import { requireOwner, type DirectoryOwner } from '../../storage/directory.js';
 import { DirectoryLock } from '../../storage/directoryLock.js';
 import { PRIVATE_DIRECTORY, syncDirectory } from '../../storage/fileSystem.js';

@@ -5,7 +5,7 @@ import { migrate } from '../../../../src/server/upgrade/leveldb/migrate.js';
 import { Prng } from '../../../../lab/kit/prng.js';
 import { WriteAheadLog } from '../../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../../src/server/storage/storage.js';
-import type { StoredState } from '../../../../src/node/storage.js';
+import type { StoredState } from '../../../../src/driver/storage.js';
 import { unpackData } from '../../../compat/release.js';
 import { close, load } from '../../storage/batchWriter.js';
 import { bytesOf, corruptOneFile } from '../../storage/corruption.js';

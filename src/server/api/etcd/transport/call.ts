@@ -1,5 +1,5 @@
 import type { Principal } from '../../../../config/tokensFile.js';
-import { Deadline } from '../../../../node/deadline.js';
+import { Deadline } from '../../../../driver/deadline.js';
 import { ServiceError } from '../../../../protocol/errors.js';
 import type { SlotMap } from '../../../../util/slotMap.js';
 import type { WaitPolicy } from '../../../../wire/budgets.js';

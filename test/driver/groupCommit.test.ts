@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { GroupCommit } from '../../src/node/groupCommit.js';
+import { GroupCommit } from '../../src/driver/groupCommit.js';
 
 /** Groups on a clock that stands still until it is told to go on; each turn of the event loop ends at once. */
 class Groups {

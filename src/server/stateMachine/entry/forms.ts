@@ -3,8 +3,8 @@
 //   plain      its JSON
 //   packed     {"type":"kvPut","packed":"..."}, for a command with many escapes; from feature level 5 on
 //   attached   {"type":"kvPut","attached":"..."}, a short head with the long values beside it; from feature level 6 on
-import { isRequestId, OPENING_CHARS_MAX, withoutOpening } from '../../protocol/command.js';
-import { LEVEL_OF } from '../../protocol/levels.js';
+import { isRequestId, OPENING_CHARS_MAX, withoutOpening } from '../../../protocol/command.js';
+import { LEVEL_OF } from '../../../protocol/levels.js';
 import {
   attach,
   type Attachment,
@@ -12,17 +12,17 @@ import {
   hasAttachments,
   sumAttachments,
   writeTable,
-} from '../../util/bytes/attachments.js';
-import { computeChecksum, encodeUtf8 } from '../../util/bytes/byteStrings.js';
-import { packJson, unpackJson } from '../../util/slices/packedJson.js';
-import { parseJson } from '../../util/slices/parseJson.js';
-import { completed, partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
-import { isShort } from '../../util/slices/values.js';
-import { jsonPieces } from '../../util/slices/writeJson.js';
-import { bodyOf, withoutAuthor } from './authorText.js';
-import { type Command, commandTable, definitionOf } from './commandTable.js';
+} from '../../../util/bytes/attachments.js';
+import { computeChecksum, encodeUtf8 } from '../../../util/bytes/byteStrings.js';
+import { packJson, unpackJson } from '../../../util/slices/packedJson.js';
+import { parseJson } from '../../../util/slices/parseJson.js';
+import { completed, partsOfText, SLICE_CHARS, type Sliced } from '../../../util/slices/sliced.js';
+import { isShort } from '../../../util/slices/values.js';
+import { jsonPieces } from '../../../util/slices/writeJson.js';
+import { bodyOf, withoutAuthor } from './author.js';
+import { type Command, commandTable, definitionOf } from '../commandTable.js';
 import { FIRST_CHECKSUM_PRINT, fingerprint, fingerprintInSlices, isChecksumPrint } from './fingerprint.js';
-import { fromAttachment, isLongValue, toAttachment, type ValueHolder } from './longValues.js';
+import { fromAttachment, isLongValue, toAttachment, type ValueHolder } from '../longValues.js';
 
 const PACKED = /^\{"type":"\w+","packed":"/;
 

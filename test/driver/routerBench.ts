@@ -1,6 +1,6 @@
 import { ServiceError, type ErrorKind } from '../../src/protocol/errors.js';
-import { LeaderRouter, type LeaderCalls, type RoutedNode } from '../../src/node/leaderRouter.js';
-import type { PendingCall } from '../../src/node/pendingRequests.js';
+import { LeaderRouter, type LeaderCalls, type RoutedNode } from '../../src/driver/leaderRouter.js';
+import type { PendingCall } from '../../src/driver/pendingRequests.js';
 import type { NodeId } from '../../src/raft/types.js';
 import { ManualClock } from '../support/manualParts.js';
 

@@ -1,6 +1,6 @@
-import { peekHead } from '../../util/bytes/attachments.js';
-import { completed, type Sliced } from '../../util/slices/sliced.js';
-import { bodyOf } from './authorText.js';
+import { peekHead } from '../../../util/bytes/attachments.js';
+import { completed, type Sliced } from '../../../util/slices/sliced.js';
+import { bodyOf } from './author.js';
 import {
   decodeCommand,
   type DecodedCommand,
@@ -8,11 +8,11 @@ import {
   decodeWithPrint,
   fingerprintLike,
   isSlowToDecode,
-} from './commandForms.js';
-import { definitionOf, type Command } from './commandTable.js';
+} from './forms.js';
+import { definitionOf, type Command } from '../commandTable.js';
 import { isChecksumPrint } from './fingerprint.js';
-import type { Sessions } from './sessions.js';
-import { measure } from '../../protocol/sizes.js';
+import type { Sessions } from '../sessions.js';
+import { measure } from '../../../protocol/sizes.js';
 
 /** Capacity of the cache in UTF-16 code units: as much as may be uncommitted by default. */
 const KEPT_CHARS_MAX = 64 * 1024 * 1024;

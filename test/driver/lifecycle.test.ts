@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Lifecycle, type LifecycleState } from '../../src/node/lifecycle.js';
+import { Lifecycle, type LifecycleState } from '../../src/driver/lifecycle.js';
 
 const states: readonly LifecycleState[] = [
   'starting',

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { SnapshotTaker, type SnapshotPolicy } from '../../src/node/snapshots.js';
+import { SnapshotTaker, type SnapshotPolicy } from '../../src/driver/snapshots.js';
 import { entryBytes } from '../../src/raft/log.js';
 import type { Entry, Snapshot } from '../../src/raft/types.js';
-import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
+import { encodeUpdateFile } from '../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { ChunkReader, recordsOf } from '../../src/server/stateMachine/chunks.js';
 import { ManualDefer } from '../support/manualParts.js';

@@ -1,11 +1,11 @@
 // Encodes commands for the log in their plain form, and summarizes them for display.
-import type { Entry } from '../../raft/types.js';
-import { hasAttachments, peekHead } from '../../util/bytes/attachments.js';
-import { SLICE_CHARS } from '../../util/slices/sliced.js';
-import { named, NO_SALT, type HashList, type JsonValue, type RequestId } from '../../protocol/command.js';
-import { LEVEL, levelIn } from '../../protocol/levels.js';
-import { commandTable, definitionOf, type Command } from './commandTable.js';
-import { decodeCommand } from './commandForms.js';
+import type { Entry } from '../../../raft/types.js';
+import { hasAttachments, peekHead } from '../../../util/bytes/attachments.js';
+import { SLICE_CHARS } from '../../../util/slices/sliced.js';
+import { named, NO_SALT, type HashList, type JsonValue, type RequestId } from '../../../protocol/command.js';
+import { LEVEL, levelIn } from '../../../protocol/levels.js';
+import { commandTable, definitionOf, type Command } from '../commandTable.js';
+import { decodeCommand } from './forms.js';
 
 /** The command as it goes into the log: only its own members, in their order, and the request id last. */
 export function commandOf(command: Command, request = command.request): Command {

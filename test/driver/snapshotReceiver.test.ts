@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { SnapshotReceiver } from '../../src/node/snapshotReceiver.js';
+import { SnapshotReceiver } from '../../src/driver/snapshotReceiver.js';
 import type { Snapshot } from '../../src/raft/types.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { ManualDefer } from '../support/manualParts.js';

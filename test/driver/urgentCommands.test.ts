@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { PendingRequests } from '../../src/node/pendingRequests.js';
-import { extraCallsFor, isUrgent } from '../../src/node/urgentCommands.js';
-import { withAuthor } from '../../src/server/stateMachine/authorText.js';
+import { PendingRequests } from '../../src/driver/pendingRequests.js';
+import { extraCallsFor, isUrgent } from '../../src/driver/urgentCommands.js';
+import { withAuthor } from '../../src/server/stateMachine/entry/author.js';
 
 describe('the commands that may exceed the limit of waiting calls', () => {
   const renewal = { key: 'a "lock" \\', ifRevision: 7, renew: true };

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import type { PendingCall } from '../../src/node/pendingRequests.js';
-import { SharedReadIndex } from '../../src/node/sharedReadIndex.js';
+import type { PendingCall } from '../../src/driver/pendingRequests.js';
+import { SharedReadIndex } from '../../src/driver/sharedReadIndex.js';
 import { ManualClock } from '../support/manualParts.js';
 
 interface LeaderCall {

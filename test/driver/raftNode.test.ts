@@ -1,13 +1,13 @@
 import { expect } from 'chai';
-import { systemDefer } from '../../src/node/clock.js';
-import { RaftNode } from '../../src/node/raftNode.js';
+import { systemDefer } from '../../src/driver/clock.js';
+import { RaftNode } from '../../src/driver/raftNode.js';
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { RequestMessage, ResponseMessage } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
-import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
+import { encodeUpdateFile } from '../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import { nothingStored } from '../../src/node/storage.js';
-import type { SendOutcome } from '../../src/node/transport.js';
+import { nothingStored } from '../../src/driver/storage.js';
+import type { SendOutcome } from '../../src/driver/transport.js';
 import { entriesOf } from '../support/coreHarness.js';
 import { noSnapshots, ManualTicker } from '../support/manualParts.js';
 import { ManualStorage } from '../support/manualStorage.js';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { ServiceError } from '../../src/protocol/errors.js';
-import { PendingRequests } from '../../src/node/pendingRequests.js';
+import { PendingRequests } from '../../src/driver/pendingRequests.js';
 import { entryOf } from '../support/coreHarness.js';
 
 /** The current state of a promise. */

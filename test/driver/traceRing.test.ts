@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { TraceRing } from '../../src/node/traceRing.js';
+import { TraceRing } from '../../src/driver/traceRing.js';
 
 describe('the ring of a server’s reasons', () => {
   it('keeps the newest, the oldest first', () => {

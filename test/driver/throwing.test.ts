@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { systemDefer } from '../../src/node/clock.js';
-import { listeners, type NodeListener } from '../../src/node/listener.js';
-import { RaftNode } from '../../src/node/raftNode.js';
+import { systemDefer } from '../../src/driver/clock.js';
+import { listeners, type NodeListener } from '../../src/driver/listener.js';
+import { RaftNode } from '../../src/driver/raftNode.js';
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { CutLinks } from '../../src/node/cutLinks.js';
-import { PeerChannel, PeerHealth, Peers } from '../../src/node/peers.js';
+import { CutLinks } from '../../src/driver/cutLinks.js';
+import { PeerChannel, PeerHealth, Peers } from '../../src/driver/peers.js';
 import type { RequestMessage, ResponseMessage } from '../../src/raft/types.js';
-import type { SendOutcome, Transport } from '../../src/node/transport.js';
+import type { SendOutcome, Transport } from '../../src/driver/transport.js';
 
 function request(sequence: number, term = 1): RequestMessage {
   const entries = { prevLogIndex: 0, prevLogTerm: 0, entries: [], leaderCommit: 0 };

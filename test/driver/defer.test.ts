@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { inPieces, systemDefer, EventLoopBatch } from '../../src/node/clock.js';
+import { inPieces, systemDefer, EventLoopBatch } from '../../src/driver/clock.js';
 import { ManualDefer } from '../support/manualParts.js';
 
 describe('the items of one event-loop iteration', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { PersistQueue } from '../../src/node/persistQueue.js';
+import { PersistQueue } from '../../src/driver/persistQueue.js';
 import { NOTHING, type Output, type StorageBatch } from '../../src/raft/output.js';
 import type { Message } from '../../src/raft/types.js';
 import { ManualStorage } from '../support/manualStorage.js';

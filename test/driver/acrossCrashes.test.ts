@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import { systemDefer } from '../../src/node/clock.js';
-import { RaftNode } from '../../src/node/raftNode.js';
+import { systemDefer } from '../../src/driver/clock.js';
+import { RaftNode } from '../../src/driver/raftNode.js';
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import { nothingStored, type Storage, type StoredState } from '../../src/node/storage.js';
+import { nothingStored, type Storage, type StoredState } from '../../src/driver/storage.js';
 import { noSnapshots, ManualTicker } from '../support/manualParts.js';
 
 /** A disk on which writes and loads end when the test says so, in the order that it says. */

@@ -1,4 +1,4 @@
-import type { Sliced } from '../../util/slices/sliced.js';
+import type { Sliced } from '../../../util/slices/sliced.js';
 
 /** A command with attachments has its CRC-32 plus this number as its fingerprint, so a session shows which kind it has. */
 export const FIRST_CHECKSUM_PRINT = 2 ** 32;
