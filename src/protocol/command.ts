@@ -126,22 +126,6 @@ export function named(request: RequestId | undefined): { readonly request?: Requ
   return { request: { clientId, sequence, ...(opens === undefined ? {} : { opens }) } };
 }
 
-/** Matches the end of a command whose request opens its session. `OPENING_CHARS_MAX` bounds the match's length. */
-const OPENING = /,"opens":(true|\d+)\}\}$/;
-export const OPENING_CHARS_MAX = 64;
-
-/** Who chose the id of the session that this command opens; undefined if it opens none. */
-export function openerOf(command: string): 'client' | 'server' | undefined {
-  const opens = OPENING.exec(command.slice(-OPENING_CHARS_MAX))?.[1];
-  if (opens === undefined) return undefined;
-  return opens === 'true' ? 'client' : 'server';
-}
-
-/** The text of a command with `opens` removed. */
-export function withoutOpening(command: string): string {
-  return command.replace(OPENING, '}}');
-}
-
 export function isRequestId(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
   const { clientId, sequence, opens } = value as Partial<Readonly<Record<keyof RequestId, unknown>>>;

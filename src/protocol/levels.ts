@@ -40,11 +40,3 @@ export type Feature = keyof typeof LEVEL_OF;
 export function hasFeature(level: number, feature: Feature): boolean {
   return level >= LEVEL_OF[feature];
 }
-
-/** A `raiseLevel` command, or the first chunk of a snapshot, whose first record names its level. */
-const NAMES_LEVEL = /^(?:\{"type":"raiseLevel",|\[\{)"level":(\d+)[,}]/;
-
-/** The minimum feature level needed to store this command, or the snapshot that starts with this chunk. */
-export function levelIn(text: string): number {
-  return Number(NAMES_LEVEL.exec(text)?.[1] ?? 0);
-}

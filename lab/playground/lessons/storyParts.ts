@@ -1,5 +1,5 @@
 import type { Entry, NodeId } from '../../../src/raft/types.js';
-import { entryLabel } from '../../../src/server/stateMachine/entry/encode.js';
+import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
 import { type Action, linksOf } from '../model/actions.js';
 import { type Script, leaderIn } from '../model/script.js';
 import type { WorldSetup } from '../model/setup.js';

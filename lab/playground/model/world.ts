@@ -1,5 +1,5 @@
 import type { EntryId, Message, NodeId } from '../../../src/raft/types.js';
-import { entryLabel } from '../../../src/server/stateMachine/entry/encode.js';
+import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
 import { hashOf, Trace } from '../../sim/trace.js';
 import { Prng } from '../../kit/prng.js';
 import { bugOf } from '../../sim/bugs.js';

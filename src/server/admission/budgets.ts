@@ -5,7 +5,7 @@ import { BodyBudget } from '../../util/bodyBudget.js';
 import { Budget } from '../../util/budget.js';
 import type { Budgets } from '../../wire/budgets.js';
 import type { BlockBudgets } from '../blocks/clusterBlocks.js';
-import { KEYS_IN_FLIGHT_MAX } from '../stateMachine/keysTouched.js';
+import { KEYS_IN_FLIGHT_MAX } from '../stateMachine/etcdTxnCommand.js';
 import { PinnedValues } from './pinnedValues.js';
 import { type Plan, planBudgets } from './plan.js';
 

@@ -6,7 +6,8 @@ import type { MemoryReport } from '../peers/messageCodec.js';
 import type { Heap } from '../../process/heap.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { BYTES_PER_CHAR_MAX } from '../stateMachine/statePart.js';
-import { excessOfHistory, freesSpace } from '../storage/diskLimit.js';
+import { excessOfHistory } from '../storage/diskLimit.js';
+import { freesSpace } from '../stateMachine/entry/head.js';
 import { HeapGuard } from './heapGuard.js';
 import { type HeapUsers, MemoryAccount } from './memoryAccount.js';
 

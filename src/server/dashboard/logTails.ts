@@ -1,6 +1,6 @@
 import type { RaftNode } from '../../driver/raftNode.js';
 import type { Entry } from '../../raft/types.js';
-import { entryLabel } from '../stateMachine/entry/encode.js';
+import { entryLabel } from '../stateMachine/entry/label.js';
 import type { ClusterLogs, ServerLog, ShownEntry, ShownLog } from '../../protocol/sample.js';
 
 /** Longer labels are truncated: the view shows the structure of the log, not its contents. */

@@ -3,8 +3,7 @@ import { isUrgent } from '../../driver/urgentCommands.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { FREE_REQUEST_BYTES } from '../../wire/ticket.js';
 import type { ServerBudgets } from '../admission/budgets.js';
-import type { Command } from '../stateMachine/commandTable.js';
-import { keysTouchedBy } from '../stateMachine/keysTouched.js';
+import { type Command, definitionOf } from '../stateMachine/commandTable.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
 import type { Caller } from './context.js';
 
@@ -34,7 +33,7 @@ export class LogAdmission {
     propose: () => Promise<Result>,
   ): Promise<Result> {
     const { budgets, keys } = this.parts;
-    const count = keysTouchedBy(command, keys);
+    const count = definitionOf(command).keysTouched(keys, command);
     return count < FEW_KEYS || ticket === undefined
       ? propose()
       : ticket.during(budgets.touchedKeys, count, propose, givesUp);

@@ -8,14 +8,22 @@ import {
   type JsonValue,
   type RequestResult,
 } from '../../protocol/command.js';
+import { bytesOfName } from '../../protocol/binaryNames.js';
 import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { hasFeature, LEVEL_OF } from '../../protocol/levels.js';
 import type { Step } from '../../protocol/records.js';
-import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
+import {
+  type Deduplicated,
+  type Definition,
+  nothingToValidate,
+  neverUrgent,
+  onlyNamedKeys,
+} from './definition.js';
 import { historyCommands } from './historyCommands.js';
 import type { KeyValue } from './keyValue.js';
 import { leaseCommands } from './leaseCommands.js';
 import { isWholeNumber } from './revisions.js';
+import { AFTER_ALL_BYTES } from './sortedKeys.js';
 import { bytesOfItems, bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 import {
   applySteps,
@@ -58,6 +66,9 @@ const updateFile: Definition<UpdateFile> = {
   longValue: ({ hashList }) => hashList,
   // A forwarded command may be sent twice, so it needs a request id.
   forwarded: (file) => (file.request === undefined ? undefined : { keys: [], values: [], file }),
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 interface PutKey extends Deduplicated {
@@ -76,6 +87,9 @@ const putKey: Definition<PutKey> = {
   longValue: ({ value }) => value,
   valueHolders: (command) => [command],
   forwarded: ({ key, value }) => ({ keys: [key], values: [value] }),
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Adds items at the end of the list under a key. */
@@ -95,6 +109,9 @@ const appendToKey: Definition<AppendToKey> = {
     (keys.bytesAt(key) > 0 ? 0 : bytesOfRecord(key, bytesOfValue([]))) + bytesOfItems(items),
   longValue: ({ items }) => items,
   forwarded: ({ key, items }) => ({ keys: [key], values: items }),
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Removes a key and its value. */
@@ -112,6 +129,9 @@ const deleteKey: Definition<DeleteKey> = {
   growth: ({ keys }, { key }) => -keys.bytesAt(key),
   freesSpace: () => true,
   forwarded: ({ key }) => ({ keys: [key], values: [] }),
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Removes all keys with a prefix under one revision, or none if they are too many. The result has their number. */
@@ -136,6 +156,12 @@ const deletePrefix: Definition<DeletePrefix, RequestResult> = {
     (keys.withPrefix(prefix, REMOVED_KEYS_MAX) ?? []).reduce((sum, key) => sum - keys.bytesAt(key), 0),
   freesSpace: () => true,
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: (keys, { prefix }) => {
+    const from = bytesOfName(prefix);
+    return keys.sorted.count({ from, end: from + AFTER_ALL_BYTES });
+  },
 };
 
 /**
@@ -162,6 +188,9 @@ const openSession: Definition<OpenSession, CommandResult> = {
   growth: () => 0,
   freesSpace: () => true,
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /**
@@ -183,6 +212,9 @@ const raiseEpoch: Definition<RaiseEpoch> = {
   growth: () => 0,
   freesSpace: () => true,
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Raises the feature level. From here on the log and snapshots may use that level's commands and records. */
@@ -220,6 +252,9 @@ const raiseLevel: Definition<RaiseLevel> = {
   },
   growth: () => 0,
   freesSpace: () => true,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Timestamps all tombstones that have no timestamp yet with the leader's time, in milliseconds since 1970. */
@@ -238,6 +273,9 @@ const dateDeletions: Definition<DateDeletions> = {
   apply: ({ files }, { atMs }) => files.dateDeletions(atMs),
   growth: () => 0,
   freesSpace: () => true,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /**
@@ -267,6 +305,9 @@ const forgetFiles: Definition<ForgetFiles> = {
   },
   growth: ({ files }, { names, deletedByMs }) => -files.bytesFreedBy(names, deletedByMs),
   freesSpace: () => true,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Performs all steps under one revision, or none if a condition fails. */
@@ -299,6 +340,10 @@ const transact: Definition<Transact, RequestResult> = {
   longValue: ({ steps }) => steps as unknown as JsonValue,
   valueHolders: ({ steps }) => steps,
   forwarded: ({ steps }) => ({ keys: [], values: [], steps }),
+  urgency: ({ steps }) =>
+    steps.length === 1 && steps.every((step) => 'renew' in step && !isWrite(step)) ? 'single' : 'none',
+  isBatch: true,
+  keysTouched: onlyNamedKeys,
 };
 
 /**
@@ -327,6 +372,9 @@ const expireKeys: Definition<ExpireKeys> = {
   },
   growth: ({ keys }, command) => expiredKeys(keys, command).reduce((sum, key) => sum - keys.bytesAt(key), 0),
   freesSpace: () => true,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 function expiredKeys(keys: KeyValue, command: ExpireKeys): string[] {
@@ -359,6 +407,9 @@ const beginTimeline: Definition<BeginTimeline> = {
   growth: () => 0,
   freesSpace: () => true,
   forwarded: ({ id, atLeast }) => (atLeast === undefined ? { keys: [id], values: [] } : undefined),
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 const definitions = [

@@ -1,3 +1,4 @@
+import type { Urgency } from '../../driver/urgency.js';
 import type { ChangeResult, HashList, JsonValue, RequestId } from '../../protocol/command.js';
 import type { Step } from '../../protocol/records.js';
 import type { CollectionEpoch } from './collectionEpoch.js';
@@ -41,6 +42,15 @@ export interface Definition<C extends { readonly type: string }, Result = Change
   readonly apply: (state: CommandTarget, command: C, index: number) => Result;
   /** By how many bytes the state would grow if the command were applied now. */
   readonly growth: (state: CommandTarget, command: C) => number;
+  /** Whether the command may pass the limit of waiting calls. Only renewals may; other commands use {@link neverUrgent}. */
+  readonly urgency: (command: C) => Urgency;
+  /** Whether the command may name many keys, files or leases, so that even a long one may free space on a full disk. */
+  readonly isBatch: boolean;
+  /**
+   * An estimate of the keys that the command would delete or compare without naming them, as by a prefix. Such work is
+   * paced, because it delays heartbeats. A command that names all its keys uses {@link onlyNamedKeys}.
+   */
+  readonly keysTouched: (keys: CommandTarget['keys'], command: C) => number;
   /**
    * Whether the command is accepted on a nearly full disk, given a growth of 0 or less. True for deletes and the
    * commands that they need. @default never
@@ -72,4 +82,14 @@ export interface Deduplicated {
 /** For {@link Definition.forwarded}, if `isValid` has checked everything. */
 export function nothingToValidate(): ClientInput {
   return { keys: [], values: [] };
+}
+
+/** For {@link Definition.urgency}. */
+export function neverUrgent(): Urgency {
+  return 'none';
+}
+
+/** For {@link Definition.keysTouched}. */
+export function onlyNamedKeys(): number {
+  return 0;
 }

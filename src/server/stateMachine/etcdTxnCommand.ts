@@ -2,7 +2,13 @@
 import type { RequestResult } from '../../protocol/command.js';
 import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { LEVEL_OF } from '../../protocol/levels.js';
-import { type Definition, type Deduplicated, type CommandTarget, nothingToValidate } from './definition.js';
+import {
+  type Definition,
+  type Deduplicated,
+  type CommandTarget,
+  nothingToValidate,
+  neverUrgent,
+} from './definition.js';
 import { boundsOf, type KeyRange } from './keyRange.js';
 import type { KeyValue } from './keyValue.js';
 import { spellBytes } from './longValues.js';
@@ -24,7 +30,7 @@ import {
 type Store = Pick<CommandTarget, 'keys' | 'leases' | 'revisions'>;
 
 /** Comparing or copying this much of a value counts as touching one more key. */
-export const BYTES_PER_KEY = 512;
+const BYTES_PER_KEY = 512;
 
 /** What a transaction would do if it were applied now. */
 export class TxnPlan {
@@ -171,4 +177,23 @@ export const runTxn: Definition<RunTxn, RequestResult> = {
   freesSpace: (_growth, txn) => !partsOfTxn(txn).some((part) => 'put' in part),
   valueHolders: (txn) => partsOfTxn(txn),
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: true,
+  keysTouched: countTouchedKeys,
 };
+
+/** The keys of the entries that are in flight together, unless there is only one. */
+export const KEYS_IN_FLIGHT_MAX = REMOVED_KEYS_MAX / 4;
+
+/** An estimate from this state, for both branches of the transaction. */
+function countTouchedKeys(keys: KeyValue, command: Txn): number {
+  let count = 0;
+  for (const part of partsOfTxn(command)) {
+    const range = 'delete' in part ? part.delete : 'target' in part ? part : undefined;
+    const hasValues = 'target' in part && part.target === 'value';
+    if (range?.end !== undefined)
+      count += hasValues ? KEYS_IN_FLIGHT_MAX : keys.sorted.count(boundsOf(range));
+    else if (hasValues) count += keys.bytesAt(part.key) / BYTES_PER_KEY;
+  }
+  return Math.floor(count);
+}

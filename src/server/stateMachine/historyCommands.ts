@@ -2,7 +2,13 @@
 import type { HistorySettings } from '../../protocol/history.js';
 import { LEVEL_OF } from '../../protocol/levels.js';
 import type { NameSpace } from '../../protocol/records.js';
-import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
+import {
+  type Deduplicated,
+  type Definition,
+  nothingToValidate,
+  neverUrgent,
+  onlyNamedKeys,
+} from './definition.js';
 import { isWholeNumber } from './revisions.js';
 
 /** None of these commands changes the size of the state, and a nearly full disk accepts them all. */
@@ -36,6 +42,9 @@ const keepHistory: Definition<KeepHistory> = {
     return 'applied';
   },
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Like {@link KeepHistory}, and also sets the retention time of keys, which a server below this level would ignore. */
@@ -61,6 +70,9 @@ const retainHistory: Definition<RetainHistory> = {
     return 'applied';
   },
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Sets the budget for the history of keys. Refused if the operator has ever set that budget. */
@@ -81,6 +93,9 @@ const offerHistory: Definition<OfferHistory> = {
     return 'applied';
   },
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Raises a compaction revision, at most to the revision of this entry. */
@@ -102,6 +117,9 @@ const compact: Definition<Compact> = {
     return 'applied';
   },
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /**
@@ -129,6 +147,9 @@ const compactForEtcd: Definition<CompactForEtcd> = {
     return 'applied';
   },
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Keeps the writes of a revert from evicting the revision that it reads. Refused if that revision is compacted. */
@@ -150,6 +171,9 @@ const holdHistory: Definition<HoldHistory> = {
   apply: (state, { of, revision, untilMs }) =>
     state[of].history.hold(revision, untilMs) ? 'applied' : 'refused',
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Dates the changes so far with the leader's time, in milliseconds since 1970, and ends a hold that has expired. */
@@ -169,6 +193,9 @@ const dateHistory: Definition<DateHistory> = {
     for (const { history } of [files, keys]) history.date(revisions.current, atMs);
     return 'applied';
   },
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Like {@link DateHistory}, but changes no earlier date. The changes after revision `seen` were made after `seenAtMs`. */
@@ -190,6 +217,9 @@ const dateChanges: Definition<DateChanges> = {
     for (const { history } of [files, keys]) history.date(revisions.current, atMs, [seen, seenAtMs]);
     return 'applied';
   },
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 export const historyCommands = [

@@ -2,7 +2,13 @@
 import type { RequestResult } from '../../protocol/command.js';
 import { isLeaseId } from '../../protocol/history.js';
 import { LEVEL_OF } from '../../protocol/levels.js';
-import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
+import {
+  type Deduplicated,
+  type Definition,
+  nothingToValidate,
+  neverUrgent,
+  onlyNamedKeys,
+} from './definition.js';
 import { bytesOfLease, type Leases } from './leases.js';
 import { isWholeNumber } from './revisions.js';
 
@@ -22,6 +28,9 @@ const grantLease: Definition<GrantLease> = {
   apply: ({ leases }, { id, ttlMs }) => leases.grant(id, ttlMs),
   growth: ({ leases }, { id }) => (leases.has(id) ? 0 : bytesOfLease(id)),
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Renews those of the leases that exist. The result is `missing` unless all of them do. */
@@ -41,6 +50,10 @@ const renewLeases: Definition<RenewLeases> = {
   growth: () => 0,
   freesSpace: () => true,
   forwarded: nothingToValidate,
+  // A command without ids renews nothing, and any reader can cause one.
+  urgency: ({ ids }) => (ids.length > 0 ? 'batched' : 'none'),
+  isBatch: true,
+  keysTouched: onlyNamedKeys,
 };
 
 /** Removes a lease and its keys. The result has the number of those keys. */
@@ -59,6 +72,9 @@ const revokeLease: Definition<RevokeLease, RequestResult> = {
   growth: ({ leases }, { id }) => -leases.bytesWithKeys(id),
   freesSpace: () => true,
   forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: (keys, { id }) => keys.leasedTo(id).size,
 };
 
 /** Like `expireKeys`: each lease is paired with the `renewedAt` that the leader saw, and stays if it was renewed since. */
@@ -85,6 +101,9 @@ const expireLeases: Definition<ExpireLeases> = {
   growth: ({ leases }, command) =>
     expiredLeases(leases, command).reduce((sum, id) => sum - leases.bytesWithKeys(id), 0),
   freesSpace: () => true,
+  urgency: neverUrgent,
+  isBatch: true,
+  keysTouched: onlyNamedKeys,
 };
 
 function expiredLeases({ expiring }: Leases, command: ExpireLeases): string[] {

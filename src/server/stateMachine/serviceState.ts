@@ -15,11 +15,10 @@ import { ChangeIndex, type RemovalRecord } from './changeIndex.js';
 import { CollectionEpoch, type EpochRecord } from './collectionEpoch.js';
 import { isSlowToDecode } from './entry/forms.js';
 import { definitionOf } from './commandTable.js';
-import { isNewerCommand } from './entry/encode.js';
+import { isNewerCommand } from './entry/head.js';
 import { DecodedCommands } from './entry/decodedCommands.js';
 import { FileMetadata, type Forgotten } from './fileMetadata.js';
 import type { KeySnapshotRecord } from './keyRecords.js';
-import { keysTouchedBy } from './keysTouched.js';
 import { KeyValue } from './keyValue.js';
 import { ClusterLevel, type LevelRecord } from './level.js';
 import { Revisions, type RevisionsRecord } from './revisions.js';
@@ -152,7 +151,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   /** An estimate of the keys that the entry would delete or compare if it were applied now. */
   keysTouchedBy(entry: Entry): number {
     const command = entry.kind === 'command' ? this.decoded.peek(entry.command) : undefined;
-    return command === undefined ? 0 : keysTouchedBy(command, this.keys);
+    return command === undefined ? 0 : definitionOf(command).keysTouched(this.keys, command);
   }
 
   apply(entry: Entry): CommandResult {

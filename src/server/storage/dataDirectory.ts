@@ -6,8 +6,9 @@ import { isPlaceholder } from '../../config/placeholder.js';
 import type { ConfigurationRecord } from '../../raft/membership/configuration.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { DirectoryOwner } from './directory.js';
-import { LEVEL, levelIn } from '../../protocol/levels.js';
-import { isNewerCommand } from '../stateMachine/entry/encode.js';
+import { LEVEL } from '../../protocol/levels.js';
+import { levelIn } from '../stateMachine/entry/head.js';
+import { isNewerCommand } from '../stateMachine/entry/head.js';
 import type { SegmentSizes } from './logFiles.js';
 import { WriteAheadLog } from './writeAheadLog.js';
 

@@ -1,7 +1,6 @@
 import { storeFull } from '../../protocol/errors.js';
 import type { StateLimit } from '../../driver/stateLimit.js';
-import { definitionOf } from '../stateMachine/commandTable.js';
-import { decodeCommand } from '../stateMachine/entry/forms.js';
+import { freesSpace } from '../stateMachine/entry/head.js';
 import type { DiskReading, DiskWatch } from './diskSpace.js';
 import { chooseEncoding } from './textEncodings.js';
 
@@ -22,10 +21,6 @@ const SESSION_BYTES = 100;
 const ENTRY_BYTES = 64;
 /** Worst-case snapshot bytes per byte in memory: JSON writes a zero byte as `\u0000`. */
 const EXPANSION_MAX = 6;
-/** The longest possible delete command, with the longest key and client name. */
-const DELETE_CHARS_MAX = 32_768;
-/** The commands that may be longer, because they remove or renew many names. */
-const BATCH = /^\{"type":"(?:transact|kvTxn|renewLeases|expireLeases)"/;
 /** A compaction frees more than it must, so that the next write does not need another compaction. */
 const KEPT_SHARE = 0.75;
 
@@ -237,11 +232,4 @@ export function excessOfHistory(historyBytes: number, bytesMax: number): number 
 /** The capacity available to the log and snapshots. It stays constant as their files are created and deleted. */
 function capacityOf({ freeBytes, usedBytes }: DiskReading): number {
   return freeBytes + usedBytes;
-}
-
-/** Whether a command frees space, or is needed for that: opening a session, or raising the garbage collection epoch. */
-export function freesSpace(command: string, growth: number): boolean {
-  if (growth > 0 || (command.length > DELETE_CHARS_MAX && !BATCH.test(command))) return false;
-  const decoded = decodeCommand(command);
-  return decoded === undefined || (definitionOf(decoded).freesSpace?.(growth, decoded) ?? false);
 }

@@ -4,27 +4,28 @@ import { RaftNode } from '../../driver/raftNode.js';
 import type { Configuration, RequestedChange } from '../../raft/membership/configuration.js';
 import type { ReplyAfter } from '../../raft/output.js';
 import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
-import { openerOf, withoutOpening, type CommandResult } from '../../protocol/command.js';
+import type { CommandResult } from '../../protocol/command.js';
+import { openerOf, withoutOpening } from '../stateMachine/entry/opening.js';
 import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
 import { HISTORY_BYTES } from '../../protocol/history.js';
 import { authorIn, withoutAuthor, type AuthorText, withAuthor } from '../stateMachine/entry/author.js';
-import { commandTable } from '../stateMachine/commandTable.js';
+import type { Command } from '../stateMachine/commandTable.js';
 import { encodeCommand } from '../stateMachine/entry/encode.js';
-import { levelOfForm } from '../stateMachine/entry/forms.js';
+import { levelNeededBy, typeOf } from '../stateMachine/entry/head.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { Levels } from './levels.js';
 
-const TYPE = /^\{"type":"(\w+)"/;
+type Types = ReadonlySet<Command['type'] | undefined>;
 
 /** The commands after which a cluster may begin to record authors. */
-const MAY_START_RECORDING = /^\{"type":"(?:raiseLevel|keepHistory|retainHistory|offerHistory)"/;
+const MAY_START_RECORDING: Types = new Set([
+  'raiseLevel',
+  'keepHistory',
+  'retainHistory',
+  'offerHistory',
+] as const);
 /** The commands of `history keep`. */
-const KEEPS_HISTORY = /^\{"type":"(?:keep|retain)History"/;
-
-/** The feature level that the log must have reached before this command may enter it. */
-export function levelNeededBy(command: string): number {
-  return Math.max(levelOfForm(command), commandTable.get(TYPE.exec(command)?.[1])?.needsLevel ?? 0);
-}
+const KEEPS_HISTORY: Types = new Set(['keepHistory', 'retainHistory'] as const);
 
 /**
  * A Raft node that supports rolling upgrades: it can share a cluster with older versions. The Raft core itself does not
@@ -89,7 +90,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
   private levelFor(command: string): number {
     const { levels } = this;
     const mayRise = hasFeature(levels.supported, 'authors') && levels.risesOnDemandTo(LEVEL_OF.authors);
-    return mayRise && KEEPS_HISTORY.test(command) ? LEVEL_OF.authors : levelNeededBy(command);
+    return mayRise && KEEPS_HISTORY.has(typeOf(command)) ? LEVEL_OF.authors : levelNeededBy(command);
   }
 
   /**
@@ -123,7 +124,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
 
   private append(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
     const call = super.propose(command, replyAfter);
-    if (!MAY_START_RECORDING.test(command)) return call;
+    if (!MAY_START_RECORDING.has(typeOf(command))) return call;
     const starting = Promise.allSettled([this.starting, call.promise]).then(() => {
       if (this.starting === starting) this.starting = undefined;
     });

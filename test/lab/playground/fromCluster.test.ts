@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { ClusterLogs, ServerLog, ShownLog } from '../../../src/protocol/sample.js';
-import { entryLabel } from '../../../src/server/stateMachine/entry/encode.js';
+import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
 import { History } from '../../../lab/playground/model/history.js';
 import { startFrom } from '../../../src/dashboard/fromCluster.js';
 import { linkTo, readLink } from '../../../lab/playground/model/permalink.js';

@@ -9,7 +9,7 @@ import type { Story } from '../../../lab/playground/lessons/storyParts.js';
 import { StoryRun } from '../../../lab/playground/lessons/storyRun.js';
 import { tour } from '../../../lab/playground/lessons/tour.js';
 import type { Scene } from '../../../lab/playground/model/view.js';
-import { entryLabel } from '../../../src/server/stateMachine/entry/encode.js';
+import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
 
 /** The picture under the first step whose heading or text begins with these words. */
 function pictureAt(story: Story | undefined, words: string): Scene {

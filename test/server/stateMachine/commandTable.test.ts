@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import { commandTable, type Command } from '../../../src/server/stateMachine/commandTable.js';
 import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
-import { commandOf, encodeCommand, entryLabel } from '../../../src/server/stateMachine/entry/encode.js';
+import { commandOf, encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
+import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 

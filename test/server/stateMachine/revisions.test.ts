@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { contentsOf } from '../../../lab/sim/effects.js';
 import { isAsReference, Reference } from '../../../lab/sim/reference.js';
-import { levelIn } from '../../../src/protocol/levels.js';
+import { levelIn } from '../../../src/server/stateMachine/entry/head.js';
 import { recordOf } from '../../../src/server/stateMachine/changeFeed.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';

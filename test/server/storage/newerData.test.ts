@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { DirectoryOwner } from '../../../src/server/storage/directory.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
-import { isNewerCommand } from '../../../src/server/stateMachine/entry/encode.js';
+import { isNewerCommand } from '../../../src/server/stateMachine/entry/head.js';
 import { bytesOf } from './corruption.js';
 import { identity, temporaryDirectories } from './dataDirectories.js';
 import { novelties, writeNewer } from './newerDirectory.js';

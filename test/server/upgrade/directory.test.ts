@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { LEVEL, levelIn } from '../../../src/protocol/levels.js';
+import { LEVEL } from '../../../src/protocol/levels.js';
+import { levelIn } from '../../../src/server/stateMachine/entry/head.js';
 import { configurationEntry, firstConfiguration } from '../../../src/raft/membership/configuration.js';
 import { readOwner } from '../../../src/server/storage/directory.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';

@@ -3,7 +3,8 @@
 //   plain      its JSON
 //   packed     {"type":"kvPut","packed":"..."}, for a command with many escapes; from feature level 5 on
 //   attached   {"type":"kvPut","attached":"..."}, a short head with the long values beside it; from feature level 6 on
-import { isRequestId, OPENING_CHARS_MAX, withoutOpening } from '../../../protocol/command.js';
+import { isRequestId } from '../../../protocol/command.js';
+import { OPENING_CHARS_MAX, withoutOpening } from './opening.js';
 import { LEVEL_OF } from '../../../protocol/levels.js';
 import {
   attach,
