@@ -253,7 +253,7 @@ export class RepeatedRequest {
 
   private serve(
     { server, route, command }: Attempt,
-    { node, router, state }: SimProcess,
+    { node, gate, router, state }: SimProcess,
     answer: (reply: Reply) => void,
   ): void {
     const arrivedMs = this.time.nowMs;
@@ -272,7 +272,7 @@ export class RepeatedRequest {
         const pending = route === 'routed' ? router.read(routedMs) : node.read();
         waitFor<unknown>(pending, () => ({ outcome: answerTo(request, state) }));
       } else if (route === 'routed') waitFor(router.propose(command, routedMs), (routed) => routed);
-      else waitFor(node.propose(command), (result) => ({ result, repeated: false }));
+      else waitFor(gate.propose(command), (result) => ({ result, repeated: false }));
     } catch (error) {
       fail(error);
     }

@@ -134,7 +134,7 @@ export class Operator implements MemberCommands {
         try {
           if (change.kind === 'remove' && change.id === leader?.id) node.handOver();
           else
-            node
+            process.gate
               .changeMembers(change, node.status.core.configuration.index)
               .promise.then(() => (isOver = true), ignoreRefusal);
         } catch (error) {

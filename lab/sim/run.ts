@@ -333,7 +333,7 @@ export class Run {
     process.host.onKill(() => end({ kind: 'unknown', reason: 'the connection was lost' }));
     process.host.perform(() => {
       try {
-        process.node.propose(commandOf(write)).promise.then((result) => {
+        process.gate.propose(commandOf(write)).promise.then((result) => {
           this.record.answered(id, arrivedMs);
           end({ kind: 'updated', applied: result === 'applied' });
         }, fail);

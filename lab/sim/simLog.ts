@@ -2,6 +2,7 @@ import type { LeaderRouter } from '../../src/driver/leaderRouter.js';
 import { waitFor } from '../../src/driver/pendingRequests.js';
 import { type CommandResult, TIMEOUT_MS } from '../../src/protocol/command.js';
 import type { ReplicatedLog } from '../../src/server/service/replicatedLog.js';
+import { urgencyOf } from '../../src/server/service/proposals.js';
 import { encodeCommand } from '../../src/server/stateMachine/entry/encode.js';
 
 type SimLog = Pick<ReplicatedLog, 'linearizableRead' | 'proposeIdempotent'>;
@@ -11,6 +12,9 @@ export function simLogOf(router: Pick<LeaderRouter<CommandResult>, 'read' | 'pro
   return {
     linearizableRead: ({ deadline, caller }) => waitFor(router.read(deadline ?? TIMEOUT_MS), caller),
     proposeIdempotent: async (command, { deadline, caller }) =>
-      waitFor(router.propose(encodeCommand(command), deadline ?? TIMEOUT_MS), caller),
+      waitFor(
+        router.propose(encodeCommand(command), deadline ?? TIMEOUT_MS, 'forward', urgencyOf(command)),
+        caller,
+      ),
   };
 }

@@ -16,11 +16,19 @@ import { ExpiryTimer } from '../../src/server/revisions/expiry.js';
 import { LeaseTimer } from '../../src/server/revisions/leaseTimer.js';
 import { LeaseRenewals } from '../../src/server/service/leaseRenewals.js';
 import type { Command } from '../../src/server/stateMachine/commandTable.js';
+import { urgencyOf } from '../../src/server/service/proposals.js';
+import { decodeCommand } from '../../src/server/stateMachine/entry/forms.js';
 import { encodeCommand } from '../../src/server/stateMachine/entry/encode.js';
 import type { ServiceState, StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/driver/stateMachine.js';
 import type { Prng } from '../kit/prng.js';
-import { levelToOpen, versionOfLevel, versionWithoutLevels, type ServerVersion } from './versions.js';
+import {
+  levelToOpen,
+  versionOfLevel,
+  versionWithoutLevels,
+  type Gate,
+  type ServerVersion,
+} from './versions.js';
 import type { FormerDirectory, WatchedServer } from './safety.js';
 import { DISK_FAILURE, type DiskCopy, type SimDisk } from './simDisk.js';
 import { SimHost, type VirtualTime } from './simHost.js';
@@ -99,7 +107,8 @@ export interface SimServerEvents {
 /** One incarnation of a server: the production driver, core and state machine on a simulated process. */
 export interface SimProcess {
   readonly host: SimHost;
-  readonly node: RaftNode<CommandResult>;
+  readonly node: Omit<RaftNode<CommandResult>, keyof Gate>;
+  readonly gate: Gate;
   readonly state: ServiceState;
   readonly router: LeaderRouter<CommandResult>;
   readonly waiters: ChangeWaiters;
@@ -266,7 +275,7 @@ export class SimServer implements WatchedServer, AtPlace {
     const knownMoves = this.network.moveCount;
     // The router comes after the node whose changes it follows.
     let follow = (): void => undefined;
-    const node = version.node({
+    const { node, gate } = version.build({
       raft: {
         ...settings.raft,
         // As in production: a server that starts on an empty disk may have forgotten a vote.
@@ -295,7 +304,7 @@ export class SimServer implements WatchedServer, AtPlace {
       listener: this.listener(() => follow()),
     });
     const leaderCalls = new SimLeaderCalls(this, host, this.network, random.fork(CALLS_FORK));
-    const router = new LeaderRouter(node, leaderCalls, host.clock, {
+    const router = new LeaderRouter(node, gate, leaderCalls, host.clock, {
       callsMax: settings.waitingCallsMax,
       charsMax: Number.POSITIVE_INFINITY,
     });
@@ -306,7 +315,7 @@ export class SimServer implements WatchedServer, AtPlace {
       requireRunning: () => node.requireRunning(),
     });
     const proposeOwn = async (command: Command): Promise<unknown> =>
-      node.propose(encodeCommand(command), 'commit').promise;
+      gate.propose(encodeCommand(command), 'commit').promise;
     const expiry = new ExpiryTimer(state.keys, node, proposeOwn, host.clock);
     const leaseTimer = new LeaseTimer(state, node, proposeOwn, host.clock);
     follow = () => {
@@ -318,6 +327,7 @@ export class SimServer implements WatchedServer, AtPlace {
     this.current = {
       host,
       node,
+      gate,
       state,
       router,
       waiters,
@@ -327,8 +337,8 @@ export class SimServer implements WatchedServer, AtPlace {
       server: this,
       host,
       knownMoves,
-      handler: node,
-      calls: callsOn(node),
+      handler: gate,
+      calls: callsOn(node, gate),
       node,
     });
     this.events.started(this.place);
@@ -416,9 +426,12 @@ export class SimServer implements WatchedServer, AtPlace {
 }
 
 /** The calls that a server answers for the others, as `surfstore.propose` and `surfstore.readIndex` do. */
-function callsOn(node: RaftNode<CommandResult>): ServedCalls {
+function callsOn(node: RaftNode<CommandResult>, gate: Gate): ServedCalls {
   return {
-    propose: (command) => node.propose(command, 'commit'),
+    propose: (text) => {
+      const command = decodeCommand(text);
+      return gate.propose(text, 'commit', command && urgencyOf(command));
+    },
     readIndex: (follower): PendingCall<number> => {
       const { promise, cancel } = node.read(follower);
       return { promise: promise.then(() => node.status.lastApplied), cancel };

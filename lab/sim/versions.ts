@@ -1,12 +1,10 @@
 // The versions in a rolling upgrade: this version, and models of releases 0.2, 0.3 and 0.4 (levels 0, 1 and 2).
 import type { NodeListener } from '../../src/driver/listener.js';
 import type { RaftNodeOptions } from '../../src/driver/nodeOptions.js';
-import type { PendingCall } from '../../src/driver/pendingRequests.js';
 import { RaftNode } from '../../src/driver/raftNode.js';
-import type { ReplyAfter } from '../../src/raft/output.js';
-import type { Entry, Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
+import type { Entry, Message, NodeId, RequestMessage } from '../../src/raft/types.js';
 import { sentEntry } from '../../src/server/upgrade/entryKinds.js';
-import { LevelledNode } from '../../src/server/upgrade/levelledNode.js';
+import { LevelGate } from '../../src/server/upgrade/levelGate.js';
 import { levelNeededBy } from '../../src/server/stateMachine/entry/head.js';
 import { Levels } from '../../src/server/upgrade/levels.js';
 import type { CommandResult } from '../../src/protocol/command.js';
@@ -24,8 +22,14 @@ import { isConfiguration } from './voters.js';
 /** The parts of a server that differ between versions. */
 export interface ServerVersion {
   readonly state: ServiceState;
-  node(options: RaftNodeOptions<CommandResult>): RaftNode<CommandResult>;
+  build(options: RaftNodeOptions<CommandResult>): {
+    readonly node: RaftNode<CommandResult>;
+    readonly gate: Gate;
+  };
 }
+
+/** What stands in front of a node, or else the node itself. */
+export type Gate = Pick<RaftNode<CommandResult>, 'propose' | 'changeMembers' | 'receive'>;
 
 const CHECK_MS = 1_000;
 const SILENCE_MS = 6_000;
@@ -35,7 +39,13 @@ const FIRST_KINDS = ['noop', 'cluster', 'admit', 'command'];
 
 /** This version, in a plan without levels: it reports none, and raises none. */
 export function versionWithoutLevels(sessionsMax: number): ServerVersion {
-  return { state: new ServiceState(sessionsMax), node: (options) => new RaftNode(options) };
+  return {
+    state: new ServiceState(sessionsMax),
+    build: (options) => {
+      const node = new RaftNode(options);
+      return { node, gate: node };
+    },
+  };
 }
 
 /**
@@ -52,14 +62,17 @@ export function versionOfLevel(
   if (level === 0)
     return {
       state: new LevelZeroState(sessionsMax, 1),
-      node: (options) => new LevelZeroNode(legacyOptions(options)),
+      build: (options) => {
+        const node = new RaftNode(legacyOptions(options));
+        return { node, gate: gateOfLevelZero(node) };
+      },
     };
   const state =
     level < LEVEL ? new OlderState(sessionsMax, level, limits) : new ServiceState(sessionsMax, limits);
   const nowMs = (): number => host.clock.now();
   return {
     state,
-    node: (options) => {
+    build: (options) => {
       const levels = new Levels({
         ...{ raft: options.raft, level: state.level, supported: level },
         ...{ afterMs, silenceMs: SILENCE_MS, nowMs },
@@ -67,20 +80,24 @@ export function versionOfLevel(
       const listener: NodeListener = {
         ...options.listener,
         roleChanged: (change) => {
-          node.raiseIfBootstrapping();
+          levelGate.raiseIfBootstrapping();
           options.listener?.roleChanged?.(change);
         },
       };
-      const node =
-        level === 1
-          ? new LevelOneNode(legacyOptions({ ...options, listener }), levels)
-          : new (level === 2 ? LevelTwoNode : LevelledNode)({ ...options, listener }, levels);
+      const observed = { ...options, listener };
+      const levelGate = new LevelGate(level === 1 ? legacyOptions(observed) : observed, levels);
+      const { node } = levelGate;
+      const gate: Gate = {
+        propose: (...proposal) => levelGate.propose(...proposal),
+        changeMembers: (change, index) => levelGate.changeMembers(change, index),
+        receive: levels.receiving((request, reply) => node.receive(request, reply)),
+      };
       const check = (): void => {
-        node.raiseIfDue();
+        levelGate.raiseIfDue();
         host.after(CHECK_MS, check);
       };
       host.after(CHECK_MS, check);
-      return node;
+      return { node, gate: level === 1 ? gateOfLevelOne(gate) : level === 2 ? gateOfLevelTwo(gate) : gate };
     },
   };
 }
@@ -145,49 +162,39 @@ class LevelZeroState extends OlderState {
   }
 }
 
-/** The node of release 0.4. */
-class LevelTwoNode extends LevelledNode {
-  override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
-    return super.propose(upToLevel(2, command), replyAfter);
-  }
-
-  override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
-    if (canRead(request, 2, [...FIRST_KINDS, 'level', 'level2', 'configuration']))
-      super.receive(request, reply);
-    else reply(null);
-  }
+/** Release 0.4. */
+function gateOfLevelTwo(gate: Gate): Gate {
+  const kinds = [...FIRST_KINDS, 'level', 'level2', 'configuration'];
+  return {
+    changeMembers: gate.changeMembers,
+    propose: (command, ...rest) => gate.propose(upToLevel(2, command), ...rest),
+    receive: (request, reply) => (canRead(request, 2, kinds) ? gate.receive(request, reply) : reply(null)),
+  };
 }
 
-/** The node of release 0.3. It accepts the entry kind `level` for any level. */
-class LevelOneNode extends LevelledNode {
-  override changeMembers(): never {
-    throw olderLeader();
-  }
-
-  override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
-    return super.propose(upToLevel(1, command), replyAfter);
-  }
-
-  override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
-    if (canRead(request, 1, [...FIRST_KINDS, 'level'])) super.receive(legacyMessage(request), reply);
-    else reply(null);
-  }
+/** Release 0.3. It accepts the entry kind `level` for any level. */
+function gateOfLevelOne(gate: Gate): Gate {
+  const kinds = [...FIRST_KINDS, 'level'];
+  return {
+    changeMembers: refuseChange,
+    propose: (command, ...rest) => gate.propose(upToLevel(1, command), ...rest),
+    receive: (request, reply) =>
+      canRead(request, 1, kinds) ? gate.receive(legacyMessage(request), reply) : reply(null),
+  };
 }
 
-/** The node of release 0.2. It reports no feature level, and cannot read an entry or a snapshot that sets one. */
-class LevelZeroNode extends RaftNode<CommandResult> {
-  override changeMembers(): never {
-    throw olderLeader();
-  }
+/** Release 0.2. It reports no feature level, and cannot read an entry or a snapshot that sets one. */
+function gateOfLevelZero(node: Gate): Gate {
+  return {
+    changeMembers: refuseChange,
+    propose: (command, ...rest) => node.propose(withoutOpening(upToLevel(1, command)), ...rest),
+    receive: (request, reply) =>
+      canRead(request, 0, FIRST_KINDS) ? node.receive(legacyMessage(request), reply) : reply(null),
+  };
+}
 
-  override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
-    return super.propose(withoutOpening(upToLevel(1, command)), replyAfter);
-  }
-
-  override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
-    if (canRead(request, 0, FIRST_KINDS)) super.receive(legacyMessage(request), reply);
-    else reply(null);
-  }
+function refuseChange(): never {
+  throw olderLeader();
 }
 
 /** @throws ServiceError for a command of a higher level, which an older version neither creates nor accepts from a peer */

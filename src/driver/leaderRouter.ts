@@ -7,7 +7,7 @@ import type { RaftNode } from './raftNode.js';
 import { SharedReadIndex } from './sharedReadIndex.js';
 import type { Clock } from './clock.js';
 import type { Deadline } from './deadline.js';
-import { extraCallsFor } from './urgentCommands.js';
+import { EXTRA_CALLS, type Urgency } from './urgency.js';
 
 /**
  * Calls that a server forwards to the leader. The `outcome` of a ServiceError says whether the call may have taken
@@ -15,7 +15,7 @@ import { extraCallsFor } from './urgentCommands.js';
  */
 export interface LeaderCalls<Result> {
   /** @param waitMsMax how long the leader may still keep the write waiting for memory; see {@link LeaderBusyError} */
-  propose(leader: NodeId, command: string, waitMsMax?: () => number): PendingCall<Result>;
+  propose(leader: NodeId, command: string, waitMsMax?: () => number, urgency?: Urgency): PendingCall<Result>;
   /** ReadIndex: a committed index that a majority has confirmed since the call began. */
   readIndex(leader: NodeId): PendingCall<number>;
 }
@@ -29,7 +29,7 @@ export interface RoutedResult<Result> {
 /** The part of a node that a router uses. */
 export type RoutedNode<Result> = Pick<
   RaftNode<Result>,
-  'propose' | 'read' | 'whenApplied' | 'requireRunning' | 'isLeader' | 'knownLeader'
+  'read' | 'whenApplied' | 'requireRunning' | 'isLeader' | 'knownLeader'
 >;
 
 /** The error for a write with an unknown outcome. Its explanation is `reason` plus a note that it may take effect. */
@@ -100,6 +100,8 @@ interface Route {
   readonly whenElsewhere: WhenElsewhere | undefined;
   /** Whether the call continues one that was admitted before. */
   readonly isAdmitted?: boolean;
+  /** @default 'none' */
+  readonly urgency?: Urgency;
 }
 
 /** Limits of the calls that wait at the same time; further calls are refused as `overloaded`. */
@@ -120,8 +122,10 @@ export class LeaderRouter<Result> {
   private waitingChars = 0;
   private isShuttingDown = false;
 
+  /** @param gate takes this server's own proposals: the node, or an object in front of it */
   constructor(
     private readonly node: RoutedNode<Result>,
+    private readonly gate: Pick<RaftNode<Result>, 'propose'>,
     private readonly calls: LeaderCalls<Result>,
     private readonly clock: Clock,
     private readonly limits: RouterLimits,
@@ -134,14 +138,15 @@ export class LeaderRouter<Result> {
     command: string,
     limit: TimeLimit,
     whenElsewhere?: WhenElsewhere,
+    urgency: Urgency = 'none',
   ): PendingCall<RoutedResult<Result>> {
     return this.begin(
-      { kind: 'write', whenElsewhere },
+      { kind: 'write', whenElsewhere, urgency },
       limit,
       (target, waitMsMax) =>
         target === 'here'
-          ? this.node.propose(command, 'commit')
-          : this.calls.propose(target, command, waitMsMax),
+          ? this.gate.propose(command, 'commit', urgency)
+          : this.calls.propose(target, command, waitMsMax, urgency),
       command,
     );
   }
@@ -190,11 +195,11 @@ export class LeaderRouter<Result> {
 
   private begin<T>(route: Route, limit: TimeLimit, ask: Ask<T>, command = ''): PendingCall<RoutedResult<T>> {
     this.node.requireRunning();
-    const { isAdmitted = false } = route;
+    const { isAdmitted = false, urgency = 'none' } = route;
     if (this.isShuttingDown && !isAdmitted) throw redirection(route, targetOf(this.node)) ?? shuttingDown();
     const { timeoutMs, leftMs } = typeof limit === 'number' ? { timeoutMs: limit, leftMs: limit } : limit;
     if (leftMs === 0) throw expiredBeforeAsking(timeoutMs);
-    const extraCalls = isAdmitted ? Infinity : extraCallsFor(command);
+    const extraCalls = isAdmitted ? Infinity : EXTRA_CALLS[urgency];
     const callsMax = Math.min(SLOTS_MAX, this.limits.callsMax + extraCalls);
     const charsMax = extraCalls > 0 ? Infinity : this.limits.charsMax;
     const chars = command.length;

@@ -30,7 +30,7 @@ import type { NodeListener } from './listener.js';
 import { Lifecycle, REPLACED, type DownState } from './lifecycle.js';
 import type { NodeStatus, RaftNodeOptions } from './nodeOptions.js';
 import { Peers } from './peers.js';
-import { extraCallsFor } from './urgentCommands.js';
+import { EXTRA_CALLS, type Urgency } from './urgency.js';
 import { PendingRequests, type PendingCall } from './pendingRequests.js';
 import { DISK_SLOW_TICKS, DISK_STUCK_TICKS, PersistQueue } from './persistQueue.js';
 import { Replay } from './replay.js';
@@ -223,14 +223,18 @@ export class RaftNode<Result> implements PeerRequestHandler {
    * @param replyAfter when the call resolves; defaults to the node's option
    * @throws ServiceError at once or as a rejection; its `outcome` tells whether the command may take effect
    */
-  propose(command: string, replyAfter = this.options.replyAfter): PendingCall<Result> {
+  propose(
+    command: string,
+    replyAfter = this.options.replyAfter,
+    urgency: Urgency = 'none',
+  ): PendingCall<Result> {
     return this.publishRefusal('write', () => {
       this.requireOpen();
       const replay = this.isLeader ? this.replay : undefined;
       const { id, uncommittedBytesMax } = this.options.raft;
       if (replay?.hasRoomFor(command, uncommittedBytesMax) === false) throw notTaken('overloaded', id, null);
       const reservedBytes = replay === undefined ? this.reserve(command) : 0;
-      const call = this.pending.openWrite(replyAfter, reservedBytes, extraCallsFor(command));
+      const call = this.pending.openWrite(replyAfter, reservedBytes, EXTRA_CALLS[urgency]);
       (replay ?? this.proposals).add({ request: call.request, command, replyAfter });
       return call;
     });
@@ -469,7 +473,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return null;
   }
 
-  protected followConfiguration(configuration: Configuration): void {
+  private followConfiguration(configuration: Configuration): void {
     this.peers.follow(configuration.members.map(({ id }) => id).filter((id) => id !== this.options.raft.id));
     this.listener.configurationChanged?.(configuration);
   }

@@ -31,6 +31,8 @@ export interface PeerRequestHandler {
   receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void;
 }
 
+export type Receive = PeerRequestHandler['receive'];
+
 const KIBIBYTE_PER_MS = 1024;
 
 /** Below this size, latency and the peer's disk dominate the duration of a request, not bandwidth. */

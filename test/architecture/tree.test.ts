@@ -119,9 +119,32 @@ describe('the source tree', () => {
     });
 
   it('has one entrance to the log in src/server', () => {
-    const proposing = pathsMatching(/\b(?:node|raft|router)\s*\.propose\b/);
+    const proposing = pathsMatching(/\b(?:node|gate|raft|router)\s*\.propose\b/);
     expect(proposing.filter((path) => path.startsWith('src/server/'))).to.deep.equal([
       'src/server/service/replicatedLog.ts',
+      'src/server/upgrade/levelGate.ts',
+    ]);
+  });
+
+  it('has no subclass of RaftNode', () => {
+    const subclassing = pathsMatching(/\sextends RaftNode\b/);
+    expect(subclassing.filter((path) => /\.tsx?$/.test(path))).to.deep.equal([]);
+  });
+
+  it("searches and builds the text of an entry only in the entry's folder and the migration", () => {
+    const member = String.raw`"(?:type|opens|by|request|packed|attached)":(?! )`;
+    const search = String.raw`\bcommand\.(?:startsWith|endsWith|includes|indexOf|lastIndexOf|match|replace|slice)\(`;
+    const test = String.raw`(?:\.test|\.exec|JSON\.parse)\((?:\w+\.)?command\)`;
+    const searching = pathsMatching(new RegExp([member, search, test].join('|'))).filter((path) =>
+      /^src\/(?!client|cli|server\/stateMachine\/entry\/).*\.ts$/.test(path),
+    );
+    expect(searching).to.have.members([
+      'src/server/upgrade/leveldb/migrate.ts',
+      // The frame around attached bytes, which the chunks of snapshots have too.
+      'src/util/bytes/attachments.ts',
+      // The chunks of snapshots, and Raft's own entries, are not commands.
+      'src/server/stateMachine/chunks.ts',
+      'src/raft/membership/configuration.ts',
     ]);
   });
 

@@ -222,8 +222,9 @@ export const sessionMutations: readonly Mutation[] = [
     edits: [
       {
         file: router,
-        find: 'this.calls.propose(target, command, waitMsMax),',
-        replace: 'this.calls.propose(target, command.replace(/,"request":[{][^}]*[}]/, ""), waitMsMax),',
+        find: 'this.calls.propose(target, command, waitMsMax, urgency),',
+        replace:
+          'this.calls.propose(target, command.replace(/,"request":[{][^}]*[}]/, ""), waitMsMax, urgency),',
       },
     ],
   },

@@ -30,10 +30,8 @@ export interface ObservedCall extends CallPicture {
 
 /** A server that can be asked, and when: a process that is paused looks at its calls later. */
 interface Callee {
-  readonly node: {
-    propose(command: string): PendingCall<CommandResult>;
-    read(): PendingCall<void>;
-  };
+  readonly gate: { propose(command: string): PendingCall<CommandResult> };
+  readonly node: { read(): PendingCall<void> };
   readonly host: { perform(run: () => void): void };
   readonly state: { readonly keys: { get(key: string): JsonValue | undefined } };
 }
@@ -109,7 +107,7 @@ export class CallLog {
       }
       case 'session': {
         const call = this.open(client, action.server, 'session', 'session');
-        this.send(call, asked, ({ node }) => node.propose(encodeOpenSession()));
+        this.send(call, asked, ({ gate }) => gate.propose(encodeOpenSession()));
         return call;
       }
     }
@@ -148,7 +146,7 @@ export class CallLog {
   ): ObservedCall {
     const call = this.open(client, server, 'write', label, isNumbered ? operation : undefined);
     call.value = value;
-    this.send(call, asked, ({ node }) => node.propose(command));
+    this.send(call, asked, ({ gate }) => gate.propose(command));
     return call;
   }
 

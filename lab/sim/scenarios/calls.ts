@@ -53,8 +53,8 @@ export class Calls {
     const content = text === '' ? name : `${name} ${text}`;
     const command = encodeUpdateFile(name, 1, content);
     const request: Request = { kind: 'update', file: name, version: 1, content };
-    return this.call(server, request, command, ({ node }, succeed, fail) => {
-      node
+    return this.call(server, request, command, ({ gate }, succeed, fail) => {
+      gate
         .propose(command)
         .promise.then((result) => succeed({ kind: 'updated', applied: result === 'applied' }), fail);
     });
@@ -75,12 +75,12 @@ export class Calls {
       if (!(error instanceof ServiceError)) throw error;
     };
     process?.host.perform(() => {
-      const { node, router } = process;
+      const { gate, router } = process;
       try {
         const result =
           route === 'routed'
             ? router.propose(encodeOpenSession(), ROUTED_MS).promise.then((routed) => routed.result)
-            : node.propose(encodeOpenSession()).promise;
+            : gate.propose(encodeOpenSession()).promise;
         result.then((opened) => (opening.sessionId = sessionIn(opened) ?? null), fail);
       } catch (error) {
         fail(error);
@@ -234,11 +234,11 @@ export class SentWrite {
   }
 
   private begin(
-    { node, router }: SimProcess,
+    { gate, router }: SimProcess,
     route: ClientRoute,
   ): PendingCall<{ readonly result: CommandResult; readonly repeated: boolean }> {
     if (route === 'routed') return router.propose(this.command, ROUTED_MS);
-    const { promise, cancel } = node.propose(this.command);
+    const { promise, cancel } = gate.propose(this.command);
     return { promise: promise.then((result) => ({ result, repeated: false })), cancel };
   }
 

@@ -270,9 +270,9 @@ export class ScenarioWorld {
 
   /** Delivers a forged message to a server. */
   forge(message: RequestMessage): void {
-    const { host, node } = this.process(message.to);
+    const { host, gate } = this.process(message.to);
     host.perform(() => {
-      if (this.isUp(message.to)) node.receive(message, () => undefined);
+      if (this.isUp(message.to)) gate.receive(message, () => undefined);
     });
   }
 

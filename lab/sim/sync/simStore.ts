@@ -103,7 +103,7 @@ export class SimStore implements Store {
       );
       if (page !== undefined) return { page: page as ChangePage<RecordOf<'files'>>, list };
       const command = encodeCommand({ type: 'beginTimeline', id: clientProcess.newId() });
-      await this.onLeader('begin timeline', ({ node }) => node.propose(command));
+      await this.onLeader('begin timeline', ({ gate }) => gate.propose(command));
     }
   }
 
@@ -112,7 +112,7 @@ export class SimStore implements Store {
     const command = encodeUpdateFile(name, version, hashListOf(content), id, epoch);
     // After a kill, the user edits the file that this step names.
     const step = `update ${name.slice(this.cache.prefix.length)} ${version}`;
-    const result = await this.onLeader(step, ({ node }) => node.propose(command));
+    const result = await this.onLeader(step, ({ gate }) => gate.propose(command));
     this.world.ledger.told(request, result);
     if (result === 'applied' || result === 'refused' || result === 'epochMoved') return result;
     throw new Error(`an update is answered with "${result}"`);
@@ -132,7 +132,7 @@ export class SimStore implements Store {
   async transact(steps: readonly Step[], epoch: number | undefined): Promise<TransactionOutcome> {
     const request = { clientId: this.clientProcess.newId(), sequence: SINGLE };
     const command = encodeCommand({ type: 'transact', steps, epoch, request });
-    const result = await this.onLeader('transact', ({ node }) => node.propose(command));
+    const result = await this.onLeader('transact', ({ gate }) => gate.propose(command));
     const outcome = transactionOutcomeOf(result);
     if (outcome === undefined) throw new ClientError('refused', `${result}: nothing was changed`, 'notDone');
     return outcome;
@@ -169,7 +169,7 @@ export class SimStore implements Store {
     if (known !== undefined || !mayName) return known;
     const name = this.clientProcess.newId();
     const command = encodeAppend(CLUSTER_KEY, [name], { clientId: name, sequence: SINGLE });
-    await this.onLeader('append cluster', ({ node }) => node.propose(command));
+    await this.onLeader('append cluster', ({ gate }) => gate.propose(command));
     return read();
   }
 

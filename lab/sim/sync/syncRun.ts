@@ -409,8 +409,8 @@ class SyncRun {
       if (!this.isChaos) return;
       const name = `${[plan.prefix.slice(0, -1), 'a/'][count % 2] ?? ''}${count}`;
       const command = encodeUpdateFile(name, 1, OUTSIDE);
-      void this.wire.ask(new SimHost(time, 1), count % cluster.servers.length, ({ node }) =>
-        node.propose(command),
+      void this.wire.ask(new SimHost(time, 1), count % cluster.servers.length, ({ gate }) =>
+        gate.propose(command),
       );
       this.thenWriteOutside(count + 1);
     });

@@ -21,7 +21,7 @@ export class Admission {
 
   constructor(
     private readonly memory: MemoryLimit,
-    private readonly node: RaftNode<unknown>,
+    private readonly node: Omit<RaftNode<unknown>, 'propose' | 'changeMembers' | 'receive'>,
     state: Pick<ServiceState, 'level' | 'changedBytes'>,
   ) {
     const work: Budget = new Budget(

@@ -1,4 +1,4 @@
-import type { PeerRequestHandler, Transport } from '../../driver/transport.js';
+import type { Receive, Transport } from '../../driver/transport.js';
 import type { NodeId, RequestMessage } from '../../raft/types.js';
 import type { ClusterReport } from '../../protocol/clusterReport.js';
 import type { Members } from './members.js';
@@ -82,7 +82,7 @@ export class BootstrapGuard {
     };
   }
 
-  receiving(receive: PeerRequestHandler['receive']): PeerRequestHandler['receive'] {
+  receiving(receive: Receive): Receive {
     return (request, reply) => (this.blocks(request) ? reply(null) : receive(request, reply));
   }
 

@@ -3,7 +3,7 @@ import { inSlices, whenReady } from '../../util/slices/inSlices.js';
 import { errorKindOf, errorTable, ServiceError, storeLimitIn } from '../../protocol/errors.js';
 import { LeaderBusyError, type LeaderCalls, REFUSAL_MS } from '../../driver/leaderRouter.js';
 import type { PendingCall } from '../../driver/pendingRequests.js';
-import { renewsLeases } from '../../driver/urgentCommands.js';
+import type { Urgency } from '../../driver/urgency.js';
 import { hasAttachments } from '../../util/bytes/attachments.js';
 import { partsOfText, SLICE_CHARS } from '../../util/slices/sliced.js';
 import { isCommandResult, type CommandResult } from '../../protocol/command.js';
@@ -58,14 +58,20 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     private readonly pingMs = PING_MS,
   ) {}
 
-  propose(leader: number, command: string, waitMsMax = (): number => Infinity): PendingCall<CommandResult> {
+  propose(
+    leader: number,
+    command: string,
+    waitMsMax = (): number => Infinity,
+    urgency: Urgency = 'none',
+  ): PendingCall<CommandResult> {
     // The leader must give up first, because an attempt that times out leaves the outcome unknown.
     const waitMs = (): number => Math.min(waitMsMax(), ATTEMPT_MS - REFUSAL_MS);
     const binary = hasAttachments(command) ? base64OfParts([command]) : undefined;
     if (command.length <= SLICE_CHARS) {
       const params = [binary ?? carriedByXml(command), this.self];
       return this.forwardTo(leader, (client) =>
-        renewsLeases(command)
+        // Single renewals could occupy all the urgent connections.
+        urgency === 'batched'
           ? client.call('urgent', 'surfstore.propose', params, ATTEMPT_MS)
           : this.batchesOf(client).propose(params, command.length, waitMs),
       );

@@ -1,6 +1,6 @@
 import type { Message, NodeId } from '../../raft/types.js';
 import type { PeerReport } from './messageCodec.js';
-import type { PeerRequestHandler, Transport } from '../../driver/transport.js';
+import type { Receive, Transport } from '../../driver/transport.js';
 
 /** When heartbeats are replaced by other traffic, a report is attached to one message per this interval. */
 const REPORT_MS = 1_000;
@@ -52,9 +52,9 @@ export class PeerReports {
    * Wraps the handler to read reports from requests and attach them to responses. Rejected requests are skipped,
    * because they may come from another cluster.
    */
-  receiving(handler: PeerRequestHandler): PeerRequestHandler['receive'] {
+  receiving(next: Receive): Receive {
     return (request, reply) =>
-      handler.receive(request, (response) => {
+      next(request, (response) => {
         const isAccepted = response !== null && response.type !== 'refusal';
         if (isAccepted) this.read(request);
         reply(isAccepted ? this.attach(response) : response);

@@ -9,6 +9,8 @@ import { listeners, type NodeListener } from '../../driver/listener.js';
 import type { RaftNodeOptions } from '../../driver/nodeOptions.js';
 import type { RaftNode } from '../../driver/raftNode.js';
 import { TraceRing } from '../../driver/traceRing.js';
+import { checkInbound } from '../peers/inbound.js';
+import { MisconfiguredPeerCheck } from '../peers/misconfiguredPeers.js';
 import type { PeerNetwork } from '../peers/peerNetwork.js';
 import { PeerReports } from '../peers/peerReports.js';
 import { lacksRoomBeside } from '../../process/heapRoom.js';
@@ -25,7 +27,7 @@ import { snapshotChunkChars } from './snapshotChunkSize.js';
 import { SlowDisks } from './slowDisks.js';
 import { generateId } from '../storage/dataDirectory.js';
 import { ChecksumComparison } from './checksumComparison.js';
-import { LevelledNode } from '../upgrade/levelledNode.js';
+import { LevelGate } from '../upgrade/levelGate.js';
 import { Levels } from '../upgrade/levels.js';
 import { programVersion, type ServerSetup } from '../setup.js';
 import type { CommandResult } from '../../protocol/command.js';
@@ -39,13 +41,15 @@ import { WallClock } from './wallClock.js';
 
 /** This server's copy of the replicated state and the Raft node that maintains it. The services are built on this. */
 export interface Replica {
-  readonly node: RaftNode<CommandResult>;
+  /** Whatever enters the log passes through `gate`, and the requests of peers through `receiver`. */
+  readonly node: Omit<RaftNode<CommandResult>, 'propose' | 'changeMembers' | 'receive'>;
+  readonly gate: Pick<LevelGate, 'propose' | 'changeMembers'>;
   readonly levels: Pick<
     Levels,
     'canDowngrade' | 'tooLow' | 'fencedPeers' | 'risesOnDemandTo' | 'allowsPacking' | 'allowsAttachments'
   >;
   readonly wallClock: Pick<WallClock, 'now'>;
-  /** See {@link LevelledNode.raiseIfDue}. */
+  /** See {@link LevelGate.raiseIfDue}. */
   readonly raiseIfDue: () => void;
   /** Forwards calls to the current leader. */
   readonly router: LeaderRouter<CommandResult>;
@@ -107,7 +111,7 @@ export function buildReplica(
   const elections = new ElectionLog();
   const slowDisks = new SlowDisks(options.electionMaxMs);
   const peerPause = new PeerPause(options, state, systemClock);
-  const followers = [(): void => node.raiseIfBootstrapping(), (): void => router.reconsider()];
+  const followers = [(): void => gate.raiseIfBootstrapping(), (): void => router.reconsider()];
   const changed = (): void => followers.forEach((follow) => follow());
   const listener = listeners(
     [
@@ -167,31 +171,47 @@ export function buildReplica(
     waitingCallsMax: options.waitingCallsMax,
     listener,
   };
-  const node = new LevelledNode(
+  const gate = new LevelGate(
     nodeOptions,
     levels,
     (level) => log.info(`the cluster is at feature level ${level}: older versions can no longer take part`),
     state,
   );
+  const { node } = gate;
   peers.attach(node);
-  const router = new LeaderRouter(node, peers.leaderCalls, systemClock, {
+  const router = new LeaderRouter(node, gate, peers.leaderCalls, systemClock, {
     callsMax: options.waitingCallsMax,
     charsMax: options.uncommittedBytesMax,
   });
-  const receiver = new RaftReceiver(
-    { node, state, raft },
-    peers,
+  const misconfigured = new MisconfiguredPeerCheck(
+    node,
+    { roster: raft.roster, members: peers.members },
     (stranger) => log.warn({ stranger }, misconfiguredPeerText(stranger)),
-    peers.guard.receiving(reports.receiving(node)),
+    (request) => peers.reached.resolved(request),
   );
+  const inbound = checkInbound({ misconfigured, guard: peers.guard, reports, levels }, node);
+  const receiver = new RaftReceiver({ node, state, raft }, peers, inbound);
   const lastTasks: (() => void)[] = [];
   return {
-    ...{ node, levels, router, state, receiver, trace, elections, checksums, disk, diskLimit, wallClock },
-    raiseIfDue: () => node.raiseIfDue(),
+    ...{
+      node,
+      gate,
+      levels,
+      router,
+      state,
+      receiver,
+      trace,
+      elections,
+      checksums,
+      disk,
+      diskLimit,
+      wallClock,
+    },
+    raiseIfDue: () => gate.raiseIfDue(),
     salt: randomSessionDigits(),
     hooks: reportingHooks(node, (line) => log.info(line)),
     status: {
-      ...statusSource(setup, stored, { node, levels }, receiver, peers),
+      ...statusSource(setup, stored, { node, levels }, misconfigured, peers),
       slowDisks,
       memory,
       silentMs: reports.silentMs,
@@ -243,7 +263,7 @@ function statusSource(
   { server, options }: ServerSetup,
   { state, openedAt, memory }: StateAndStorage,
   { node, levels }: { readonly node: RaftNode<CommandResult>; readonly levels: Levels },
-  { misconfiguredPeers }: RaftReceiver,
+  { misconfiguredPeers }: MisconfiguredPeerCheck,
   { probes, members, guard }: PeerNetwork,
 ): StatusSource {
   return {

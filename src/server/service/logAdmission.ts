@@ -1,11 +1,11 @@
 import type { ServerOptions } from '../../config/options.js';
-import { isUrgent } from '../../driver/urgentCommands.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { FREE_REQUEST_BYTES } from '../../wire/ticket.js';
 import type { ServerBudgets } from '../admission/budgets.js';
 import { type Command, definitionOf } from '../stateMachine/commandTable.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
 import type { Caller } from './context.js';
+import type { Proposal } from './proposals.js';
 
 /** An entry that touches fewer keys never waits. */
 const FEW_KEYS = 64;
@@ -44,12 +44,13 @@ export class LogAdmission {
    * @throws ServiceError `overloaded` at once, if the waiting commands reach the limits that the log itself has
    */
   byLength<Result>(
-    text: string,
+    { text, urgency }: Proposal,
     { ticket }: Caller,
     givesUp: () => boolean,
     propose: () => Promise<Result>,
   ): Promise<Result> {
-    if (text.length <= FREE_REQUEST_BYTES || ticket?.isBatch !== false || isUrgent(text)) return propose();
+    if (text.length <= FREE_REQUEST_BYTES || ticket?.isBatch !== false || urgency !== 'none')
+      return propose();
     const { budgets, limits, waitingCalls } = this.parts;
     const { demand, waiting, capacity } = budgets.entries;
     if (waiting > 0 && waiting + waitingCalls() >= limits.waitingCallsMax)

@@ -1,6 +1,7 @@
 import { BODY_BYTES_LIMIT } from '../../config/flags.js';
 import type { ServerOptions } from '../../config/options.js';
 import { expiredBeforeAsking } from '../../driver/leaderRouter.js';
+import type { Urgency } from '../../driver/urgency.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { TooLargeError, InputError } from '../../protocol/inputError.js';
 import { BinaryValue } from '../../util/bytes/binaryValue.js';
@@ -36,6 +37,16 @@ const QUOTES_BYTES = bytesOnTheWire('');
 
 /** Release 0.4 refuses with the same text. */
 export const NOT_FORWARDABLE = 'command is not a command of the key/value service';
+
+/** A command as the driver takes it. */
+export interface Proposal {
+  readonly text: string;
+  readonly urgency: Urgency;
+}
+
+export function urgencyOf(command: Command): Urgency {
+  return definitionOf(command).urgency(command);
+}
 
 /**
  * Encodes commands for the log. A long command is encoded, measured and decoded for the state machine in slices before
@@ -76,7 +87,7 @@ export class Proposals {
    * @param isOlder whether that server is too old to name an author
    * @throws InputError
    */
-  forwarded(text: string, isOlder = false, caller: Caller = NEVER_HANGS_UP): string | Promise<string> {
+  forwarded(text: string, isOlder = false, caller: Caller = NEVER_HANGS_UP): Proposal | Promise<Proposal> {
     const author = isOlder ? UNKNOWN_AUTHOR : authorIn(text);
     return runJob(caller, this.encodeAnew(text, author));
   }
@@ -128,7 +139,7 @@ export class Proposals {
     return text;
   }
 
-  private *encodeAnew(text: string, author: AuthorText | undefined): Sliced<string> {
+  private *encodeAnew(text: string, author: AuthorText | undefined): Sliced<Proposal> {
     const command = yield* decodeLongCommand(text);
     const input = command && definitionOf(command).forwarded?.(command);
     if (command === undefined || input === undefined) throw new InputError(NOT_FORWARDABLE);
@@ -140,7 +151,7 @@ export class Proposals {
       checkFileName('filename', input.file.name);
       yield* checkHashList(input.file.hashList);
     }
-    return yield* this.encode(commandOf(command), author);
+    return { text: yield* this.encode(commandOf(command), author), urgency: urgencyOf(command) };
   }
 }
 

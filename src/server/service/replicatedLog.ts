@@ -12,14 +12,16 @@ import type { NodeId } from '../../raft/types.js';
 import { whenReady } from '../../util/slices/inSlices.js';
 import type { Command, ClientChange } from '../stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../stateMachine/entry/encode.js';
+import type { LevelGate } from '../upgrade/levelGate.js';
 import { requireKnown } from './commandResults.js';
 import { type Caller, type RequestContext, type WaitContext, authorOf } from './context.js';
 import type { LogAdmission } from './logAdmission.js';
-import type { Proposals } from './proposals.js';
+import { type Proposals, urgencyOf } from './proposals.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';
 
 interface LogParts {
-  readonly node: Pick<RaftNode<CommandResult>, 'propose' | 'read' | 'isLeader'>;
+  readonly node: Pick<RaftNode<CommandResult>, 'read' | 'isLeader'>;
+  readonly gate: Pick<LevelGate, 'propose'>;
   readonly router: Pick<
     LeaderRouter<CommandResult>,
     'propose' | 'read' | 'readAfterWrite' | 'requireLeading'
@@ -79,6 +81,7 @@ export class ReplicatedLog {
   ): Promise<CommandResult> {
     const { caller, whenElsewhere } = context;
     const request = loggedRequest(context);
+    const urgency = urgencyOf(change);
     let abandon = (): void => undefined;
     caller.onHangUp(() => abandon());
     const send = (id: RequestId, abandoned: () => void): Promise<RoutedCommand> | RoutedCommand =>
@@ -86,7 +89,7 @@ export class ReplicatedLog {
         this.parts.proposals.textOf(commandOf(change, id), authorOf(context), { caller, deadline }),
         (text) => {
           const propose = (): Promise<RoutedCommand> => {
-            const { promise, cancel } = this.parts.router.propose(text, deadline, whenElsewhere);
+            const { promise, cancel } = this.parts.router.propose(text, deadline, whenElsewhere, urgency);
             abandon = () => {
               cancel();
               abandoned();
@@ -94,7 +97,8 @@ export class ReplicatedLog {
             return promise;
           };
           return (
-            this.parts.admission?.byLength(text, caller, () => deadline.leftMs === 0, propose) ?? propose()
+            this.parts.admission?.byLength({ text, urgency }, caller, () => deadline.leftMs === 0, propose) ??
+            propose()
           );
         },
       );
@@ -128,7 +132,10 @@ export class ReplicatedLog {
     { deadline, caller, whenElsewhere }: WaitContext,
   ): Promise<RoutedCommand> {
     const text = encodeCommand(command);
-    return waitFor(this.parts.router.propose(text, deadline ?? TIMEOUT_MS, whenElsewhere), caller);
+    return waitFor(
+      this.parts.router.propose(text, deadline ?? TIMEOUT_MS, whenElsewhere, urgencyOf(command)),
+      caller,
+    );
   }
 
   /** The id of a new session. An error has the outcome `notDone`, since an unknown session has no effect. */
@@ -159,12 +166,14 @@ export class ReplicatedLog {
     context: RequestContext,
     replyAfter?: ReplyAfter,
   ): Promise<CommandResult> {
-    const { node, proposals, admission } = this.parts;
+    const { node, gate, proposals, admission } = this.parts;
+    const urgency = urgencyOf(command);
     const { caller } = context;
     return unlessAbandoned(caller, () =>
       whenReady(proposals.textOf(command, authorOf(context), { caller }), (text) => {
-        const propose = (): Promise<CommandResult> => waitFor(node.propose(text, replyAfter), caller);
-        return admission?.byLength(text, caller, () => !node.isLeader, propose) ?? propose();
+        const propose = (): Promise<CommandResult> =>
+          waitFor(gate.propose(text, replyAfter, urgency), caller);
+        return admission?.byLength({ text, urgency }, caller, () => !node.isLeader, propose) ?? propose();
       }),
     );
   }
@@ -180,10 +189,11 @@ export class ReplicatedLog {
     caller: Caller,
     deliver: (propose: () => Promise<CommandResult>) => Promise<CommandResult>,
   ): Promise<CommandResult> | CommandResult {
-    const { node, proposals, isFenced, admission } = this.parts;
+    const { gate, proposals, isFenced, admission } = this.parts;
     return unlessAbandoned(caller, () =>
       whenReady(proposals.forwarded(text, isFenced?.(from), caller), (checked) => {
-        const propose = (): Promise<CommandResult> => waitFor(node.propose(checked, 'commit'), caller);
+        const propose = (): Promise<CommandResult> =>
+          waitFor(gate.propose(checked.text, 'commit', checked.urgency), caller);
         // The follower ends the wait, by hanging up.
         return deliver(() => admission?.byLength(checked, caller, () => false, propose) ?? propose());
       }),
@@ -192,7 +202,7 @@ export class ReplicatedLog {
 
   /** For the leader's own short entries, such as expiries and timestamps, for which no client waits. */
   readonly proposeOwn = async (command: Command): Promise<CommandResult> =>
-    this.parts.node.propose(encodeCommand(command), 'commit').promise;
+    this.parts.gate.propose(encodeCommand(command), 'commit', urgencyOf(command)).promise;
 
   /**
    * Begins a request that opens its own session, so that a write takes one entry. Only these session ids begin with 0.

@@ -61,6 +61,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
   const { budgets } = parts;
   const log = new ReplicatedLog({
     node,
+    gate: replica.gate,
     router,
     proposals: new Proposals(
       state,

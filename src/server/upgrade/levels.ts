@@ -1,4 +1,4 @@
-import type { Transport } from '../../driver/transport.js';
+import type { Receive, Transport } from '../../driver/transport.js';
 import { type Feature, hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
 import { majorityOf, type RaftConfig } from '../../raft/config.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
@@ -187,6 +187,14 @@ export class Levels {
       this.lowestSeen,
       sender.isUpgrading === true ? 0 : (sender.olderLevel ?? sender.level ?? 0),
     );
+  }
+
+  /** Notes the version of each request's sender, and sends {@link marked} responses. */
+  receiving(next: Receive): Receive {
+    return (request, reply) => {
+      this.heard(request);
+      next(request, (response) => reply(response && this.marked(response)));
+    };
   }
 
   /**

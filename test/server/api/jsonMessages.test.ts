@@ -29,10 +29,11 @@ class Messages {
 
   constructor(readonly service: Service) {
     const { node, state } = service;
-    const router = new LeaderRouter(node, noCalls, systemClock, { callsMax: 100, charsMax: 1_000_000 });
+    const router = new LeaderRouter(node, node, noCalls, systemClock, { callsMax: 100, charsMax: 1_000_000 });
     const proposals = new Proposals(state, 100_000);
     const log = new ReplicatedLog({
       node,
+      gate: node,
       router,
       proposals,
       ownDigits: '7',

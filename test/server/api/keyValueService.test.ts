@@ -58,6 +58,7 @@ class Bench {
     };
     const log = new ReplicatedLog({
       node: undefined as never,
+      gate: undefined as never,
       router: router as LeaderRouter<CommandResult>,
       ownDigits: '7',
       lastApplied: () => 30,

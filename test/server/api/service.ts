@@ -124,8 +124,8 @@ export function replicaOf(
   };
   const limits = { callsMax: 100, charsMax: 1_000_000 };
   return {
-    ...{ node, state, trace, hooks: node, salt: '0000000000', disk: undefined },
-    router: new LeaderRouter(node, { propose: notHere, readIndex: notHere }, systemClock, limits),
+    ...{ node, gate: node, state, trace, hooks: node, salt: '0000000000', disk: undefined },
+    router: new LeaderRouter(node, node, { propose: notHere, readIndex: notHere }, systemClock, limits),
     receiver: { answer: (message) => answerPeer(node, message, undefined, state) },
     elections: new ElectionLog(),
     wallClock: new WallClock(),

@@ -161,10 +161,10 @@ describe('api: arguments', () => {
 
     it('is kept as this server would write it', () => {
       const command = encodePut('a', [1, { b: null }], { clientId: 'me', sequence: 2 });
-      expect(proposals.forwarded(command)).to.equal(command);
+      expect(proposals.forwarded(command)).to.include({ text: command });
       const spaced = JSON.stringify(JSON.parse(command), undefined, 2).replace('"me"', '"\\u006de"');
       expect(spaced).to.not.equal(command);
-      expect(proposals.forwarded(spaced)).to.equal(command);
+      expect(proposals.forwarded(spaced)).to.include({ text: command });
     });
 
     it('is refused when it is none, of another type too', async () => {
@@ -186,7 +186,7 @@ describe('api: arguments', () => {
           const texts = [text, JSON.stringify({ type: 'kvPut', key: 'a', value, request: value })];
           for (const sent of texts) {
             try {
-              expect(decodeCommand(await proposals.forwarded(sent))).to.include({ type: 'kvPut' });
+              expect(decodeCommand((await proposals.forwarded(sent)).text)).to.include({ type: 'kvPut' });
             } catch (error) {
               expect(error).to.be.instanceOf(InputError);
             }

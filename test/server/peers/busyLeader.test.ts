@@ -34,6 +34,7 @@ describe('a write at a follower whose leader has no memory', () => {
       const follower = { isLeader: false, knownLeader: 1, requireRunning: () => undefined };
       router = new LeaderRouter(
         follower as unknown as RoutedNode<CommandResult>,
+        { propose: () => expect.fail('a follower proposes nothing') },
         new RpcLeaderCalls(2, peerAt(port)),
         systemClock,
         { callsMax: 10, charsMax: Infinity },

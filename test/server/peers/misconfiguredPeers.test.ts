@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { RequestMessage, ResponseMessage, Sender } from '../../../src/raft/types.js';
 import { adding, configurationAfter, membersOf } from '../../support/members.js';
-import { MisconfiguredPeerCheck } from '../../../src/server/peers/raftReceiver.js';
+import { MisconfiguredPeerCheck } from '../../../src/server/peers/misconfiguredPeers.js';
 
 /** Server 0 of three, and what it does with the requests that come to it. */
 class CheckedServer {
@@ -11,7 +11,6 @@ class CheckedServer {
   readonly members = membersOf(0, 3);
   readonly check = new MisconfiguredPeerCheck(
     {
-      receive: (request) => void this.taken.push(request),
       requireRunning: () => {
         if (this.isDown) throw new Error('down');
       },
@@ -37,7 +36,7 @@ class CheckedServer {
       run: 'r',
       ...fields,
     };
-    this.check.receive(
+    this.check.receiving((request) => void this.taken.push(request))(
       { type: 'preVote', from, to, term: 4, lastLogIndex: 0, lastLogTerm: 0, sender },
       (response) => (answer = response),
     );

@@ -48,7 +48,7 @@ class Server {
 
 /** One heartbeat and its answer, as text. */
 function exchange(leader: Server, follower: Server, answer = accepted): void {
-  const receive = follower.reports.receiving({ receive: (_request, reply) => reply(answer) });
+  const receive = follower.reports.receiving((_request, reply) => reply(answer));
   const send: Transport['send'] = (request, done) => {
     receive(decodeRequest(encodeMessage(request)), (response) =>
       done(response === null ? { failure: 'none' } : { response: decodeResponse(encodeMessage(response)) }),

@@ -125,7 +125,7 @@ describe('the authors in the history', () => {
     while (!(await fits(chars))) chars -= 1;
     const author = token('&'.repeat(64), '"'.repeat(100));
     const text = await proposals.textOf(put(chars), author);
-    expect(authorIn(await proposals.forwarded(text))).to.equal(author);
-    expect(authorIn(await proposals.forwarded(encodePut('k', 1), true))).to.equal('[]');
+    expect(authorIn((await proposals.forwarded(text)).text)).to.equal(author);
+    expect(authorIn((await proposals.forwarded(encodePut('k', 1), true)).text)).to.equal('[]');
   });
 });

@@ -1,9 +1,9 @@
 import type { RaftNodeOptions } from '../../driver/nodeOptions.js';
 import type { PendingCall } from '../../driver/pendingRequests.js';
 import { RaftNode } from '../../driver/raftNode.js';
-import type { Configuration, RequestedChange } from '../../raft/membership/configuration.js';
+import type { Urgency } from '../../driver/urgency.js';
+import type { RequestedChange } from '../../raft/membership/configuration.js';
 import type { ReplyAfter } from '../../raft/output.js';
-import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
 import type { CommandResult } from '../../protocol/command.js';
 import { openerOf, withoutOpening } from '../stateMachine/entry/opening.js';
 import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
@@ -27,17 +27,22 @@ const MAY_START_RECORDING: Types = new Set([
 /** The commands of `history keep`. */
 const KEEPS_HISTORY: Types = new Set(['keepHistory', 'retainHistory'] as const);
 
+/** Puts a command into the log. */
+type Append = (command: string) => PendingCall<CommandResult>;
+
 /**
- * A Raft node that supports rolling upgrades: it can share a cluster with older versions. The Raft core itself does not
- * act on feature levels.
+ * Stands in front of a Raft node, so that the node can share a cluster with older versions: every proposal and change of
+ * members passes through this gate. The node and the Raft core do not act on feature levels.
  */
-export class LevelledNode extends RaftNode<CommandResult> {
+export class LevelGate {
+  readonly node: RaftNode<CommandResult>;
   private isRaising = false;
   private readonly hasDirectory: boolean;
   /** Settles when all of this leader's own entries that may start the recording of authors have been applied, or lost. */
   private starting: Promise<unknown> | undefined;
 
   /**
+   * @param options those of the node, which the gate creates
    * @param raised called when an entry proposed by this server has raised the feature level
    * @param state without it, no author enters the log
    */
@@ -47,17 +52,20 @@ export class LevelledNode extends RaftNode<CommandResult> {
     private readonly raised: (level: number) => void = () => undefined,
     private readonly state?: Pick<ServiceState, 'recordsAuthors' | 'revisions'>,
   ) {
-    super({
+    const { raft, transport, listener } = options;
+    this.node = new RaftNode({
       ...options,
-      raft: { ...options.raft, level: levels.supported },
-      transport: levels.watching(options.transport),
+      raft: { ...raft, level: levels.supported },
+      transport: levels.watching(transport),
+      listener: {
+        ...listener,
+        configurationChanged: (configuration) => {
+          levels.follow(configuration);
+          listener?.configurationChanged?.(configuration);
+        },
+      },
     });
-    this.hasDirectory = options.raft.hasDirectory;
-  }
-
-  override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
-    this.levels.heard(request);
-    super.receive(request, (response) => reply(response && this.levels.marked(response)));
+    this.hasDirectory = raft.hasDirectory;
   }
 
   /**
@@ -69,11 +77,13 @@ export class LevelledNode extends RaftNode<CommandResult> {
    * request, and the server then opens a session with a separate entry. That does not work for a client that chose its
    * own name, so its request raises the feature level to 1 at once, unless a peer runs a level-0 version.
    */
-  override propose(given: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
+  propose(given: string, replyAfter?: ReplyAfter, urgency?: Urgency): PendingCall<CommandResult> {
     const author = this.state?.recordsAuthors === true ? undefined : authorIn(given);
     const command = author === undefined ? given : withoutAuthor(given);
-    const append = (text: string): PendingCall<CommandResult> =>
-      author === undefined ? this.append(text, replyAfter) : this.appendWithAuthor(text, author, replyAfter);
+    const append: Append = (text) =>
+      author === undefined
+        ? this.append(text, replyAfter, urgency)
+        : this.appendWithAuthor(text, author, replyAfter, urgency);
     const { current } = this.levels;
     const needed = current < LEVEL ? this.levelFor(command) : 0;
     if (needed >= LEVEL_OF.revisions && needed > current)
@@ -101,13 +111,15 @@ export class LevelledNode extends RaftNode<CommandResult> {
     command: string,
     author: AuthorText,
     replyAfter?: ReplyAfter,
+    urgency?: Urgency,
   ): PendingCall<CommandResult> {
     const { state } = this;
-    if (state?.recordsAuthors === true) return this.append(withAuthor(command, author), replyAfter);
-    const isBehind = this.isLeader && (state?.revisions.appliedTerm ?? Infinity) < this.status.core.term;
-    const read = isBehind ? this.read() : undefined;
+    if (state?.recordsAuthors === true) return this.append(withAuthor(command, author), replyAfter, urgency);
+    const isBehind =
+      this.node.isLeader && (state?.revisions.appliedTerm ?? Infinity) < this.node.status.core.term;
+    const read = isBehind ? this.node.read() : undefined;
     const pending = read?.promise ?? this.starting;
-    if (pending === undefined) return this.append(command, replyAfter);
+    if (pending === undefined) return this.append(command, replyAfter, urgency);
     let isCanceled = false;
     let cancel = (): void => {
       isCanceled = true;
@@ -115,15 +127,15 @@ export class LevelledNode extends RaftNode<CommandResult> {
     };
     const promise = pending.then(() => {
       if (isCanceled) return new Promise<never>(() => undefined);
-      const write = this.propose(withAuthor(command, author), replyAfter);
+      const write = this.propose(withAuthor(command, author), replyAfter, urgency);
       ({ cancel } = write);
       return write.promise;
     });
     return { promise, cancel: () => cancel() };
   }
 
-  private append(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
-    const call = super.propose(command, replyAfter);
+  private append(command: string, replyAfter?: ReplyAfter, urgency?: Urgency): PendingCall<CommandResult> {
+    const call = this.node.propose(command, replyAfter, urgency);
     if (!MAY_START_RECORDING.has(typeOf(command))) return call;
     const starting = Promise.allSettled([this.starting, call.promise]).then(() => {
       if (this.starting === starting) this.starting = undefined;
@@ -134,26 +146,21 @@ export class LevelledNode extends RaftNode<CommandResult> {
   }
 
   /** In a durable cluster below the level of membership changes, raises the level first, or fails with `levelTooLow`. */
-  override changeMembers(change: RequestedChange, index: number): PendingCall<unknown> {
+  changeMembers(change: RequestedChange, index: number): PendingCall<unknown> {
     const { levels } = this;
-    if (levels.has('membership') || !this.hasDirectory) return super.changeMembers(change, index);
+    if (levels.has('membership') || !this.hasDirectory) return this.node.changeMembers(change, index);
     // A new leader may not have applied the level in its log yet.
-    let call: PendingCall<unknown> = this.read();
+    let call: PendingCall<unknown> = this.node.read();
     const promise = call.promise.then(async () => {
       if (!levels.has('membership')) {
         const refusal = levels.refusalOfChange(change.kind === 'add' ? undefined : change.id);
         if (refusal !== undefined) throw refusal;
-        await this.proposeLevel(levels.initialIn(this.status.core) ?? LEVEL_OF.membership);
+        await this.proposeLevel(levels.initialIn(this.node.status.core) ?? LEVEL_OF.membership);
       }
-      call = super.changeMembers(change, index);
+      call = this.node.changeMembers(change, index);
       return call.promise;
     });
     return { promise, cancel: () => call.cancel() };
-  }
-
-  protected override followConfiguration(configuration: Configuration): void {
-    this.levels.follow(configuration);
-    super.followConfiguration(configuration);
   }
 
   /**
@@ -161,7 +168,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
    * clients. Call when the role has changed.
    */
   raiseIfBootstrapping(): void {
-    if (this.isLeader && this.status.core.cluster === null) this.raiseIfDue();
+    if (this.node.isLeader && this.node.status.core.cluster === null) this.raiseIfDue();
   }
 
   /**
@@ -169,10 +176,10 @@ export class LevelledNode extends RaftNode<CommandResult> {
    * first configuration. Call about once a second.
    */
   raiseIfDue(): void {
-    if (this.hasDirectory && this.levels.has('membership') && this.status.core.configuration.index === 0)
-      this.upgradeMembership();
-    if (!this.isLeader || this.isRaising) return;
-    if ((this.levels.initialIn(this.status.core) ?? this.levels.due) === undefined) return;
+    if (this.hasDirectory && this.levels.has('membership') && this.node.status.core.configuration.index === 0)
+      this.node.upgradeMembership();
+    if (!this.node.isLeader || this.isRaising) return;
+    if ((this.levels.initialIn(this.node.status.core) ?? this.levels.due) === undefined) return;
     this.isRaising = true;
     const ended = (): void => void (this.isRaising = false);
     // After a failure, the next call or the next leader tries again.
@@ -181,10 +188,10 @@ export class LevelledNode extends RaftNode<CommandResult> {
 
   private async raiseToDue(): Promise<void> {
     const { levels } = this;
-    const { core } = this.status;
+    const { core } = this.node.status;
     // Any entry after the bootstrap entry may be a level that this leader has not applied yet.
-    if (levels.initialIn(core) !== undefined && core.lastIndex > 1) await this.read().promise;
-    const level = levels.initialIn(this.status.core) ?? levels.due;
+    if (levels.initialIn(core) !== undefined && core.lastIndex > 1) await this.node.read().promise;
+    const level = levels.initialIn(this.node.status.core) ?? levels.due;
     if (level !== undefined) await this.proposeLevel(level);
   }
 
@@ -194,13 +201,13 @@ export class LevelledNode extends RaftNode<CommandResult> {
     append: () => PendingCall<CommandResult>,
   ): PendingCall<CommandResult> {
     const { levels } = this;
-    const read = this.read();
+    const read = this.node.read();
     let write: PendingCall<CommandResult> | undefined;
     const promise = read.promise.then(() => {
       if (levels.current < needed) {
         const level = levels.risesOnDemandTo(needed)
           ? needed
-          : (levels.initialIn(this.status.core) ?? levels.due ?? 0);
+          : (levels.initialIn(this.node.status.core) ?? levels.due ?? 0);
         if (level < needed) throw levels.tooLow('this call', needed);
         // Both proposals join the same group, so the command cannot enter the log without the level.
         this.raise(level);
@@ -221,7 +228,8 @@ export class LevelledNode extends RaftNode<CommandResult> {
    * @throws ServiceError when the proposal is rejected immediately
    */
   private proposeLevel(level: number): Promise<void> {
-    const keepsHistory = hasFeature(level, 'history') && level === this.levels.initialIn(this.status.core);
+    const keepsHistory =
+      hasFeature(level, 'history') && level === this.levels.initialIn(this.node.status.core);
     const command = encodeCommand({
       type: 'raiseLevel',
       level,

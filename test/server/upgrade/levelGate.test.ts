@@ -13,7 +13,7 @@ import { generateId } from '../../../src/server/storage/dataDirectory.js';
 import { attachValues, packCommand } from '../../../src/server/stateMachine/entry/forms.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
-import { LevelledNode } from '../../../src/server/upgrade/levelledNode.js';
+import { LevelGate } from '../../../src/server/upgrade/levelGate.js';
 import { Levels } from '../../../src/server/upgrade/levels.js';
 import { messageOf } from '../../../src/util/errors.js';
 import { completed } from '../../../src/util/slices/sliced.js';
@@ -41,7 +41,8 @@ interface Setting {
 class Leader {
   readonly state = new ServiceState();
   readonly storage: MemoryStorage;
-  readonly node: LevelledNode;
+  readonly gate: LevelGate;
+  readonly node: LevelGate['node'];
 
   private constructor({
     peers,
@@ -91,23 +92,24 @@ class Leader {
         else answer();
       });
     this.storage = storage ?? new MemoryStorage();
-    this.node = new LevelledNode(
+    this.gate = new LevelGate(
       {
         ...{ raft, storage: this.storage, stateMachine: state, ticker: new ManualTicker(), generateId },
         transport: { send, disconnect: () => undefined, close: () => undefined },
         snapshots: { entriesMax: 1_000, bytesMax: 1_000_000, chunkChars: 1_000 },
         ...{ defer: systemDefer, randomElectionTicks: () => 60, replyAfter: 'commit', waitingCallsMax: 10 },
-        listener: { roleChanged: () => failsEarly === true || this.node.raiseIfBootstrapping() },
+        listener: { roleChanged: () => failsEarly === true || this.gate.raiseIfBootstrapping() },
       },
       new Levels({ raft, level: state.level, supported, afterMs, silenceMs: 2_000, nowMs: () => 0 }),
       undefined,
       state,
     );
+    this.node = this.gate.node;
   }
 
   static async elected(setting: Setting): Promise<Leader> {
     const leader = new Leader(setting);
-    const { node } = leader;
+    const { gate, node } = leader;
     node.start();
     await eventually(() => {
       if (!node.isLeader && node.status.core.role === 'follower') node.campaign();
@@ -118,7 +120,7 @@ class Leader {
 
   /** The disk that a leader with this setting leaves behind. */
   static async diskOf(setting: Omit<Setting, 'hasDirectory'>): Promise<MemoryStorage> {
-    const { node, storage } = await Leader.elected({ ...setting, hasDirectory: true });
+    const { gate, node, storage } = await Leader.elected({ ...setting, hasDirectory: true });
     await node.read().promise;
     node.stop();
     return storage;
@@ -130,7 +132,7 @@ class Leader {
 
   /** The result or error of the command, and the log afterwards. Stops the server. */
   async outcomeOf(command: string): Promise<[result: string, log: string[]]> {
-    const result = await this.node.propose(command).promise.catch(messageOf);
+    const result = await this.gate.propose(command).promise.catch(messageOf);
     this.node.stop();
     return [result, this.node.logTail.entries.map(entryLabel)];
   }
@@ -179,7 +181,7 @@ describe('a new durable cluster', () => {
   it('is raised by the next leader if the first one fails', async () => {
     const storage = await Leader.diskOf({ peers: [3, 3], failsEarly: true });
     const next = await Leader.elected({ peers: [3], hasDirectory: true, storage });
-    next.node.raiseIfDue();
+    next.gate.raiseIfDue();
     await eventually(() => next.state.files.history.isKept);
     expect((await next.outcomeOf(encodePut('k', 1)))[1]).to.deep.equal([
       'members',
@@ -191,7 +193,7 @@ describe('a new durable cluster', () => {
 
   it('is never confused with an empty cluster that an older version has bootstrapped', async () => {
     const leader = await Leader.elected(await upgraded([3, 3]));
-    leader.node.raiseIfDue();
+    leader.gate.raiseIfDue();
     const [result, log] = await leader.outcomeOf(transaction);
     expect(result).to.include('needs feature level 2, and the cluster is at level 0; it rises in 10 s');
     expect(log).to.deep.equal(['found', 'no-op']);
@@ -213,7 +215,7 @@ describe('a cluster that release 0.4 has bootstrapped', () => {
     const appendsWaitFor = new Promise<void>((resolve) => (release = resolve));
     const leader = await Leader.elected({ ...setting, appendsWaitFor });
     expect(leader.state.level.current).to.equal(0);
-    leader.node.raiseIfDue();
+    leader.gate.raiseIfDue();
     setImmediate(release);
     const [result, log] = await leader.outcomeOf(grant);
     expect(result).to.include('needs feature level 3, and the cluster is at level 2; it rises in 10 s');
@@ -222,7 +224,7 @@ describe('a cluster that release 0.4 has bootstrapped', () => {
 
   it('rises to level 3 after the wait, and keeps no history', async () => {
     const leader = await Leader.elected({ ...setting, afterMs: 0 });
-    leader.node.raiseIfDue();
+    leader.gate.raiseIfDue();
     await eventually(() => leader.state.level.current === 3);
     leader.node.stop();
     expect(leader.budgets).to.deep.equal([0, 0]);
@@ -284,8 +286,8 @@ describe('a membership change in a cluster that an older version has bootstrappe
     change: RequestedChange,
     peers: readonly number[],
   ): Promise<[string, string[]]> {
-    const { node } = await Leader.elected(await upgraded(peers));
-    const result = await node.changeMembers(change, 0).promise.then(() => 'changed', messageOf);
+    const { gate, node } = await Leader.elected(await upgraded(peers));
+    const result = await gate.changeMembers(change, 0).promise.then(() => 'changed', messageOf);
     node.stop();
     return [result, node.logTail.entries.map(entryLabel).slice(2)];
   }
@@ -307,8 +309,8 @@ describe('a membership change in a cluster that an older version has bootstrappe
   });
 
   it('is refused if the level could not be committed without the older server that is being removed', async () => {
-    const { node } = await Leader.elected({ ...(await upgraded([1])), servers: [0, 1] });
-    const result = await node.changeMembers({ kind: 'remove', id: 1 }, 0).promise.catch(messageOf);
+    const { gate, node } = await Leader.elected({ ...(await upgraded([1])), servers: [0, 1] });
+    const result = await gate.changeMembers({ kind: 'remove', id: 1 }, 0).promise.catch(messageOf);
     node.stop();
     expect([result, node.logTail.entries.length]).to.deep.equal([
       'levelTooLow: a membership change needs feature level 2, and the cluster is at level 0; it waits for server 1: start this version there',
@@ -404,29 +406,29 @@ describe('the author of a command', () => {
 
   it('stays out of the log, and raises no level, while no history is kept', async () => {
     const leader = await Leader.elected({ peers: [LEVEL, LEVEL] });
-    await leader.node.propose(put).promise;
+    await leader.gate.propose(put).promise;
     expect(outcome(leader)).to.deep.equal([undefined, undefined, 0]);
   });
 
   it('stays out of the log beside an older version, where history keep raises the level only to 3', async () => {
     const leader = await Leader.elected({ peers: [LEVEL, 4] });
-    await leader.node.propose(keep).promise;
-    await leader.node.propose(put).promise;
+    await leader.gate.propose(keep).promise;
+    await leader.gate.propose(put).promise;
     expect(outcome(leader)).to.deep.equal([undefined, undefined, 3]);
   });
 
   it('is recorded after history keep in memory', async () => {
     const leader = await Leader.elected({ peers: [LEVEL, LEVEL] });
-    await leader.node.propose(keep).promise;
-    await leader.node.propose(put).promise;
+    await leader.gate.propose(keep).promise;
+    await leader.gate.propose(put).promise;
     expect(outcome(leader)).to.deep.equal([CI, CI, 5]);
   });
 
   it('is recorded directly behind the entry that turns the history on, even if its caller has gone', async () => {
     const leader = await Leader.elected({ peers: [LEVEL, LEVEL] });
-    await leader.node.propose(encodeCommand({ type: 'keepHistory', keys_bytes: 0 })).promise;
-    leader.node.propose(keep).cancel();
-    await leader.node.propose(put).promise;
+    await leader.gate.propose(encodeCommand({ type: 'keepHistory', keys_bytes: 0 })).promise;
+    leader.gate.propose(keep).cancel();
+    await leader.gate.propose(put).promise;
     expect(outcome(leader)).to.deep.equal([CI, CI, 5]);
   });
 
@@ -437,7 +439,7 @@ describe('the author of a command', () => {
       let commit = (): void => undefined;
       const appendsWaitFor = new Promise<void>((resolve) => (commit = resolve));
       const leader = await Leader.elected({ peers, hasDirectory: true, storage, appendsWaitFor });
-      const { promise } = leader.node.propose(put);
+      const { promise } = leader.gate.propose(put);
       expect(leader.state.recordsAuthors).to.equal(false);
       commit();
       await promise;
