@@ -7,7 +7,7 @@ import type { Moment } from '../protocol/history.js';
 import { type Backup, readBackup } from './backupFile.js';
 import {
   type Catalog,
-  type Entry,
+  type CatalogEntry,
   isUsable,
   otherClusterWarnings,
   readCatalog,
@@ -87,7 +87,7 @@ export function isDirectory(path: string): boolean {
 }
 
 /** Warns of everything that is later than the selected state. @throws BackupError */
-function selectLatest(catalog: Catalog, warn: Warn): Entry {
+function selectLatest(catalog: Catalog, warn: Warn): CatalogEntry {
   const { directory, entries, chains } = catalog;
   refuseHiddenMoments(catalog);
   const entry = latestEntry(catalog);
@@ -129,7 +129,7 @@ function selectLatest(catalog: Catalog, warn: Warn): Entry {
  *
  * @throws BackupError
  */
-function selectAt(catalog: Catalog, at: Moment): Entry {
+function selectAt(catalog: Catalog, at: Moment): CatalogEntry {
   const recorded = findPeriod(catalog, at);
   if (recorded !== undefined) return recorded;
   const entry = typeof at === 'string' ? latestEntry(catalog, at) : undefined;
@@ -137,7 +137,7 @@ function selectAt(catalog: Catalog, at: Moment): Entry {
     throw catalog.chains.length === 0 ? noBackupError(catalog) : outsideError(catalog, at);
   const periods = usablePeriods(catalog.entries);
   const isEarly = periods.every(({ period }) => String(at) < (period?.bases[0]?.time ?? ''));
-  const isLater = (each: Entry): boolean =>
+  const isLater = (each: CatalogEntry): boolean =>
     each.time < entry.time && catalog.entries.indexOf(each) < catalog.entries.indexOf(entry);
   if (isEarly || periods.every(isLater)) return entry;
   throw outsideError(catalog, at);

@@ -74,7 +74,7 @@ class RecordChecker {
   readonly counts = { files: 0, keys: 0 };
   readonly prints = new Fingerprints();
   private readonly state = new ServiceState();
-  private readonly lasting = this.state.load();
+  private readonly backupLoader = this.state.load();
   /** The last key without its content, in case the next chunk continues its list. */
   private lastKey: unknown;
 
@@ -83,15 +83,15 @@ class RecordChecker {
 
   /** @throws SnapshotError */
   add(records: readonly unknown[]): void {
-    const passing = this.state.load();
-    if (this.lastKey !== undefined) passing.addRecord(this.lastKey);
+    const chunkLoader = this.state.load();
+    if (this.lastKey !== undefined) chunkLoader.addRecord(this.lastKey);
     for (const record of records) {
       const fields = (typeof record === 'object' ? record : undefined) ?? {};
       const identity = identify(fields);
-      (identity === undefined && !('more' in fields) ? this.lasting : passing).addRecord(record);
+      (identity === undefined && !('more' in fields) ? this.backupLoader : chunkLoader).addRecord(record);
       if (identity === undefined) continue;
       const withoutContent = dropContent(fields);
-      if (this.suspects.has(this.prints.add(identity))) this.lasting.addRecord(withoutContent);
+      if (this.suspects.has(this.prints.add(identity))) this.backupLoader.addRecord(withoutContent);
       if (Array.isArray(fields)) this.counts.files += 1;
       else if ('k' in fields) {
         this.counts.keys += 1;
@@ -101,7 +101,7 @@ class RecordChecker {
   }
 
   readRest(index: number): Pick<BackupSummary, 'epoch' | 'revisions' | 'forgotten'> {
-    this.lasting.install(index);
+    this.backupLoader.install(index);
     const { epoch, revisions, files } = this.state;
     return { epoch: epoch.current, revisions, forgotten: files.forgotten.forgotten };
   }

@@ -23,7 +23,7 @@ interface Lineage {
 }
 
 /** A backup or a period, with the last state that it holds. */
-export interface Entry extends Timestamp {
+export interface CatalogEntry extends Timestamp {
   readonly backup?: ListedBackup;
   readonly period?: Period;
   /** Undefined if no readable backup tells. */
@@ -35,7 +35,7 @@ export interface Entry extends Timestamp {
 export interface Catalog {
   readonly directory: string;
   /** Oldest first: by revision within one cluster, and by time between clusters. */
-  readonly entries: readonly Entry[];
+  readonly entries: readonly CatalogEntry[];
   /** In the same order. */
   readonly periods: readonly Period[];
   /** In the order of their files. */
@@ -57,7 +57,7 @@ export function readCatalog(directory: string, isThorough = false): Catalog {
 }
 
 /** @param periods in the order of their files */
-function entriesOf(periods: readonly Period[], backups: readonly ListedBackup[]): Entry[] {
+function entriesOf(periods: readonly Period[], backups: readonly ListedBackup[]): CatalogEntry[] {
   const lineages = new Map<ClusterId | undefined, Lineage>();
   const lineageOf = (cluster: ClusterId | undefined): Lineage => {
     const lineage = lineages.get(cluster) ?? { offset: 0 };
@@ -65,7 +65,7 @@ function entriesOf(periods: readonly Period[], backups: readonly ListedBackup[])
     if (typeof cluster === 'string') lineages.set(cluster, lineage);
     return lineage;
   };
-  const entries: Entry[] = [];
+  const entries: CatalogEntry[] = [];
   for (const period of periods) {
     const [first, previous, base] = [period.headers[0], entries.at(-1), identifyingBase(period, backups)];
     const isAhead = (first?.through.revision ?? 0) >= (previous?.revision ?? Infinity);
@@ -112,13 +112,14 @@ function identifyingBase(
 }
 
 /** Sorts each lineage by revision, and merges the lineages by time. At the same revision, a period comes last. */
-function oldestFirst(entries: readonly Entry[]): Entry[] {
-  const rank = ({ period }: Entry): number => (period === undefined ? 0 : 1 + Math.sign(period.bases.length));
+function oldestFirst(entries: readonly CatalogEntry[]): CatalogEntry[] {
+  const rank = ({ period }: CatalogEntry): number =>
+    period === undefined ? 0 : 1 + Math.sign(period.bases.length);
   const byRevision = entries.toSorted(
     (a, b) => a.revision - b.revision || rank(a) - rank(b) || Date.parse(a.time) - Date.parse(b.time),
   );
   // An entry counts as no newer than the entries of its lineage that follow it, whatever its clock said.
-  const [earliest, times] = [new Map<Lineage, number>(), new Map<Entry, number>()];
+  const [earliest, times] = [new Map<Lineage, number>(), new Map<CatalogEntry, number>()];
   for (const entry of byRevision.toReversed()) {
     const timeMs = Math.min(Date.parse(entry.time), earliest.get(entry.lineage) ?? Infinity);
     earliest.set(entry.lineage, timeMs);
@@ -128,17 +129,17 @@ function oldestFirst(entries: readonly Entry[]): Entry[] {
 }
 
 /** Whether a command can take a state from the entry, as far as the catalog knows. */
-export function isUsable({ backup, period }: Entry): boolean {
+export function isUsable({ backup, period }: CatalogEntry): boolean {
   return backup?.hasBothEnds ?? (period?.bases.length ?? 0) > 0;
 }
 
 /** The entries that are periods with a base, oldest first. */
-export function usablePeriods(entries: readonly Entry[]): Entry[] {
+export function usablePeriods(entries: readonly CatalogEntry[]): CatalogEntry[] {
   return entries.filter((entry) => entry.period !== undefined && isUsable(entry));
 }
 
 /** The latest usable entry of each cluster, oldest first. */
-export function lastOfEachCluster({ entries }: Catalog): Entry[] {
+export function lastOfEachCluster({ entries }: Catalog): CatalogEntry[] {
   const usable = entries.filter(isUsable);
   const last = new Map(usable.map((entry) => [entry.cluster, entry]));
   return usable.filter((entry) => last.get(entry.cluster) === entry);
@@ -149,12 +150,12 @@ export function clusterText(cluster: ClusterId | undefined): string {
 }
 
 /** A warning for each other cluster than the one that a command works with. */
-export function otherClusterWarnings(catalog: Catalog, own: ClusterId | undefined): string[] {
+export function otherClusterWarnings(catalog: Catalog, currentCluster: ClusterId | undefined): string[] {
   return lastOfEachCluster(catalog)
-    .filter(({ cluster }) => own !== undefined && cluster !== own)
+    .filter(({ cluster }) => currentCluster !== undefined && cluster !== currentCluster)
     .map(
       ({ cluster, time }) =>
-        `warning: this is ${clusterText(own)}, but ${catalog.directory} also has backups of ${clusterText(cluster)}, up to ${time}`,
+        `warning: this is ${clusterText(currentCluster)}, but ${catalog.directory} also has backups of ${clusterText(cluster)}, up to ${time}`,
     );
 }
 

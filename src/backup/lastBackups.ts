@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { BackupError } from '../protocol/backupFormat.js';
 import { summarizeBackup } from './backupSummary.js';
-import { type Catalog, clusterText, type Entry, isUsable, lastOfEachCluster } from './catalog.js';
+import { type Catalog, clusterText, type CatalogEntry, isUsable, lastOfEachCluster } from './catalog.js';
 import { SavedBlocks } from './savedBlocks.js';
 
 export interface LastBackup {
@@ -18,16 +18,16 @@ export async function lastBackups(catalog: Catalog): Promise<LastBackup[]> {
   const [found, lasts] = [[] as LastBackup[], lastOfEachCluster(catalog)];
   const latest = lasts.at(-1)?.cluster;
   for (const { cluster } of lasts) {
-    const own = catalog.entries.filter((entry) => entry.cluster === cluster && isUsable(entry));
+    const usableOfCluster = catalog.entries.filter((entry) => entry.cluster === cluster && isUsable(entry));
     const keep = (backup: Omit<LastBackup, 'reason'> | undefined, detail: string): void => {
       if (backup !== undefined)
         found.push({ ...backup, reason: `the last backup of ${clusterText(cluster)} ${detail}` });
     };
-    const candidates = own.flatMap(backupsOf).reverse();
+    const candidates = usableOfCluster.flatMap(backupsOf).reverse();
     keep(candidates[0], cluster === latest ? 'by its revision' : `(the latest is of ${clusterText(latest)})`);
     // If the revisions and the times of a cluster disagree, a clock was wrong or the cluster was rolled back.
     keep(
-      own
+      usableOfCluster
         .toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))
         .flatMap(backupsOf)
         .at(-1),
@@ -45,7 +45,7 @@ export async function lastBackups(catalog: Catalog): Promise<LastBackup[]> {
   return found;
 }
 
-function backupsOf({ backup, period }: Entry): Omit<LastBackup, 'reason'>[] {
+function backupsOf({ backup, period }: CatalogEntry): Omit<LastBackup, 'reason'>[] {
   if (backup !== undefined) return [{ name: backup.name, time: backup.time }];
   return period?.bases.map(({ file, time }) => ({ name: file, time })) ?? [];
 }

@@ -123,8 +123,8 @@ export class BlockSource {
   private async find(hash: string): Promise<Uint8Array | undefined> {
     const { store, emit } = this.round;
     // Another operation, or the user, may have moved the file.
-    const own = await unlessRefused(this.ownBlock(hash));
-    if (own !== undefined) return this.spared(own);
+    const localBlock = await unlessRefused(this.ownBlock(hash));
+    if (localBlock !== undefined) return this.spared(localBlock);
     const block = await store.getBlock(hash);
     // Wrong bytes count as a missing block.
     if (block === undefined || block.length > FOREIGN_BLOCK_BYTES_MAX || keyOf(block) !== hash)

@@ -125,7 +125,7 @@ class Sync {
     const result = Array.isArray(session) ? this.result([], session) : await this.run(session);
     if (kept === undefined || this.lastView === undefined || result.failedChecks.length > 0) return result;
     kept.state = this.state;
-    kept.endFullRound(this.lastView.scan, this.attributes?.openFolders ?? [], this.options);
+    kept.endFullRound(this.lastView.scan, this.attributes?.unsettledFolders ?? [], this.options);
     return result;
   }
 
@@ -382,7 +382,7 @@ class Sync {
     followIgnoreRules(state, scan, this.rules.current.isIgnored);
     const unsent = [
       ...this.rules.heldBack(scan, map),
-      ...scan.doubts.filter(({ isOnlyCase }) => !isOnlyCase),
+      ...scan.nearMisses.filter(({ isOnlyCase }) => !isOnlyCase),
     ];
     const invalid = [...scan.files.keys()].filter(
       (name) => !base.has(name) && problemOfName(name, this.options.profile) !== undefined,

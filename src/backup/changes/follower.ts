@@ -154,8 +154,10 @@ class Follower {
     this.options.print(`resuming after revision ${this.writer.checkpoint.through.revision}`);
     this.isBaseCutOff = !isIntactAfterBase(period);
     const { lineage } = entries.find((entry) => entry.period === period) ?? {};
-    const own = entries.flatMap((entry) => (entry.lineage === lineage ? (entry.period ?? []) : []));
-    this.last = lastMomentOf(own) ?? own[0]?.headers[0]?.through;
+    const periodsOfLineage = entries.flatMap((entry) =>
+      entry.lineage === lineage ? (entry.period ?? []) : [],
+    );
+    this.last = lastMomentOf(periodsOfLineage) ?? periodsOfLineage[0]?.headers[0]?.through;
     // The fetcher reports a failure when it looks for these blocks again.
     fetcher.add(await pendingIn(period, (versions) => fetcher.skipSaved(versions).catch(() => undefined)));
   }

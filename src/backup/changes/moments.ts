@@ -3,7 +3,7 @@ import { completeOf, momentText, type Timestamp } from '../../protocol/allChange
 import { BackupError } from '../../protocol/backupFormat.js';
 import { doubtfulTimeText, type Moment } from '../../protocol/history.js';
 import { type DateMark, doubtfulRanges, revisionAt } from '../../server/stateMachine/historyDates.js';
-import { type Catalog, type Entry, isUsable } from '../catalog.js';
+import { type Catalog, type CatalogEntry, isUsable } from '../catalog.js';
 import { damageError, filesOf, lastMomentOf, type Period, savedRanges } from './periods.js';
 
 /** A file may have timestamps from before its own time by this much, because those are from the leader's clock. */
@@ -20,7 +20,7 @@ export interface Selection {
  *
  * @param notAfter a time in ISO 8601, for the latest backup that is not after it
  */
-export function latestEntry({ entries }: Catalog, notAfter?: string): Entry | undefined {
+export function latestEntry({ entries }: Catalog, notAfter?: string): CatalogEntry | undefined {
   return entries.findLast((entry) =>
     entry.backup === undefined
       ? notAfter === undefined && isUsable(entry)
@@ -40,7 +40,7 @@ export function refuseHiddenMoments({ periods, problems }: Catalog): void {
 }
 
 /** The period that has recorded the moment, whether or not its blocks are saved. @throws BackupError */
-export function findPeriod({ entries }: Catalog, at: Moment): Entry | undefined {
+export function findPeriod({ entries }: Catalog, at: Moment): CatalogEntry | undefined {
   const found = entries.filter(({ period }) => {
     const first = period?.bases[0];
     return period && first && distance(first, at) >= 0 && distance(period.end.through, at) <= 0;

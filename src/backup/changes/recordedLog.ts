@@ -5,7 +5,7 @@ import { attributionOf } from '../../protocol/authors.js';
 import type { Moment } from '../../protocol/history.js';
 import { liveRecord } from '../../protocol/records.js';
 import { type ActivityQuery, BurstFinder, type LinkedChange } from '../../server/revisions/bursts.js';
-import { type Catalog, type Entry, otherClusterWarnings, usablePeriods } from '../catalog.js';
+import { type Catalog, type CatalogEntry, otherClusterWarnings, usablePeriods } from '../catalog.js';
 import { ChangeFile, changePathIn } from './changeFile.js';
 import type { Period } from './periods.js';
 
@@ -20,7 +20,7 @@ function* changesBackwards(catalog: Catalog, query: Query): Iterable<DatedChange
   for (const { text } of catalog.problems) query.warn(`warning: ${text}`);
   for (const text of otherClusterWarnings(catalog, entries[0]?.cluster)) query.warn(text);
   /** The oldest moment that has been read. */
-  let later: (Timestamp & Pick<Entry, 'lineage'>) | undefined;
+  let later: (Timestamp & Pick<CatalogEntry, 'lineage'>) | undefined;
   for (const { period, lineage, ...end } of entries) {
     const first = period?.bases[0];
     // The periods of two followers can overlap.

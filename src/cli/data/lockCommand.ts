@@ -74,8 +74,8 @@ async function runLocked(
   onStopSignal((name) => onSignal(name));
   const command = new LockedCommand(words);
   const onRenewal = (leftMs: number): void => command.limitTo(leftMs);
-  const own = `${hostname()} ${process.pid}`;
-  const value = given ?? (fair ? own : [own]);
+  const hostAndPid = `${hostname()} ${process.pid}`;
+  const value = given ?? (fair ? hostAndPid : [hostAndPid]);
   const attempt = (deadlineMs: number | undefined): Promise<Lock> => {
     const options = { ttlMs: ttl, value, signal, onWait, onRenewal, deadlineMs };
     return fair ? acquireFairLock(new RecordCalls(connection), key, options) : client.lock(key, options);

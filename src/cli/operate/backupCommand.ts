@@ -186,9 +186,9 @@ async function save(config: string, folder: string, flags: SaveFlags): Promise<v
   }
 }
 
-function warnOfOtherClusters(folder: string, own: ClusterId): void {
+function warnOfOtherClusters(folder: string, currentCluster: ClusterId): void {
   try {
-    for (const text of otherClusterWarnings(readCatalog(folder), own)) warn(text);
+    for (const text of otherClusterWarnings(readCatalog(folder), currentCluster)) warn(text);
   } catch (error) {
     // The save has succeeded, even if this user cannot read the files of a follower.
     if (!isOfSystem(error)) throw error;

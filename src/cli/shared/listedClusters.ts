@@ -41,9 +41,11 @@ export async function askListed(servers: readonly ServerInfo[]): Promise<Cluster
 export function splitAmong(reports: readonly ClusterReport[]): FileMismatch | undefined {
   const clusters: ClusterReport[][] = [];
   for (const report of reports.filter(({ cluster, knowsLeader }) => cluster !== '' || knowsLeader)) {
-    const own = clusters.find((others) => others.every((other) => mayBelongTogether(report, other)));
-    if (own === undefined) clusters.push([report]);
-    else own.push(report);
+    const matchingCluster = clusters.find((others) =>
+      others.every((other) => mayBelongTogether(report, other)),
+    );
+    if (matchingCluster === undefined) clusters.push([report]);
+    else matchingCluster.push(report);
   }
   if (clusters.length < 2) return undefined;
   return {

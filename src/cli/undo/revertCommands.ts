@@ -124,9 +124,9 @@ async function revertToBackup(
 
 async function warnOfOtherCluster(config: string, cluster: ClusterId, timeoutMs = FIND_MS): Promise<void> {
   const { newest } = await findMembers(config, timeoutMs);
-  const own = newest?.cluster === '' ? null : newest?.cluster;
-  if (own !== undefined && own !== cluster)
-    warn(`warning: this is ${clusterText(own)}, but the backup is of ${clusterText(cluster)}`);
+  const currentCluster = newest?.cluster === '' ? null : newest?.cluster;
+  if (currentCluster !== undefined && currentCluster !== cluster)
+    warn(`warning: this is ${clusterText(currentCluster)}, but the backup is of ${clusterText(cluster)}`);
 }
 
 function requestOf(name: string, flags: Flags): RevertRequest {

@@ -51,10 +51,10 @@ const TYPES: Readonly<Record<string, OptionType>> = {
  */
 export function requireOptions(
   options: unknown,
-  own: readonly string[] = [],
+  methodOptions: readonly string[] = [],
   limits = LIMITS,
 ): OperationOptions {
-  const known = [...own, ...limits];
+  const known = [...methodOptions, ...limits];
   if (!isPlainObject(options))
     throw new TypeError(
       `the options must be an object such as { ${known.join(', ')} }, not ${described(options)}`,

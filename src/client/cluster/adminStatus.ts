@@ -30,10 +30,10 @@ export function adminStatusIn(response: HttpResponse, at: Endpoint): AdminStatus
   if (typeof id !== 'number' || !Number.isInteger(id) || id < 0) return undefined;
   const others = Array.isArray(page['members']) ? page['members'].flatMap(memberIn) : partnersIn(page, id);
   if (others === undefined) return undefined;
-  const own = { ...(parseServerAddress(String(self)) ?? at), id };
+  const respondent = { ...(parseServerAddress(String(self)) ?? at), id };
   return {
     id,
-    members: [...others.filter((other) => other.id !== id && !isPlaceholder(other)), own].sort(
+    members: [...others.filter((other) => other.id !== id && !isPlaceholder(other)), respondent].sort(
       (a, b) => a.id - b.id,
     ),
     cluster: typeof cluster === 'string' ? cluster : '',

@@ -176,17 +176,18 @@ export class Discovery {
     requireOneCluster(replies);
     const givenFor = (id: number): Endpoint | undefined =>
       replies.find((reply) => reply.status?.id === id)?.at;
-    const byId = (choose: (own: ServerInfo) => Endpoint | undefined): AddressesById =>
-      new Map(members.map((own) => [own.id, choose(own)]));
-    const merged = byId((own) => givenFor(own.id) ?? own);
+    const byId = (choose: (member: ServerInfo) => Endpoint | undefined): AddressesById =>
+      new Map(members.map((member) => [member.id, choose(member)]));
+    const merged = byId((member) => givenFor(member.id) ?? member);
     const isDirect = ({ at, status: its }: Reply): boolean => its !== undefined && isOwnAddress(at, its);
     if (replies.some(isDirect) || members.every(({ id }) => givenFor(id) !== undefined)) return merged;
 
     const isSelf = (probe: Reply): boolean => isSameProcess(probe.status, status);
     const probes = await this.askAll(members, PROBE_SILENCE_MS, signal, isSelf);
     // The given address may be that of a load balancer, which does not always lead to the same server.
-    if (probes.some(isSelf)) return byId((own) => own);
-    const probeOf = (id: number): Reply | undefined => probes[members.findIndex((own) => own.id === id)];
+    if (probes.some(isSelf)) return byId((member) => member);
+    const probeOf = (id: number): Reply | undefined =>
+      probes[members.findIndex((member) => member.id === id)];
     const isMember = ({ id }: ServerInfo): boolean => {
       const its = probeOf(id)?.status;
       return its?.id === id && isSameCluster(its, status);
@@ -198,8 +199,10 @@ export class Discovery {
     // trying them costs nothing.
     const spare = replies.filter((reply) => reply.status === undefined).map(({ at }) => at);
     return byId(
-      (own) =>
-        givenFor(own.id) ?? spare.shift() ?? (failsAtOnce(probeOf(own.id)) && !isForeign ? own : undefined),
+      (member) =>
+        givenFor(member.id) ??
+        spare.shift() ??
+        (failsAtOnce(probeOf(member.id)) && !isForeign ? member : undefined),
     );
   }
 

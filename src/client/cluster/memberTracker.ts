@@ -122,7 +122,7 @@ export class MemberTracker {
     else if (!isReconfigured || index < (this.adopted?.index ?? 0)) return;
     this.cluster = cluster;
     // New members are usable at once: checking the addresses of the others may take seconds.
-    const isNew = ({ id }: { readonly id: number }): boolean => !this.list.some((own) => own.id === id);
+    const isNew = ({ id }: { readonly id: number }): boolean => !this.list.some((listed) => listed.id === id);
     this.merge(await survey.locate({ ...answer, members: members.filter(isNew) }, this.given));
     const located = await survey.locate(answer, [...this.list, ...this.given]);
     // An uncommitted configuration may be undone, and one without its own server is being replayed: drop nobody.

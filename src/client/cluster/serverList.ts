@@ -105,7 +105,7 @@ export class ServerList {
   isLastResort(server: ServerInfo, failures: ReadonlyMap<number, Failure>): boolean {
     const { kind, namedAddress: named } = failures.get(server.id) ?? {};
     if (kind === undefined || kind === 'overloaded') return false;
-    if (named !== undefined && !this.servers.some((own) => areSameServers([addressOf(own)], [named])))
+    if (named !== undefined && !this.servers.some((listed) => areSameServers([addressOf(listed)], [named])))
       return true;
     const isUnreachable = ({ id }: ServerInfo): boolean =>
       failures.has(id) && failures.get(id)?.kind === undefined;
@@ -133,9 +133,9 @@ export class ServerList {
       return;
     }
     this.members.give(
-      this.servers.map((own) => {
-        const { host, port } = theirs[own.id] ?? own;
-        return isSameAddress(own, { host, port }) ? own : { ...own, host, port };
+      this.servers.map((listed) => {
+        const { host, port } = theirs[listed.id] ?? listed;
+        return isSameAddress(listed, { host, port }) ? listed : { ...listed, host, port };
       }),
     );
   }

@@ -16,9 +16,9 @@ interface Settlement {
   readonly line: Attributes;
   /**
    * The current local attributes, or `gone` if the path no longer needs a record, `kept` if its record stays unchanged,
-   * or `open` if the next sync has to look at the path again.
+   * or `unsettled` if the next sync has to look at the path again.
    */
-  readonly seen: LocalAttributes | 'gone' | 'kept' | 'open';
+  readonly seen: LocalAttributes | 'gone' | 'kept' | 'unsettled';
 }
 
 interface ChangesOptions extends SyncedView {
@@ -44,7 +44,7 @@ export class AttributeChanges {
   }
 
   private async settleFile(name: string, line: Attributes): Promise<Settlement> {
-    const here = this.view.here.get(name);
+    const here = this.view.localAttributes.get(name);
     const version = this.options.trees.remote.get(name)?.version;
     if (here === undefined || version === undefined)
       return this.view.isInStore(name) || this.isAwaited(name, line)
@@ -54,7 +54,7 @@ export class AttributeChanges {
     // Ignore a time that refers to a version that does not exist yet, because that time would win every merge.
     const theirs = (line.time?.version ?? 0) > version ? { mode: line.mode } : line;
     let ours = attributesWanted(known, here);
-    if (this.view.isToClaim(name)) {
+    if (this.view.shouldPublish(name)) {
       // The folder that uploaded the file may still publish its permissions, so this folder publishes its own last.
       const isModeUnpublished = theirs.mode === undefined && theirs.time !== undefined;
       ours = {
@@ -94,18 +94,18 @@ export class AttributeChanges {
     name: string,
     attributes: NewAttributes,
     taken: KnownAttributes,
-  ): Promise<LocalAttributes | 'kept' | 'open'> {
+  ): Promise<LocalAttributes | 'kept' | 'unsettled'> {
     const { files, state, scan, isDryRun } = this.options;
     const scanned = scan.files.get(name);
     const entry = state.base.get(name);
     if (isDryRun) this.options.done({ kind: 'setAttributes', name });
-    if (isDryRun || scanned === undefined || entry === undefined) return 'open';
+    if (isDryRun || scanned === undefined || entry === undefined) return 'unsettled';
     const { size, inode, mtimeMs } = scanned.stat;
     const stamp = { size, inode, mtimeMs: attributes.mtimeMs ?? mtimeMs };
     await state.beginPlacing(name, { ...entry, stamp }, taken);
     // The user may have changed the file since the scan.
     const stat = await this.attempt(name, () => files.setAttributes(name, attributes, scanned.stat));
-    if (stat === undefined || stat === 'missing') return 'open';
+    if (stat === undefined || stat === 'missing') return 'unsettled';
     if (stat === 'refused') return { mode: scanned.stat.mode, ms: syncedTimeMs(mtimeMs) };
     // The new ctime would hide an edit made since the scan, so the file is read again.
     state.restamp(name, { ...entry, stamp: undefined });
@@ -130,11 +130,11 @@ export class AttributeChanges {
       if (!state.attributes.has(path)) state.setIgnored(path, true);
       return { line: theirs, seen: 'kept' };
     }
-    const here = this.view.here.get(path)?.mode;
+    const here = this.view.localAttributes.get(path)?.mode;
     const known = state.attributes.get(path);
-    const isToClaim = this.view.isToClaim(path) && theirs.mode === undefined;
-    const isOurs = here !== undefined && !(isToClaim && !this.view.isNeeded(folder));
-    const wanted = isToClaim ? here : attributesWanted(known, { mode: here }).mode;
+    const shouldPublish = this.view.shouldPublish(path) && theirs.mode === undefined;
+    const isOurs = here !== undefined && !(shouldPublish && !this.view.isNeeded(folder));
+    const wanted = shouldPublish ? here : attributesWanted(known, { mode: here }).mode;
     const ours = isOurs ? wanted : undefined;
     let mode = mergeFolder(known?.stored.mode, ours, theirs.mode);
     if (this.view.isNeeded(folder)) mode ??= ours ?? theirs.mode;
@@ -144,18 +144,18 @@ export class AttributeChanges {
       if (mode === undefined) return { line, seen: 'gone' };
       // The user has removed or renamed the folder since the contents were synced. The next sync deletes its files from
       // the store.
-      if (this.view.hasLostFiles(folder)) return { line: theirs, seen: 'open' };
+      if (this.view.hasLostFiles(folder)) return { line: theirs, seen: 'unsettled' };
       const seen = await this.make(folder);
       return { line: seen === 'gone' ? noAttributes : line, seen };
     }
-    if (mode === undefined && (isToClaim || known?.stored.mode !== undefined))
+    if (mode === undefined && (shouldPublish || known?.stored.mode !== undefined))
       return { line, seen: await this.remove(folder) };
     const newMode = modeToSet(mode, ours, here, FOLDER_MODE_MIN);
     if (newMode === undefined) return { line, seen: { mode: here } };
     return { line, seen: await this.changeFolder(folder, here, newMode, theirs) };
   }
 
-  private async make(folder: string): Promise<'kept' | 'open' | 'gone'> {
+  private async make(folder: string): Promise<'kept' | 'unsettled' | 'gone'> {
     const { isDryRun, arrivals, state } = this.options;
     const obstacle = isDryRun
       ? undefined
@@ -163,11 +163,11 @@ export class AttributeChanges {
     if (obstacle === undefined) {
       // A folder without a record was created by the user, not by this client. The next sync must look at it again, or
       // it would not notice if the user removed the folder.
-      if (!isDryRun && !state.attributes.has(`${folder}/`)) return 'open';
+      if (!isDryRun && !state.attributes.has(`${folder}/`)) return 'unsettled';
       this.options.done({ kind: 'makeFolder', name: `${folder}/` });
       return 'kept';
     }
-    if (typeof obstacle !== 'object') return 'open';
+    if (typeof obstacle !== 'object') return 'unsettled';
     const { caseVariant = '', reason } = obstacle;
     // An empty folder gives way to a folder whose name the disk treats as the same. The empty folder is usually left
     // over from a rename that changed only the letter case.
@@ -177,16 +177,16 @@ export class AttributeChanges {
     if (foldedName(caseVariant) === foldedName(folder) && isVariantStaying && !this.view.isNeeded(folder))
       return 'gone';
     this.options.leave({ name: folder, reason });
-    return 'open';
+    return 'unsettled';
   }
 
   /** A folder that is not empty stays, and the next sync looks again: its content may have only just arrived. */
-  private async remove(folder: string): Promise<'gone' | 'open'> {
+  private async remove(folder: string): Promise<'gone' | 'unsettled'> {
     const { files, isDryRun, done } = this.options;
     const isRemoved = isDryRun
       ? (await files.list(folder)).length === 0
       : await this.attempt(folder, () => files.removeDirectory(folder), 'it cannot be removed');
-    if (isRemoved !== true) return 'open';
+    if (isRemoved !== true) return 'unsettled';
     done({ kind: 'removeFolder', name: `${folder}/` });
     return 'gone';
   }
@@ -196,17 +196,17 @@ export class AttributeChanges {
     here: number,
     mode: number,
     stored: Attributes,
-  ): Promise<LocalAttributes | 'open'> {
+  ): Promise<LocalAttributes | 'unsettled'> {
     const { files, state, isDryRun, done } = this.options;
     const path = `${folder}/`;
     if (isDryRun) {
       done({ kind: 'setAttributes', name: path });
-      return 'open';
+      return 'unsettled';
     }
     await state.beginPlacing(path, null, { stored, seen: { mode } });
     const stat = await this.attempt(folder, () => files.setAttributes(folder, { mode }, { mode: here }));
     if (stat === 'refused') return { mode: here };
-    if (stat === undefined || stat === 'missing') return 'open';
+    if (stat === undefined || stat === 'missing') return 'unsettled';
     state.setAttributes(path, { stored, seen: { mode: stat.mode } });
     done({ kind: 'setAttributes', name: path });
     return { mode: stat.mode };

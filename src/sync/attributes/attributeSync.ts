@@ -49,7 +49,7 @@ const FOLDERS_AT_ONCE = 16;
 /** The part of a sync that only the tree profile has: permissions, times and empty folders. */
 export class AttributeSync {
   /** The folders that could not be created, changed or removed. */
-  readonly openFolders = new Set<string>();
+  readonly unsettledFolders = new Set<string>();
   private readonly entries: AttributeEntries;
   /** The changes of folders that preceded the contents. They are reported with the other attributes. */
   private readonly early: AttributeOperation[] = [];
@@ -91,18 +91,18 @@ export class AttributeSync {
    */
   async settle(
     last: SyncedView | undefined,
-    look: () => Promise<SyncedView>,
+    takeView: () => Promise<SyncedView>,
     sent: ReadonlySet<string>,
   ): Promise<SettledAttributes> {
-    const { options, entries, arrived, openFolders } = this;
+    const { options, entries, arrived, unsettledFolders } = this;
     const operations = this.early.splice(0);
     this.report([...operations]);
     let left: readonly LeftFile[] = [];
     let view = last;
     for (let rounds = 0; rounds < ROUNDS_MAX && !options.isStopping(); rounds += 1) {
-      view ??= await look();
+      view ??= await takeView();
       const arrivals = this.arrivalsIn(view.scan, view.map);
-      const round = new AttributeRound({ ...options, ...view, entries, arrivals, arrived, openFolders });
+      const round = new AttributeRound({ ...options, ...view, entries, arrivals, arrived, unsettledFolders });
       view = undefined;
       await round.run();
       const reportable = round.operations.filter(
@@ -110,8 +110,8 @@ export class AttributeSync {
       );
       this.report(reportable);
       pushAll(operations, reportable);
-      left = [...round.left, ...round.open];
-      if (round.open.length === 0) break;
+      left = [...round.left, ...round.entriesToRetry];
+      if (round.entriesToRetry.length === 0) break;
     }
     return { operations, left: [...[...this.replaced].map(([name, reason]) => ({ name, reason })), ...left] };
   }
@@ -129,7 +129,7 @@ interface AttributeRoundOptions extends AttributeSyncOptions, SyncedView {
   readonly arrivals: Arrivals;
   /** The paths that this sync has downloaded or created. */
   readonly arrived: ReadonlySet<string>;
-  readonly openFolders: Set<string>;
+  readonly unsettledFolders: Set<string>;
 }
 
 /**
@@ -141,7 +141,7 @@ class AttributeRound {
   readonly left: LeftFile[] = [];
   readonly operations: AttributeOperation[] = [];
   /** Entries that another client has changed in the meantime: they need another round. */
-  readonly open: LeftFile[] = [];
+  readonly entriesToRetry: LeftFile[] = [];
   private readonly view: AttributeView;
   private readonly changes: AttributeChanges;
 
@@ -156,9 +156,9 @@ class AttributeRound {
   /** The deepest folders first: what is left in a folder decides whether the folder itself stays. */
   async run(): Promise<void> {
     if (this.options.scope !== undefined) await this.checkScope(this.options.scope);
-    if (this.open.length > 0) return;
+    if (this.entriesToRetry.length > 0) return;
     const depths = new Map<number, Set<string>>();
-    for (const directory of this.view.open.keys()) {
+    for (const directory of this.view.changedFolders.keys()) {
       const depth = directory === '' ? 0 : directory.split('/').length;
       depths.set(depth, (depths.get(depth) ?? new Set<string>()).add(directory));
     }
@@ -178,7 +178,7 @@ class AttributeRound {
    */
   private async checkScope(scope: Scope): Promise<void> {
     const { entries, state, scan } = this.options;
-    await forEachOf(this.view.open, FOLDERS_AT_ONCE, async ([directory, paths]) => {
+    await forEachOf(this.view.changedFolders, FOLDERS_AT_ONCE, async ([directory, paths]) => {
       // A failure is reported when the entry is needed.
       const entry = await entries.in(directory).catch(() => undefined);
       if (typeof entry !== 'object') return;
@@ -194,12 +194,12 @@ class AttributeRound {
         } else if (
           path.endsWith('/') &&
           !scan.isIgnored(path) &&
-          [line, stored, this.view.here.get(path)].some((side) => side?.mode === undefined)
+          [line, stored, this.view.localAttributes.get(path)].some((side) => side?.mode === undefined)
         )
           throw new NeedsFullRound();
       }
       for (const path of changed) scope.add(path);
-      if (changed.length > 0) this.open.push({ name: attributesEntryOf(directory), reason: BUSY });
+      if (changed.length > 0) this.entriesToRetry.push({ name: attributesEntryOf(directory), reason: BUSY });
     });
   }
 
@@ -215,7 +215,9 @@ class AttributeRound {
     }
     if (entry.problem !== undefined) this.left.push({ name, reason: entry.problem });
     // Paths without a line come first: a folder to be removed may differ only in case from one to be created.
-    const unlisted = [...(this.view.open.get(directory) ?? [])].filter((path) => !entry.lines.has(path));
+    const unlisted = [...(this.view.changedFolders.get(directory) ?? [])].filter(
+      (path) => !entry.lines.has(path),
+    );
     const paths = [...unlisted, ...entry.lines.keys()].filter((path) => scope?.has(path) !== false);
     const lines = new Map(entry.lines);
     const records = new Map<string, Awaited<ReturnType<AttributeChanges['settle']>>>();
@@ -223,7 +225,8 @@ class AttributeRound {
       const settled = await this.changes.settle(path, entry.lines.get(path) ?? noAttributes);
       lines.set(path, settled.line);
       records.set(path, settled);
-      if (settled.seen === 'open' && path.endsWith('/')) this.options.openFolders.add(path.slice(0, -1));
+      if (settled.seen === 'unsettled' && path.endsWith('/'))
+        this.options.unsettledFolders.add(path.slice(0, -1));
     }
     const next: [string, KnownAttributes | null][] = [];
     for (const [path, { line, seen }] of records)
@@ -233,7 +236,7 @@ class AttributeRound {
     if (isDryRun || stored === 'unsent') return;
     if (stored === undefined) state.takeRecords(next);
     const isWhole = [...records].every(([path, { line, seen }]) =>
-      seen === 'kept' ? this.isRecorded(path, line) : seen !== 'open',
+      seen === 'kept' ? this.isRecorded(path, line) : seen !== 'unsettled',
     );
     const entryHere = stored ?? map.files.get(name);
     if (isWhole && entryHere !== undefined)
@@ -260,7 +263,7 @@ class AttributeRound {
     if (formatLines(lines) === entry.text) return undefined;
     const result = isDryRun ? undefined : await entries.write(directory, lines, next);
     if (typeof result === 'string') {
-      this.open.push({ name: attributesEntryOf(directory), reason: BUSY });
+      this.entriesToRetry.push({ name: attributesEntryOf(directory), reason: BUSY });
       return 'unsent';
     }
     if (result !== undefined && 'reason' in result) {

@@ -18,9 +18,9 @@ export interface SyncedView extends Omit<View, 'heldBack'> {
  */
 export class AttributeView {
   /** The local attributes of the files that both sides have, and of the local folders. */
-  readonly here = new Map<string, Attributes>();
+  readonly localAttributes = new Map<string, Attributes>();
   /** For each folder that needs work, the paths of everything that is or was in it. */
-  readonly open = new Map<string, Set<string>>();
+  readonly changedFolders = new Map<string, Set<string>>();
   /** Folders whose names no other client would accept. */
   readonly refused: LeftFile[] = [];
   /** Folders that cannot be removed, because they are not empty. */
@@ -33,17 +33,17 @@ export class AttributeView {
     private readonly state: SyncState,
     private readonly arrived: ReadonlySet<string>,
   ) {
-    this.look();
+    this.collectLocalAttributes();
     const records = view.scope?.restrict(state.attributes) ?? state.attributes;
-    this.findOpen(records.keys());
-    if (this.open.size === 0) return;
+    this.findChangedFolders(records.keys());
+    if (this.changedFolders.size === 0) return;
     const { map } = view;
-    for (const paths of [this.here, records])
-      for (const path of paths.keys()) this.open.get(directoryOf(path))?.add(path);
+    for (const paths of [this.localAttributes, records])
+      for (const path of paths.keys()) this.changedFolders.get(directoryOf(path))?.add(path);
     for (const name of map.files.keys())
       if (!isAttributesEntry(name) && this.isInStore(name)) this.keep(name);
-    for (const path of this.here.keys()) {
-      const isSettled = path.endsWith('/') && !this.open.has(directoryOf(path));
+    for (const path of this.localAttributes.keys()) {
+      const isSettled = path.endsWith('/') && !this.changedFolders.has(directoryOf(path));
       if (isSettled && state.attributes.get(path)?.stored.mode !== undefined) this.keep(path);
     }
   }
@@ -59,9 +59,9 @@ export class AttributeView {
    * store still has no complete line for that content. The uploader may have lost its record, or may be a client that
    * writes no attributes.
    */
-  isToClaim(path: string): boolean {
+  shouldPublish(path: string): boolean {
     const stored = this.state.attributes.get(path)?.stored;
-    const time = this.here.get(path)?.time;
+    const time = this.localAttributes.get(path)?.time;
     if (stored === undefined || this.arrived.has(path)) return false;
     return stored.mode === undefined || (time !== undefined && stored.time?.version !== time.version);
   }
@@ -81,43 +81,43 @@ export class AttributeView {
     return (this.view.map.files.get(name)?.content ?? null) !== null;
   }
 
-  private look(): void {
+  private collectLocalAttributes(): void {
     const { scan, trees } = this.view;
     for (const [name, { content, stat }] of scan.files) {
       const remote = trees.local.has(name) ? trees.remote.get(name) : undefined;
       if (remote === undefined || !isSame(content, remote.content)) continue;
       const ms = syncedTimeMs(stat.mtimeMs);
       const time = ms === undefined ? undefined : { ms, version: remote.version };
-      this.here.set(name, { mode: stat.mode, time });
+      this.localAttributes.set(name, { mode: stat.mode, time });
     }
     for (const [name, mode] of scan.folders) {
       const reason = problemOfName(name, 'tree');
-      if (reason === undefined) this.here.set(`${name}/`, { mode });
+      if (reason === undefined) this.localAttributes.set(`${name}/`, { mode });
       else this.refused.push({ name, reason });
     }
   }
 
-  private findOpen(recorded: Iterable<string>): void {
+  private findChangedFolders(recorded: Iterable<string>): void {
     const { map, scan } = this.view;
     const { state } = this;
-    const open = (directory: string): void => {
-      if (!this.open.has(directory)) this.open.set(directory, new Set());
+    const markChanged = (directory: string): void => {
+      if (!this.changedFolders.has(directory)) this.changedFolders.set(directory, new Set());
     };
     for (const [name, { version, content }] of map.files) {
       if (!isAttributesEntry(name)) continue;
       // Downloads may have used lines of a later version than the base has, so equal contents prove nothing.
       const base = state.base.get(name);
-      if (base?.version !== version || !isSame(content, base.content)) open(directoryOf(name));
+      if (base?.version !== version || !isSame(content, base.content)) markChanged(directoryOf(name));
     }
-    for (const [path, { mode, time }] of this.here) {
+    for (const [path, { mode, time }] of this.localAttributes) {
       const seen = state.attributes.get(path)?.seen;
       const isKnown = seen?.mode === mode && seen?.ms === time?.ms;
-      if (!isKnown || this.isToClaim(path)) open(directoryOf(path));
+      if (!isKnown || this.shouldPublish(path)) markChanged(directoryOf(path));
     }
     for (const path of recorded) {
       // A path that is ignored or skipped here may still exist in other folders.
       const isElsewhere = path.endsWith('/') ? scan.isIgnored(path) : this.isInStore(path);
-      if (!this.here.has(path) && !isElsewhere) open(directoryOf(path));
+      if (!this.localAttributes.has(path) && !isElsewhere) markChanged(directoryOf(path));
     }
   }
 }

@@ -89,25 +89,25 @@ export async function lockFolder(
   folder: string,
   onLost: (reason: string) => void,
 ): Promise<() => Promise<void>> {
-  const own = join(folder, OWN_FOLDER);
-  const lockfilePath = join(own, 'lock');
+  const stateFolder = join(folder, OWN_FOLDER);
+  const lockfilePath = join(stateFolder, 'lock');
   const space = await pidSpace();
-  const claim = join(own, `${CLAIM}${process.pid}.${hostWord()}${space}`);
-  await mkdir(own, { recursive: true });
+  const claim = join(stateFolder, `${CLAIM}${process.pid}.${hostWord()}${space}`);
+  await mkdir(stateFolder, { recursive: true });
   await writeFile(claim, '');
   const locked = await stat(folder, { bigint: true });
   try {
     for (let isFirst = true; ; isFirst = false) {
       try {
         let loss: Promise<void> | undefined;
-        const release = await lockfile.lock(own, {
+        const release = await lockfile.lock(stateFolder, {
           lockfilePath,
           stale: LOCK_STALE_MS,
           update: LOCK_RENEWAL_MS,
           onCompromised: (error) => (loss = whyLost(folder, locked, space, error).then(onLost)),
         });
         // Remove the claims of killed owners, then rewrite ours: an earlier owner may have removed it by mistake.
-        for (const { path, isUnseen } of await otherClaims(own, space))
+        for (const { path, isUnseen } of await otherClaims(stateFolder, space))
           if (isUnseen) await rm(path, { force: true });
         await writeFile(claim, '');
         return async () => {
@@ -116,7 +116,7 @@ export async function lockFolder(
         };
       } catch (error) {
         if (systemCodeOf(error) !== 'ELOCKED') throw error;
-        const claims = await otherClaims(own, space);
+        const claims = await otherClaims(stateFolder, space);
         const living = claims.find(({ isUnseen }) => !isUnseen);
         if (!isFirst || living !== undefined) throw busyFolder((living ?? claims[0])?.owner);
         // A lock that is not renewed during the wait becomes stale, and the next attempt gets it.
@@ -132,7 +132,7 @@ export async function lockFolder(
 
 /** @param locked the folder when it was locked @param error of the failed renewal */
 async function whyLost(folder: string, locked: BigIntStats, space: string, error: Error): Promise<string> {
-  const own = join(folder, OWN_FOLDER);
+  const stateFolder = join(folder, OWN_FOLDER);
   try {
     const now = await stat(folder, { bigint: true });
     // A new folder may get the inode of the old one. Systems without a birth time report the ctime instead.
@@ -140,8 +140,9 @@ async function whyLost(folder: string, locked: BigIntStats, space: string, error
     if (now.dev !== locked.dev || now.ino !== locked.ino || isNewer)
       return `the folder ${folder} was replaced, or a disk was mounted or unmounted there: check the folder, and sync again`;
     if (!(await readdir(folder)).includes(OWN_FOLDER))
-      return `${own} was removed, alone or with the folder: check the folder, and sync again`;
-    if ((await otherClaims(own, space)).length > 0) return 'another process has taken over the folder';
+      return `${stateFolder} was removed, alone or with the folder: check the folder, and sync again`;
+    if ((await otherClaims(stateFolder, space)).length > 0)
+      return 'another process has taken over the folder';
   } catch (cause) {
     if (['ENOENT', 'ENOTDIR'].includes(systemCodeOf(cause)))
       return `the folder ${folder} was moved or removed, or its disk was unmounted: sync again where it is now`;
@@ -149,8 +150,8 @@ async function whyLost(folder: string, locked: BigIntStats, space: string, error
   // The library has replaced the code of the error, but not its message.
   const code = /^E[A-Z]+(?=:)/.exec(error.message)?.[0] ?? 'ENOENT';
   return code === 'ENOENT'
-    ? `another program has removed or changed the lock in ${own}: sync again`
-    : `the lock in ${own} cannot be renewed (${code}): sync again when the folder is writable`;
+    ? `another program has removed or changed the lock in ${stateFolder}: sync again`
+    : `the lock in ${stateFolder} cannot be renewed (${code}): sync again when the folder is writable`;
 }
 
 interface Claim {
@@ -162,11 +163,11 @@ interface Claim {
 }
 
 /** The claims of other processes that may be alive. Those of dead ones are removed. */
-async function otherClaims(own: string, ownSpace: string): Promise<Claim[]> {
+async function otherClaims(stateFolder: string, ownSpace: string): Promise<Claim[]> {
   const claims: Claim[] = [];
-  for (const name of await readdir(own)) {
+  for (const name of await readdir(stateFolder)) {
     const [, pid = '', host = '', space = ''] = CLAIM_NAME.exec(name) ?? [];
-    const path = join(own, name);
+    const path = join(stateFolder, name);
     const isOwnPid = Number(pid) === process.pid;
     if (pid === '' || (isOwnPid && host === hostWord() && space === ownSpace)) continue;
     if (host !== hostWord()) claims.push({ path, owner: `${pid} on ${unescape(host)}`, isUnseen: false });

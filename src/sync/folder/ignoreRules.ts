@@ -68,10 +68,10 @@ interface RuleFile {
  * @throws FolderError
  */
 export async function ignoreRules(folder: string, last?: IgnoreRules): Promise<IgnoreRules> {
-  const own = await readRuleFile(folder, IGNORE_FILE);
-  const names = own === undefined ? [] : ((await unlessRefused(readdir(folder))) ?? []);
+  const mainFile = await readRuleFile(folder, IGNORE_FILE);
+  const names = mainFile === undefined ? [] : ((await unlessRefused(readdir(folder))) ?? []);
   const others: RuleFile[] = [];
-  for (const name of own === undefined
+  for (const name of mainFile === undefined
     ? [MISNAMED_FILE]
     : names.filter((each) => each.startsWith(CONFLICT_COPY))) {
     const file = await readRuleFile(folder, name);
@@ -79,7 +79,7 @@ export async function ignoreRules(folder: string, last?: IgnoreRules): Promise<I
   }
   const target = await unlessRefused(realpath(join(folder, IGNORE_FILE)));
   const linkTarget = target && relative(await realpath(folder), target).replaceAll(sep, '/');
-  const source = JSON.stringify([own, others, linkTarget]);
+  const source = JSON.stringify([mainFile, others, linkTarget]);
   if (last?.source === source) return last;
   return {
     source,
@@ -89,9 +89,9 @@ export async function ignoreRules(folder: string, last?: IgnoreRules): Promise<I
         if (error instanceof FolderError) return undefined;
         throw error;
       }),
-    ...(own === undefined && others.length === 0
+    ...(mainFile === undefined && others.length === 0
       ? { isIgnored: () => false }
-      : await rulesOf(folder, own, others)),
+      : await rulesOf(folder, mainFile, others)),
     parse: async (bytes) => {
       const file = ruleFileOf(IGNORE_FILE, bytes);
       return file && (await rulesOf(folder, file, []));
@@ -102,18 +102,18 @@ export async function ignoreRules(folder: string, last?: IgnoreRules): Promise<I
 /** @param others files whose rules are not in force, but were meant to be */
 async function rulesOf(
   folder: string,
-  own: RuleFile | undefined,
+  mainFile: RuleFile | undefined,
   others: readonly RuleFile[],
 ): Promise<IgnoreRules> {
   // As in git, letter case counts unless the disk ignores it.
   const exists = async (name: string): Promise<boolean> =>
     (await unlessRefused(stat(join(folder, name)))) !== undefined;
   const ignorecase = (await exists(IGNORE_FILE.toUpperCase())) || (await exists(OWN_FOLDER.toUpperCase()));
-  const exact = ignore({ ignorecase }).add(own?.lines ?? []);
-  const anyCase = ignore({ ignorecase: true }).add(own?.lines ?? []);
+  const exact = ignore({ ignorecase }).add(mainFile?.lines ?? []);
+  const anyCase = ignore({ ignorecase: true }).add(mainFile?.lines ?? []);
   const lenient = ignore({ ignorecase: true });
   const origins: Rule[] = [];
-  for (const { name, lines, isLegacy } of own === undefined ? others : [...others, own])
+  for (const { name, lines, isLegacy } of mainFile === undefined ? others : [...others, mainFile])
     for (const line of lines) {
       const written = [...new Set([line, withoutTypos(line)])];
       const guessed = (await patternsMeantBy(line, folder, isLegacy)).filter(

@@ -32,7 +32,7 @@ export interface Scan {
   /** Entries that are skipped on both sides in this round: they are unreadable, are being changed, or are not files. */
   readonly skipped: readonly LeftFile[];
   /** Ignored because a rule almost matches them. */
-  readonly doubts: readonly (LeftFile & Doubt)[];
+  readonly nearMisses: readonly (LeftFile & Doubt)[];
   /** The ignored entries, without the content of ignored folders. A folder's path ends with a slash, here and in `held`. */
   readonly ignored: readonly string[];
   /** The entries that were not read, because they are held back. */
@@ -97,7 +97,8 @@ export const BUSY = 'it is being changed at this moment';
 /** The content of every file of the folder; those whose stat is the one in the base are not read again. */
 export async function scanFolder(files: FileSystem, options: ScanOptions): Promise<Scan> {
   const findings = noFindings();
-  const { folders, skipped, doubts, ignored, held, occupied, closed, others, mounts, temporaries } = findings;
+  const { folders, skipped, nearMisses, ignored, held, occupied, closed, others, mounts, temporaries } =
+    findings;
   const device = options.profile === 'tree' ? (await files.stat(''))?.device : undefined;
   await findFiles(files, '', device, options, findings);
   const found = await readFiles(files, findings, options);
@@ -122,7 +123,7 @@ export async function scanFolder(files: FileSystem, options: ScanOptions): Promi
     files: found,
     folders,
     skipped,
-    doubts,
+    nearMisses,
     ignored,
     held,
     occupied,
@@ -169,7 +170,7 @@ function isInside(name: string, folders: ReadonlySet<string>): boolean {
 
 function noFindings(): Findings {
   return {
-    ...{ names: [], folders: new Map(), skipped: [], doubts: [], occupied: new Set() },
+    ...{ names: [], folders: new Map(), skipped: [], nearMisses: [], occupied: new Set() },
     ...{ ignored: [], held: [], closed: [], others: [], mounts: [], temporaries: [] },
   };
 }
@@ -252,7 +253,7 @@ interface Findings {
   readonly names: string[];
   readonly folders: Map<string, number>;
   readonly skipped: LeftFile[];
-  readonly doubts: (LeftFile & Doubt)[];
+  readonly nearMisses: (LeftFile & Doubt)[];
   readonly ignored: string[];
   readonly held: string[];
   readonly occupied: Set<string>;
@@ -288,7 +289,7 @@ async function findFiles(
     if (isIgnored(path)) {
       findings.ignored.push(path);
       const doubt = kind === 'directory' && profile === 'classic' ? undefined : doubtAbout?.(path);
-      if (doubt !== undefined) findings.doubts.push({ name, ...doubt });
+      if (doubt !== undefined) findings.nearMisses.push({ name, ...doubt });
     } else if (kind === 'directory' && profile === 'classic') findings.occupied.add(name);
     else if (options.isHeldBack(path)) {
       findings.held.push(path);

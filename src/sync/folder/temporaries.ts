@@ -48,8 +48,8 @@ export class Temporaries {
    * @param scattered the temporary files that lie among the user's files
    */
   async clear(scattered: readonly string[], wanted: () => readonly string[]): Promise<void> {
-    const own = (await unlessRefused(this.files.list(TEMPORARY_FOLDER))) ?? [];
-    const paths = [...own.map(({ name }) => `${TEMPORARY_FOLDER}/${name}`), ...scattered];
+    const inTemporaryFolder = (await unlessRefused(this.files.list(TEMPORARY_FOLDER))) ?? [];
+    const paths = [...inTemporaryFolder.map(({ name }) => `${TEMPORARY_FOLDER}/${name}`), ...scattered];
     const partials = new Set(paths.length === 0 ? [] : wanted().map(partialName));
     for (const path of paths)
       if (partials.has(path.slice(path.lastIndexOf('/') + 1))) this.unclaimed.add(path);

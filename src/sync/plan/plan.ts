@@ -220,8 +220,8 @@ export function conflictName(path: string, { host, atMs, version, count }: Losin
   const isExtension = dot > 0 && name.length - dot <= 16;
   const extension = isExtension ? name.slice(dot) : '';
   const stem = isExtension ? name.slice(0, dot) : name;
-  const room = NAME_BYTES_MAX - byteLength(mark) - byteLength(extension);
-  return `${path.slice(0, slash)}${shortened(stem, room)}${mark}${extension}`;
+  const stemBytesMax = NAME_BYTES_MAX - byteLength(mark) - byteLength(extension);
+  return `${path.slice(0, slash)}${shortened(stem, stemBytesMax)}${mark}${extension}`;
 }
 
 /** A host name can contain anything; in a file name it becomes one plain word. */

@@ -75,7 +75,7 @@ export function selectFiles(
 function reportDoubts(map: RemoteMap, scan: Scan, { profile, rules, note }: SelectionOptions): LeftFile[] {
   const { doubtAbout } = rules.current;
   if (doubtAbout === undefined) return [];
-  const reported = new Set([...scan.skipped, ...scan.doubts].map(({ name }) => name));
+  const reported = new Set([...scan.skipped, ...scan.nearMisses].map(({ name }) => name));
   const isReported = (path: string): boolean =>
     path !== '' && (reported.has(path) || isReported(parentOf(path)));
   const inStore = [...map.files].flatMap(([name, { content }]) => {
@@ -83,7 +83,7 @@ function reportDoubts(map: RemoteMap, scan: Scan, { profile, rules, note }: Sele
     return doubt === undefined || isReported(name) ? [] : [{ name, ...doubt }];
   });
   const left: LeftFile[] = [];
-  for (const { name, reason, isOnlyCase } of [...scan.doubts, ...inStore]) {
+  for (const { name, reason, isOnlyCase } of [...scan.nearMisses, ...inStore]) {
     const text = `${shown(name)} is ignored: ${reason}`;
     if (!isOnlyCase) left.push({ name, reason });
     else note(text);

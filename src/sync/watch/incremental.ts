@@ -131,7 +131,7 @@ export class IncrementalState {
     });
     const view = { scan, map, scope, heldBack };
     this.holdsUploads ||=
-      scan.doubts.some(({ isOnlyCase }) => !isOnlyCase) ||
+      scan.nearMisses.some(({ isOnlyCase }) => !isOnlyCase) ||
       [...scan.files.keys()].some((name) => problemOfName(name, options.profile) !== undefined);
     if (
       scan.temporaries.length > 0 ||
@@ -166,8 +166,8 @@ export class IncrementalState {
     ).length;
   }
 
-  /** @param scan the last scan of the round @param openFolders could not be created or removed yet */
-  endFullRound(scan: Scan, openFolders: Iterable<string>, { source }: SyncOptions): void {
+  /** @param scan the last scan of the round @param unsettledFolders could not be created or removed yet */
+  endFullRound(scan: Scan, unsettledFolders: Iterable<string>, { source }: SyncOptions): void {
     const { closed } = scan;
     const folders = new PathMap<number>();
     const spellings = new Map([['', ['']]]);
@@ -176,7 +176,7 @@ export class IncrementalState {
       folders.set(name, mode);
       spellings.set(foldedName(name), [...(spellings.get(foldedName(name)) ?? []), name]);
     }
-    const unsettled = new Set([...closed, ...openFolders].map(foldedName));
+    const unsettled = new Set([...closed, ...unsettledFolders].map(foldedName));
     let files = 0;
     for (const name of scan.files.keys()) if (this.state?.base.get(name)?.content) files += 1;
     this.baseline = { rules: source, files, folders, spellings, closed, unsettled };

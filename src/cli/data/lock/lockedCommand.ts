@@ -75,8 +75,8 @@ export class LockedCommand {
 
   /** Resolves when the command exits. */
   private async start(revision: number): Promise<[number | null, NodeJS.Signals | null]> {
-    const own = statusOf(process.pid);
-    const isDetached = !isatty(0) && own?.hasTerminal !== true;
+    const thisProcess = statusOf(process.pid);
+    const isDetached = !isatty(0) && thisProcess?.hasTerminal !== true;
     process.on('SIGQUIT', () => this.stop('SIGQUIT'));
     for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => void this.forward(signal));
     if (isDetached) process.once('SIGTSTP', this.suspend);
@@ -88,12 +88,12 @@ export class LockedCommand {
     // Under nested locks, a command keeps the markers of all of them.
     const markers = `${process.env['SURFSTORE_LOCKS'] ?? ''} ${marker}`.trim();
     const env = { ...process.env, SURFSTORE_REVISION: String(revision), SURFSTORE_LOCKS: markers };
-    this.scope = { isDetached, marker, session: own?.session };
+    this.scope = { isDetached, marker, session: thisProcess?.session };
     this.instructWatchdog();
     const child = spawn(program, args, { stdio: inheritedDescriptors(), env, detached: isDetached });
     const { pid } = child;
     if (pid !== undefined) {
-      const session = own && (isDetached ? pid : own.session);
+      const session = thisProcess && (isDetached ? pid : thisProcess.session);
       this.scope = { pid, isDetached, marker, session, identity: statusOf(pid)?.identity };
       this.processes = new CommandProcesses(this.scope);
       this.instructWatchdog();
