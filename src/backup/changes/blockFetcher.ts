@@ -10,8 +10,9 @@ import { namesText } from '../savedBlocks.js';
 import type { PendingVersion } from './pendingVersions.js';
 import type { Report } from './reporter.js';
 
-/** Each of these blocks may have 8 MiB, and both queues run at the same time. */
+/** The downloads that one queue runs at a time. A block may have 8 MiB, and both queues run at the same time. */
 const BLOCKS_AT_ONCE = 4;
+/** A version that wants more blocks than this goes to the queue of large files. */
 const SMALL_FILE_BLOCKS = 4;
 const RETRY_MS = { first: 1_000, most: 30_000 };
 
@@ -21,13 +22,15 @@ interface Job {
   readonly versions: readonly PendingVersion[];
 }
 
+/** Runs one job at a time for small files, and one for large files. */
 export class BlockFetcher {
-  /** Oldest first. A finished version stays until the follower has recorded its outcome. */
+  /** The versions that the follower waits for, oldest first. It removes a version once it has recorded the outcome. */
   readonly versions = new Set<PendingVersion>();
   private readonly queues = { small: Promise.resolve(), large: Promise.resolve() };
-  private readonly failing = new Set<Job>();
+  /** The jobs whose last attempt has failed. */
+  private readonly failedJobs = new Set<Job>();
 
-  /** @param report receives each failure, and the end of the last one. The fetcher tries again by itself */
+  /** @param report receives each failure, and undefined when a job succeeds and no failed job is left */
   constructor(
     private readonly source: Pick<BackupSource, 'stored' | 'block'>,
     private readonly blocks: { readonly store: DirectoryBlockStore; readonly folder: string },
@@ -36,89 +39,118 @@ export class BlockFetcher {
 
   /** Whether the blocks of a file that is still current cannot be saved. */
   get isStuck(): boolean {
-    return [...this.failing].some((job) =>
-      this.openAmong(job.versions).some(({ replacedBy }) => replacedBy === undefined),
-    );
+    return [...this.failedJobs].some((job) => this.selectUnfinished(job.versions).some(isCurrent));
   }
 
-  /** The changes must be in their file already: see {@link PruneFence}. */
+  /**
+   * Queues the blocks of these versions, and retries until they are fetched. The caller must have written the versions
+   * to a file of changes, so that a prune keeps their blocks: see {@link PruneFence}.
+   */
   add(versions: readonly PendingVersion[]): void {
-    const sizeOf = ({ wanted }: PendingVersion): Job['size'] =>
-      wanted.size > SMALL_FILE_BLOCKS ? 'large' : 'small';
     for (const version of versions) this.versions.add(version);
     for (const size of ['small', 'large'] as const) {
-      const job = { size, versions: versions.filter((version) => sizeOf(version) === size) };
+      const job = { size, versions: versions.filter((version) => classifyBySize(version) === size) };
       if (job.versions.length > 0) this.enqueue(job);
     }
   }
 
-  /** Removes the blocks that the directory has from what these versions want. */
+  /** Removes the blocks that the directory already has from each version's `wanted`. */
   async skipSaved(versions: readonly PendingVersion[]): Promise<void> {
     await PruneFence.revokeAll(this.blocks.folder);
-    const users = usersOf(versions);
-    for (const part of partsOf([...users.keys()]))
-      for (const hash of await this.blocks.store.has(part))
-        for (const { wanted } of users.get(hash) ?? []) wanted.delete(hash);
+    const versionsByBlock = groupByWantedBlock(versions);
+    for (const hashes of partsOf([...versionsByBlock.keys()]))
+      for (const hash of await this.blocks.store.has(hashes))
+        for (const { wanted } of versionsByBlock.get(hash) ?? []) wanted.delete(hash);
   }
 
-  /** A job that fails goes to the end of its queue, because its block may be on a server that stays down. */
+  /** @param retryMs the delay before the next attempt, if this one fails */
   private enqueue(job: Job, retryMs = RETRY_MS.first): void {
-    this.queues[job.size] = this.queues[job.size].then(async () => {
-      try {
-        await this.skipSaved(this.openAmong(job.versions));
-        // A version that has been replaced must not keep the present from becoming complete.
-        await this.fetch(job.versions.filter(({ replacedBy }) => replacedBy === undefined));
-        await this.fetch(job.versions);
-        this.failing.delete(job);
-        if (this.failing.size === 0) this.report(undefined);
-      } catch (error) {
-        this.failing.add(job);
-        const open = this.openAmong(job.versions);
-        if (open.length > 0) this.report(error, namesText(open.map(({ name }) => name)));
-        const again = (): void => this.enqueue(job, Math.min(2 * retryMs, RETRY_MS.most));
-        if (open.length === 0) this.failing.delete(job);
-        else void sleep(retryMs, undefined, { ref: false }).then(again);
-        // Each further job would download blocks in vain.
-        if (error instanceof BlockStoreFullError) await sleep(RETRY_MS.first);
-      }
-    });
+    this.queues[job.size] = this.queues[job.size].then(() => this.run(job, retryMs));
   }
 
-  private openAmong(versions: readonly PendingVersion[]): PendingVersion[] {
+  private async run(job: Job, retryMs: number): Promise<void> {
+    try {
+      await this.skipSaved(this.selectUnfinished(job.versions));
+      // Current versions come first: the latest moment can be restored without the blocks of replaced versions.
+      await this.fetchVersions(job.versions.filter(isCurrent));
+      await this.fetchVersions(job.versions);
+      this.failedJobs.delete(job);
+      if (this.failedJobs.size === 0) this.report(undefined);
+    } catch (error) {
+      this.handleFailure(job, error, retryMs);
+      // A full disk pauses the whole queue, because the next jobs would download blocks that they cannot save.
+      if (error instanceof BlockStoreFullError) await sleep(RETRY_MS.first);
+    }
+  }
+
+  /** A failed job returns to the end of its queue, because its block may be on a server that stays down. */
+  private handleFailure(job: Job, error: unknown, retryMs: number): void {
+    const unfinished = this.selectUnfinished(job.versions);
+    if (unfinished.length === 0) {
+      this.failedJobs.delete(job);
+      return;
+    }
+    this.failedJobs.add(job);
+    this.report(error, namesText(unfinished.map(({ name }) => name)));
+    const nextRetryMs = Math.min(2 * retryMs, RETRY_MS.most);
+    void sleep(retryMs, undefined, { ref: false }).then(() => this.enqueue(job, nextRetryMs));
+  }
+
+  /** The versions that still want blocks, and that the follower still waits for. */
+  private selectUnfinished(versions: readonly PendingVersion[]): PendingVersion[] {
     return versions.filter((version) => version.wanted.size > 0 && this.versions.has(version));
   }
 
-  private async fetch(versions: readonly PendingVersion[]): Promise<void> {
-    const { source, blocks } = this;
-    const users = usersOf(this.openAmong(versions));
-    for (const part of partsOf([...users.keys()])) {
-      if (!versions.some((version) => this.versions.has(version))) return;
-      // The request also restarts the grace period of these blocks. The blocks that may fail come last.
-      const stored = await source.stored(part);
-      part.sort((a, b) => Number(stored.has(b)) - Number(stored.has(a)));
-      await forEachOf(part, BLOCKS_AT_ONCE, async (hash) => {
-        const block = await source.block(hash);
-        // The first blocks of a file that does not fit would take the room of all later files.
-        const others = (users.get(hash) ?? []).reduce(
-          (least, { wanted }) => Math.min(least, wanted.size - 1),
-          Infinity,
-        );
-        if (block !== undefined && others > 0) await blocks.store.requireSpaceFor(others * block.length);
-        if (block !== undefined) await blocks.store.put(block, hash);
-        for (const { wanted, absent } of users.get(hash) ?? []) {
-          if (block === undefined) absent.push(hash);
-          wanted.delete(hash);
-        }
-      });
+  private async fetchVersions(versions: readonly PendingVersion[]): Promise<void> {
+    const versionsByBlock = groupByWantedBlock(this.selectUnfinished(versions));
+    for (const hashes of partsOf([...versionsByBlock.keys()])) {
+      const isAwaited = versions.some((version) => this.versions.has(version));
+      if (!isAwaited) return;
+      // Asking which blocks the cluster stores also restarts their grace period.
+      const stored = await this.source.stored(hashes);
+      // The other blocks come last, because their download may fail and end the attempt.
+      hashes.sort((a, b) => Number(stored.has(b)) - Number(stored.has(a)));
+      await forEachOf(hashes, BLOCKS_AT_ONCE, (hash) =>
+        this.fetchBlock(hash, versionsByBlock.get(hash) ?? []),
+      );
+    }
+  }
+
+  /** Saves a block, or records that the cluster lacks it. @param versions the versions that want the block */
+  private async fetchBlock(hash: string, versions: readonly PendingVersion[]): Promise<void> {
+    const { store } = this.blocks;
+    const block = await this.source.block(hash);
+    if (block !== undefined) {
+      // A block is saved only if the rest of one of its files fits too. Otherwise the first blocks of a file that is
+      // too large would use up the space for all later files.
+      const fewestWanted = versions.reduce((fewest, { wanted }) => Math.min(fewest, wanted.size), Infinity);
+      const furtherBlocks = fewestWanted - 1;
+      if (furtherBlocks > 0) await store.requireSpaceFor(furtherBlocks * block.length);
+      await store.put(block, hash);
+    }
+    for (const { wanted, absent } of versions) {
+      if (block === undefined) absent.push(hash);
+      wanted.delete(hash);
     }
   }
 }
 
-/** By block: the versions that want it. */
-function usersOf(versions: readonly PendingVersion[]): Map<string, PendingVersion[]> {
-  const users = new Map<string, PendingVersion[]>();
+function isCurrent({ replacedBy }: PendingVersion): boolean {
+  return replacedBy === undefined;
+}
+
+function classifyBySize({ wanted }: PendingVersion): Job['size'] {
+  return wanted.size > SMALL_FILE_BLOCKS ? 'large' : 'small';
+}
+
+/** Maps the hash of each wanted block to the versions that want it. */
+function groupByWantedBlock(versions: readonly PendingVersion[]): Map<string, PendingVersion[]> {
+  const groups = new Map<string, PendingVersion[]>();
   for (const version of versions)
-    for (const hash of version.wanted)
-      if (users.get(hash)?.push(version) === undefined) users.set(hash, [version]);
-  return users;
+    for (const hash of version.wanted) {
+      const group = groups.get(hash);
+      if (group === undefined) groups.set(hash, [version]);
+      else group.push(version);
+    }
+  return groups;
 }
