@@ -24,44 +24,54 @@ export interface BackupSummary extends BackupFrame {
 }
 
 /**
- * Accepts the same files as `readBackup`. Names are remembered only as fingerprints, so if two of these are equal, a
- * second pass compares their names.
+ * Verifies a backup, and accepts the same files as `readBackup`. To find a name that occurs twice, the first pass keeps
+ * only a fingerprint of each name. If two fingerprints are equal, a second pass compares the names behind them.
  *
  * @param name the name of the file in messages
  * @throws BackupError
  */
 export async function summarizeBackup(path: string, name = path): Promise<BackupSummary> {
-  const summarize = async (suspects: ReadonlySet<number>): Promise<BackupSummary> => {
-    const checker = new RecordChecker(suspects);
-    const referenced = new Set<string>();
-    const reading = readChunks(path, name, async (chunk) => {
-      const records = completed(recordsOf(chunk));
-      checker.add(records);
-      for (const hash of await referencedBlocks(filesAmong(records))) referenced.add(hash);
-    });
-    // A duplicate may precede whatever else is wrong with the file.
-    await Promise.allSettled([reading]);
-    const repeated = suspects.size === 0 ? checker.prints.findRepeated() : new Set<number>();
-    if (repeated.size > 0 && (await isReadableAgain(path))) return summarize(repeated);
-    const frame = await reading;
-    return { ...frame, ...checker.counts, ...checker.readRest(frame.header.index), referenced };
-  };
-  return summarize(new Set());
+  return summarizeInOnePass(path, name, new Set());
+}
+
+/** @param suspects the fingerprints that the first pass has seen twice; empty in the first pass */
+async function summarizeInOnePass(
+  path: string,
+  name: string,
+  suspects: ReadonlySet<number>,
+): Promise<BackupSummary> {
+  const checker = new RecordChecker(suspects);
+  const referenced = new Set<string>();
+  const reading = readChunks(path, name, async (chunk) => {
+    const records = completed(recordsOf(chunk));
+    checker.checkChunk(records);
+    for (const hash of await referencedBlocks(selectFiles(records))) referenced.add(hash);
+  });
+  // An error of this pass is held back: a duplicate name may precede it, and `readBackup` would report the duplicate.
+  await Promise.allSettled([reading]);
+  const isFirstPass = suspects.size === 0;
+  if (isFirstPass) {
+    const repeated = checker.fingerprints.findRepeated();
+    if (repeated.size > 0 && (await isReadableAgain(path))) return summarizeInOnePass(path, name, repeated);
+  }
+  const frame = await reading;
+  return { ...frame, ...checker.counts, ...checker.finish(frame.header.index), referenced };
 }
 
 /** The files of a backup that has been verified, a few at a time. */
 export async function* readFiles(path: string): AsyncIterable<FileView> {
   if (!(await isReadableAgain(path))) return;
   for await (const line of linesOf(path))
-    if (line.startsWith('[')) yield filesAmong(completed(recordsOf(line)));
+    if (line.startsWith('[')) yield selectFiles(completed(recordsOf(line)));
 }
 
-/** False for a pipe, and for a file that has been removed meanwhile. */
+/** Whether the path can be read a second time. A pipe cannot, nor can a file that has been removed meanwhile. */
 async function isReadableAgain(path: string): Promise<boolean> {
   return (await stat(path).catch(() => undefined))?.isFile() === true;
 }
 
-function* filesAmong(records: readonly unknown[]): FileView {
+/** The record of a file is an array; all other records are objects. */
+function* selectFiles(records: readonly unknown[]): FileView {
   for (const record of records)
     if (Array.isArray(record)) {
       const [name, version, hashList] = record as [string, number, HashList];
@@ -69,45 +79,59 @@ function* filesAmong(records: readonly unknown[]): FileView {
     }
 }
 
-/** Has the state machine validate each record, but lets it keep the named ones only for the length of a chunk. */
+/**
+ * Validates records with the state machine's own loaders. A named record (see {@link identify}) goes to a loader that
+ * is discarded after its chunk, so its content does not stay in memory. The few other records go to one loader for the
+ * whole backup.
+ */
 class RecordChecker {
   readonly counts = { files: 0, keys: 0 };
-  readonly prints = new Fingerprints();
+  readonly fingerprints = new Fingerprints();
   private readonly state = new ServiceState();
   private readonly backupLoader = this.state.load();
   /** The last key without its content, in case the next chunk continues its list. */
   private lastKey: unknown;
 
-  /** @param suspects the fingerprints of the names that are kept, and so are refused if they occur twice */
+  /** @param suspects the fingerprints of the names that `backupLoader` gets too, so that it refuses a duplicate */
   constructor(private readonly suspects: ReadonlySet<number>) {}
 
   /** @throws SnapshotError */
-  add(records: readonly unknown[]): void {
+  checkChunk(records: readonly unknown[]): void {
     const chunkLoader = this.state.load();
     if (this.lastKey !== undefined) chunkLoader.addRecord(this.lastKey);
     for (const record of records) {
-      const fields = (typeof record === 'object' ? record : undefined) ?? {};
+      const fields = typeof record === 'object' && record !== null ? record : {};
       const identity = identify(fields);
-      (identity === undefined && !('more' in fields) ? this.backupLoader : chunkLoader).addRecord(record);
-      if (identity === undefined) continue;
-      const withoutContent = dropContent(fields);
-      if (this.suspects.has(this.prints.add(identity))) this.backupLoader.addRecord(withoutContent);
-      if (Array.isArray(fields)) this.counts.files += 1;
-      else if ('k' in fields) {
-        this.counts.keys += 1;
-        this.lastKey = withoutContent;
-      }
+      const continuesList = 'more' in fields;
+      if (identity !== undefined || continuesList) chunkLoader.addRecord(record);
+      else this.backupLoader.addRecord(record);
+      if (identity !== undefined) this.registerNamedRecord(identity, fields);
     }
   }
 
-  readRest(index: number): Pick<BackupSummary, 'epoch' | 'revisions' | 'forgotten'> {
+  /** Installs the records that were kept, and returns what they say. @param index the log index of the backup */
+  finish(index: number): Pick<BackupSummary, 'epoch' | 'revisions' | 'forgotten'> {
     this.backupLoader.install(index);
     const { epoch, revisions, files } = this.state;
     return { epoch: epoch.current, revisions, forgotten: files.forgotten.forgotten };
   }
+
+  private registerNamedRecord(identity: string, record: object): void {
+    const withoutContent = dropContent(record);
+    const isSuspect = this.suspects.has(this.fingerprints.add(identity));
+    if (isSuspect) this.backupLoader.addRecord(withoutContent);
+    if (Array.isArray(record)) this.counts.files += 1;
+    else if ('k' in record) {
+      this.counts.keys += 1;
+      this.lastKey = withoutContent;
+    }
+  }
 }
 
-/** What no other record may have, for the kinds of records whose number grows with the store. */
+/**
+ * The kind and name of a record, which must be unique in a backup. Only the kinds of records whose number grows with
+ * the store are named; the result is undefined for the others.
+ */
 function identify(record: object): string | undefined {
   if (Array.isArray(record)) return `file ${String(record[0])}`;
   const { k, s, n, leaseId, removed, name } = record as Readonly<Record<string, unknown>>;
@@ -118,32 +142,35 @@ function identify(record: object): string | undefined {
   return typeof removed === 'string' && typeof name === 'string' ? `removed ${removed} ${name}` : undefined;
 }
 
+/** Empties the record of a file or key. A list stays a list, so that a later record can continue it. */
 function dropContent(record: object): unknown {
   if (Array.isArray(record)) return [record[0], 1, []];
-  return 'k' in record && 'v' in record ? { k: record.k, v: Array.isArray(record.v) ? [] : null } : record;
+  if ('k' in record && 'v' in record) return { k: record.k, v: Array.isArray(record.v) ? [] : null };
+  return record;
 }
 
-/** Fingerprints of 52 bits. Each takes eight bytes, outside the heap. */
+/** A list of 52-bit fingerprints. Each takes eight bytes, outside the heap. */
 class Fingerprints {
-  private prints = new Float64Array(1_024);
+  private values = new Float64Array(1_024);
   private count = 0;
 
   /** @returns the fingerprint of the text */
   add(text: string): number {
-    if (this.count === this.prints.length) {
+    if (this.count === this.values.length) {
       const grown = new Float64Array(2 * this.count);
-      grown.set(this.prints);
-      this.prints = grown;
+      grown.set(this.values);
+      this.values = grown;
     }
-    const print = fingerprint(text) * 2 ** 20 + (crc32(text) >>> 12);
-    this.prints[this.count++] = print;
-    return print;
+    // The 32 bits of one hash are followed by 20 bits of another, which a double holds exactly.
+    const value = fingerprint(text) * 2 ** 20 + (crc32(text) >>> 12);
+    this.values[this.count] = value;
+    this.count += 1;
+    return value;
   }
 
+  /** The fingerprints that were added more than once. */
   findRepeated(): Set<number> {
-    const sorted = this.prints.subarray(0, this.count).sort();
-    const repeated = new Set<number>();
-    sorted.forEach((print, at) => print === sorted[at + 1] && repeated.add(print));
-    return repeated;
+    const sorted = this.values.subarray(0, this.count).sort();
+    return new Set(sorted.filter((value, at) => value === sorted[at + 1]));
   }
 }
