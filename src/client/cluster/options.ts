@@ -89,43 +89,65 @@ const EXAMPLES =
 const SETTINGS = ['token', 'ca', 'deadlineMs', 'attemptMs', 'backoff', 'forwarding', 'note'];
 const CONSTRUCTOR = "a client's constructor";
 
-/** @param args all arguments of a constructor @throws TypeError */
+/**
+ * Brings the arguments of a client's constructor into one form, and warns of those that it ignores. The first argument
+ * is a {@link ClusterLocation}. The second holds settings, which override those in the first.
+ *
+ * @throws TypeError
+ */
 export function resolveOptions(...args: readonly unknown[]): ResolvedOptions {
   const [location, settings = {}] = args;
-  // Release 0.3 took any value with a complete list in `servers`, and ignored all other members and arguments.
   const fields = Object(location) as Fields;
-  const listed =
-    fields['servers'] instanceof Set ? [...(fields['servers'] as Set<unknown>)] : fields['servers'];
-  if (!isObject(settings) && !hasIds(listed))
+  const listedServers = readServers(fields);
+  // Release 0.3 took any value with a complete list in `servers`, and ignored all other members and arguments.
+  const hasCompleteList = hasIds(listedServers);
+  if (!isObject(settings) && !hasCompleteList)
     throw new TypeError(
       `the second argument must be an object such as { deadlineMs: 5000 }, not ${described(settings)}`,
     );
+
   const isUrl = typeof fields['href'] === 'string' && parseServerAddress(fields['href']) !== undefined;
-  const isOptions = hasIds(listed) || (isObject(location) && !isUrl);
+  const mayHoldSettings = hasCompleteList || (isObject(location) && !isUrl);
   const options: ClientSettings = {
-    ...(isOptions && settingsIn(fields)),
+    ...(mayHoldSettings && pickSettings(fields)),
     ...(isObject(settings) && settings),
   };
-  const given = isOptions && 'servers' in fields ? listed : location;
-  // `warnings` is part of the result of `readClusterFile`.
-  const placing =
-    given === location ? ['host', 'port'] : ['servers', ...('warnings' in fields ? ['warnings'] : [])];
-  if (isOptions) warnOfOptions(CONSTRUCTOR, location, [...placing, ...SETTINGS]);
-  else if (isPlainObject(location)) warnOfOptions(CONSTRUCTOR, location, ['href']);
+  const addresses = mayHoldSettings && 'servers' in fields ? listedServers : location;
+
+  if (mayHoldSettings) {
+    const addressMembers = addresses === location ? ['host', 'port'] : listServerMembers(fields);
+    warnOfOptions(CONSTRUCTOR, location, [...addressMembers, ...SETTINGS]);
+  } else if (isPlainObject(location)) warnOfOptions(CONSTRUCTOR, location, ['href']);
   warnOfArguments(CONSTRUCTOR, args, [2, SETTINGS]);
   warnOfOptions('backoff', options.backoff, ['minMs', 'maxMs', 'random']);
-  if (hasIds(given)) return { ...options, servers: requireServers(given), needsDiscovery: false };
-  const servers = endpointsOf(given).map((at, id) => ({ ...at, id }));
+
+  return { ...options, ...resolveServers(addresses) };
+}
+
+/** Returns the member `servers`, and turns a set into an array. */
+function readServers({ servers }: Fields): unknown {
+  return servers instanceof Set ? [...(servers as Set<unknown>)] : servers;
+}
+
+/** The members that belong to a list of servers. The result of `readClusterFile` also has `warnings`. */
+function listServerMembers(fields: Fields): string[] {
+  return 'warnings' in fields ? ['servers', 'warnings'] : ['servers'];
+}
+
+/** A list with ids is the whole cluster. Other addresses get provisional ids until discovery. @throws TypeError */
+function resolveServers(addresses: unknown): Pick<ResolvedOptions, 'servers' | 'needsDiscovery'> {
+  if (hasIds(addresses)) return { servers: requireServers(addresses), needsDiscovery: false };
+  const servers = endpointsOf(addresses).map((endpoint, id) => ({ ...endpoint, id }));
   if (servers.length === 0) throw new TypeError(`a cluster has at least one server: write ${EXAMPLES}`);
-  return { ...options, servers, needsDiscovery: true };
+  return { servers, needsDiscovery: true };
 }
 
 function hasIds(servers: unknown): servers is readonly unknown[] {
   return Array.isArray(servers) && servers.some((server) => isObject(server) && 'id' in server);
 }
 
-/** Not a spread, which would miss the getters and the inherited members of a configuration object. */
-function settingsIn({ token, ca, deadlineMs, attemptMs, backoff, forwarding, note }: Fields): Fields {
+/** Reads each setting by name, because a spread would miss the getters and the inherited members of a configuration object. */
+function pickSettings({ token, ca, deadlineMs, attemptMs, backoff, forwarding, note }: Fields): Fields {
   return { token, ca, deadlineMs, attemptMs, backoff, forwarding, note };
 }
 
