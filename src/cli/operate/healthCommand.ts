@@ -33,9 +33,9 @@ import { SampleRelay } from './sampleRelay.js';
 import { withCluster } from '../shared/advice.js';
 
 /** The pause between two rounds of polling. */
-const STEP_MS = 250;
+const POLL_PAUSE_MS = 250;
 /** The pause after a restart check that has failed: each check makes every server call all others. */
-const CHECK_STEP_MS = 1_000;
+const RESTART_CHECK_PAUSE_MS = 1_000;
 
 const exitCodes: Readonly<Record<HealthStatus['level'], ExitCode>> = {
   healthy: EXIT.ok,
@@ -60,70 +60,100 @@ export function healthCommand(program: Command): void {
     .option('--server <id>', 'check only this server: whether it is a voter and has caught up')
     .option('--wait <duration>', 'wait until it is healthy, at most this time, such as 60s', parseDuration)
     .option('--allow-full', 'count a full store or heap as healthy, for a restart that enlarges the heaps')
-    .action((config: string, flags: HealthFlags) => run(config, flags));
+    .action((config: string, flags: HealthFlags) => reportHealth(config, flags));
 }
 
-async function run(config: string, { server, wait = 0, allowFull, output }: HealthFlags): Promise<void> {
-  const endsAt = performance.now() + wait;
-  const direct = new ConnectionPool();
-  const findMs = Math.max(FIND_MS, wait);
-  const relay = await SampleRelay.open(config, findMs, direct).catch(rethrow);
-  const listed = relay
-    ? labelled([relay.entry])
-    : await findCluster(config, findMs, { requiresAll: true }).catch(rethrow);
-  const connections = relay ?? direct;
-  const membersOf = (known: FoundMembers): Promise<FoundMembers> =>
-    relay?.members(known) ?? currentMembers(known);
-  let cluster = await membersOf(listed);
-  const only = server === undefined ? undefined : serverOf(cluster, server).id;
-  const healthCheck = new HealthCheck(only, allowFull);
+/** The cluster to check, and the way to its servers: directly, or through one server that relays the calls. */
+interface Target {
+  /** The command's argument, for messages. */
+  readonly config: string;
+  /** The servers that the argument leads to, which need not be the current members. */
+  readonly listed: FoundMembers;
+  readonly connections: Pick<ConnectionPool, 'attempt'>;
+  readonly findMembers: (known: FoundMembers) => Promise<FoundMembers>;
+}
+
+async function reportHealth(config: string, flags: HealthFlags): Promise<void> {
+  const { wait: waitMs = 0, output } = flags;
+  const endsAt = performance.now() + waitMs;
+  const pool = new ConnectionPool();
+  try {
+    const target = await findTarget(config, Math.max(FIND_MS, waitMs), pool).catch(rethrowDenialAsUsage);
+    const status = await pollHealth(target, flags, endsAt);
+    print(output === 'json' ? JSON.stringify(status) : formatStatus(status));
+    process.exitCode = exitCodes[status.level];
+  } finally {
+    pool.close();
+  }
+}
+
+async function findTarget(config: string, findMs: number, pool: ConnectionPool): Promise<Target> {
+  const relay = await SampleRelay.open(config, findMs, pool);
+  const listed = relay ? labelled([relay.entry]) : await findCluster(config, findMs, { requiresAll: true });
+  return {
+    config,
+    listed,
+    connections: relay ?? pool,
+    findMembers: (known) => relay?.members(known) ?? currentMembers(known),
+  };
+}
+
+/**
+ * Samples the servers until they are healthy or the wait is over. The restart checks are costly, so they run only when
+ * the samples alone would end the command.
+ *
+ * @param endsAt the end of the wait, on the clock of `performance.now`
+ */
+async function pollHealth(
+  { config, listed, connections, findMembers }: Target,
+  { server, allowFull }: HealthFlags,
+  endsAt: number,
+): Promise<HealthStatus> {
+  let cluster = await findMembers(listed);
+  const onlyId = server === undefined ? undefined : serverOf(cluster, server).id;
+  const healthCheck = new HealthCheck(onlyId, allowFull);
   const isFinal = (status: HealthStatus | undefined): status is HealthStatus =>
     status !== undefined && (status.level === 'healthy' || performance.now() >= endsAt);
-  try {
-    for (;;) {
-      const [answers, reports] = await Promise.all([askAll(connections, cluster), askListed(listed.servers)]);
-      const askedAt = performance.now();
-      const { newest } = cluster;
-      if (answers.some((answer) => changedIndexOf(answer) > (newest?.index ?? 0))) {
-        cluster = await membersOf(cluster);
-        if ((cluster.newest?.index ?? 0) > (newest?.index ?? 0)) continue;
-      }
-      const { servers } = cluster;
-      const mismatch = healthOfFile(config, cluster, reports);
-      if (!isFinal(mismatch ?? healthCheck.evaluate(answers, askedAt))) {
-        await sleep(STEP_MS);
-        continue;
-      }
-      // Refuses a server that was removed during the wait.
-      if (server !== undefined) serverOf(cluster, server);
-      const checked = answers.map(async (answer) => {
-        const at = servers.find(({ id }) => id === answer.id && (only ?? id) === id);
-        return at === undefined || mismatch !== undefined
-          ? answer
-          : withRestartCheck(connections, at, answer);
-      });
-      const status = mismatch ?? healthCheck.evaluate(await Promise.all(checked), askedAt);
-      if (isFinal(status)) {
-        print(output === 'json' ? JSON.stringify(status) : textOf(status));
-        process.exitCode = exitCodes[status.level];
-        return;
-      }
-      await sleep(CHECK_STEP_MS);
+  for (;;) {
+    const [answers, reports] = await Promise.all([
+      sampleAll(connections, cluster),
+      askListed(listed.servers),
+    ]);
+    const sampledAt = performance.now();
+
+    // If the members have changed, the samples may be from the wrong servers, so the round begins again.
+    const knownIndex = cluster.newest?.index ?? 0;
+    if (answers.some((answer) => readReconfigurationIndex(answer) > knownIndex)) {
+      cluster = await findMembers(cluster);
+      if ((cluster.newest?.index ?? 0) > knownIndex) continue;
     }
-  } finally {
-    direct.close();
+
+    const mismatch = findMismatch(config, cluster, reports);
+    if (!isFinal(mismatch ?? healthCheck.evaluate(answers, sampledAt))) {
+      await sleep(POLL_PAUSE_MS);
+      continue;
+    }
+    // `serverOf` throws if the chosen server was removed during the wait.
+    if (server !== undefined) serverOf(cluster, server);
+    if (mismatch !== undefined) return mismatch;
+
+    const serversToCheck = cluster.servers.filter(({ id }) => onlyId === undefined || id === onlyId);
+    const checkedAnswers = await addRestartChecks(connections, serversToCheck, answers);
+    const status = healthCheck.evaluate(checkedAnswers, sampledAt);
+    if (isFinal(status)) return status;
+    await sleep(RESTART_CHECK_PAUSE_MS);
   }
 }
 
 /** A denial must not end with exit code 1, which would mean degraded. */
-function rethrow(error: unknown): never {
+function rethrowDenialAsUsage(error: unknown): never {
   throw error instanceof ClientError && error.code === 'denied'
     ? new CommandError(error.message, EXIT.usage)
     : error;
 }
 
 /** The status to report if the listed servers are not the members of one cluster; otherwise undefined. */
-function healthOfFile(
+function findMismatch(
   config: string,
   { servers, newest }: FoundMembers,
   reports: readonly ClusterReport[],
@@ -138,50 +168,33 @@ function healthOfFile(
 }
 
 /** The index of the server's configuration if a command has changed the members; otherwise 0. */
-function changedIndexOf(answer: SampleAnswer): number {
+function readReconfigurationIndex(answer: SampleAnswer): number {
   const configuration = 'sample' in answer ? answer.sample.configuration : undefined;
   return configuration?.isReconfigured === true ? configuration.index : 0;
 }
 
 /**
+ * Asks every server for its sample.
+ *
  * @throws CommandError when most servers and this command reject each other's credentials, which says nothing about the
  * servers' health
  */
-async function askAll(
-  connections: Pick<ConnectionPool, 'attempt'>,
-  { servers, newest }: FoundMembers,
-): Promise<SampleAnswer[]> {
-  const denials = new Denials(servers.length);
+async function sampleAll(connections: Target['connections'], cluster: FoundMembers): Promise<SampleAnswer[]> {
+  const denials = new Denials(cluster.servers.length);
   const call = { methodName: 'surfstore.sample', params: [] };
-  const ask = async (server: ServerAddress): Promise<SampleAnswer> => {
-    const who = { id: server.id, address: addressOf(server) };
+  const sampleServer = async (server: ServerAddress): Promise<SampleAnswer> => {
     const attempt = await connections.attempt(server, call, { timeoutMs: ANSWER_MS, headMs: ANSWER_MS });
-    if ('failure' in attempt) {
-      const { error, isDenial } = attempt.failure;
-      if (isDenial === true) denials.add(error);
-      return { ...who, failure: reasonOf(error), isDenied: isDenial === true };
-    }
-    try {
-      const {
-        id,
-        clusterSize = servers.length,
-        configuration,
-        isJoining,
-      } = readSample(attempt.value, undefined);
-      // After a change of the members, and for a server that is about to join, files of different lengths are normal.
-      const mayDiffer =
-        (configuration?.isReconfigured ?? isJoining) === true || newest?.isReconfigured === true;
-      if (clusterSize !== servers.length && !mayDiffer) {
-        const failure = `it belongs to a cluster of ${clusterSize} servers, but the cluster file lists ${servers.length}`;
-        return { ...who, failure, isOfOtherCluster: true };
-      }
-      if (id !== server.id) return { ...who, failure: `server ${id} answers at its address, ${who.address}` };
-      return { ...who, sample: readSample(attempt.value, server.id) };
-    } catch (error) {
-      return { ...who, failure: messageOf(error) };
-    }
+    if (!('failure' in attempt)) return interpretReply(attempt.value, server, cluster);
+    const { error, isDenial } = attempt.failure;
+    if (isDenial === true) denials.add(error);
+    return {
+      id: server.id,
+      address: addressOf(server),
+      failure: reasonOf(error),
+      isDenied: isDenial === true,
+    };
   };
-  const answers = await Promise.all(servers.map(ask));
+  const answers = await Promise.all(cluster.servers.map(sampleServer));
   try {
     denials.check();
   } catch (error) {
@@ -190,12 +203,50 @@ async function askAll(
   return answers;
 }
 
+/** A reply counts as a failure if it is malformed, or comes from another cluster or server than expected. */
+function interpretReply(
+  reply: Parameters<typeof readSample>[0],
+  server: ServerAddress,
+  { servers, newest }: FoundMembers,
+): SampleAnswer {
+  const asked = { id: server.id, address: addressOf(server) };
+  try {
+    const { id, clusterSize = servers.length, configuration, isJoining } = readSample(reply, undefined);
+    // After a change of the members, and for a server that is about to join, cluster files may differ in length.
+    const maySizeDiffer =
+      (configuration?.isReconfigured ?? isJoining) === true || newest?.isReconfigured === true;
+    if (clusterSize !== servers.length && !maySizeDiffer) {
+      const failure = `it belongs to a cluster of ${clusterSize} servers, but the cluster file lists ${servers.length}`;
+      return { ...asked, failure, isOfOtherCluster: true };
+    }
+    if (id !== server.id)
+      return { ...asked, failure: `server ${id} answers at its address, ${asked.address}` };
+    return { ...asked, sample: readSample(reply, server.id) };
+  } catch (error) {
+    return { ...asked, failure: messageOf(error) };
+  }
+}
+
+/** Runs the restart checks of these servers at the same time. The answers of other servers stay as they are. */
+function addRestartChecks(
+  connections: Target['connections'],
+  servers: readonly ServerAddress[],
+  answers: readonly SampleAnswer[],
+): Promise<SampleAnswer[]> {
+  return Promise.all(
+    answers.map(async (answer) => {
+      const server = servers.find(({ id }) => id === answer.id);
+      return server === undefined ? answer : addRestartCheck(connections, server, answer);
+    }),
+  );
+}
+
 /**
  * Adds the findings of a server's restart check to its sample. The rest of the sample stays: checks take different
  * times, and positions in the log can be compared only if they are from the same moment.
  */
-async function withRestartCheck(
-  connections: Pick<ConnectionPool, 'attempt'>,
+async function addRestartCheck(
+  connections: Target['connections'],
   server: ServerAddress,
   answer: SampleAnswer,
 ): Promise<SampleAnswer> {
@@ -216,7 +267,7 @@ async function withRestartCheck(
   }
 }
 
-function textOf({ headline, next, notes, warnings }: HealthStatus): string {
+function formatStatus({ headline, next, notes, warnings }: HealthStatus): string {
   return [
     headline,
     ...notes.map((note) => `  ${note}`),
