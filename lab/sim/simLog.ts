@@ -2,8 +2,7 @@ import type { LeaderRouter } from '../../src/driver/leaderRouter.js';
 import { waitFor } from '../../src/driver/pendingRequests.js';
 import { type CommandResult, TIMEOUT_MS } from '../../src/protocol/command.js';
 import type { ReplicatedLog } from '../../src/server/service/replicatedLog.js';
-import { urgencyOf } from '../../src/server/service/proposals.js';
-import { encodeCommand } from '../../src/server/stateMachine/entry/encode.js';
+import { encodeCommand, urgencyOf } from '../../src/server/stateMachine/entry/encode.js';
 
 type SimLog = Pick<ReplicatedLog, 'linearizableRead' | 'proposeIdempotent'>;
 

@@ -11,7 +11,7 @@ import { jsonPieces } from '../../util/slices/writeJson.js';
 import { authorIn, type AuthorText, UNKNOWN_AUTHOR, withAuthor } from '../stateMachine/entry/author.js';
 import { definitionOf, type Command } from '../stateMachine/commandTable.js';
 import { attachValues, decodeLongCommand, packCommand } from '../stateMachine/entry/forms.js';
-import { commandOf } from '../stateMachine/entry/encode.js';
+import { commandOf, urgencyOf } from '../stateMachine/entry/encode.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { bytesOnTheWire } from '../../wire/xml/text.js';
 import { checkKey, checkValue } from '../../protocol/keyInput.js';
@@ -42,10 +42,6 @@ export const NOT_FORWARDABLE = 'command is not a command of the key/value servic
 export interface Proposal {
   readonly text: string;
   readonly urgency: Urgency;
-}
-
-export function urgencyOf(command: Command): Urgency {
-  return definitionOf(command).urgency(command);
 }
 
 /**

@@ -11,12 +11,12 @@ import type { ReplyAfter } from '../../raft/output.js';
 import type { NodeId } from '../../raft/types.js';
 import { whenReady } from '../../util/slices/inSlices.js';
 import type { Command, ClientChange } from '../stateMachine/commandTable.js';
-import { commandOf, encodeCommand } from '../stateMachine/entry/encode.js';
+import { commandOf, encodeCommand, urgencyOf } from '../stateMachine/entry/encode.js';
 import type { LevelGate } from '../upgrade/levelGate.js';
 import { requireKnown } from './commandResults.js';
 import { type Caller, type RequestContext, type WaitContext, authorOf } from './context.js';
 import type { LogAdmission } from './logAdmission.js';
-import { type Proposals, urgencyOf } from './proposals.js';
+import type { Proposals } from './proposals.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';
 
 interface LogParts {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { PendingRequests } from '../../../src/driver/pendingRequests.js';
 import { EXTRA_CALLS } from '../../../src/driver/urgency.js';
-import { urgencyOf } from '../../../src/server/service/proposals.js';
+import { urgencyOf } from '../../../src/server/stateMachine/entry/encode.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 
 describe('the commands that may exceed the limit of waiting calls', () => {

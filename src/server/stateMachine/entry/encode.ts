@@ -1,4 +1,5 @@
 // Encodes commands for the log in their plain form.
+import type { Urgency } from '../../../driver/urgency.js';
 import { named, NO_SALT, type HashList, type JsonValue, type RequestId } from '../../../protocol/command.js';
 import { definitionOf, type Command } from '../commandTable.js';
 
@@ -6,6 +7,11 @@ import { definitionOf, type Command } from '../commandTable.js';
 export function commandOf(command: Command, request = command.request): Command {
   const written = definitionOf(command).write(command);
   return request === undefined ? written : Object.assign(written, named(request));
+}
+
+/** The driver gets this beside the text, which is opaque to it. */
+export function urgencyOf(command: Command): Urgency {
+  return definitionOf(command).urgency(command);
 }
 
 /** The command as text for the log; equal commands give equal texts. */
