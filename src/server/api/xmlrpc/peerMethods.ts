@@ -1,10 +1,10 @@
 import { toByteString } from '../../../util/bytes/byteStrings.js';
 import type { ReplicatedLog } from '../../service/replicatedLog.js';
+import { raftMethod, raftMethods, withCrashedFault } from './assignmentMethods.js';
 import { method, type Method } from './method.js';
 import type { MethodsForPeers } from './surfstoreMethods.js';
 import { flag, serverId, textOrBytes } from './validate.js';
 import type { Replica } from '../../replica/replica.js';
-import type { XmlRpcValue } from '../../../wire/xmlrpc/index.js';
 import type { DashboardCalls } from '../../peers/dashboardCalls.js';
 import type { PeerResolver } from '../../peers/peerResolver.js';
 
@@ -83,15 +83,7 @@ function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Me
   /** Never settles when the link is cut. */
   const heard = <T>(from: number, answer: () => Promise<T>): Promise<T> =>
     new Promise((resolve) => node.cutLinks.deliver(from, () => resolve(answer())));
-  const raftMethod = (name: string): Method =>
-    method(
-      name,
-      'peer',
-      [textOrBytes('message')],
-      'string',
-      'Only for the servers of this cluster: takes a message as JSON and gives the answer as JSON.',
-      ([message], { caller }) => receiver.answer(message, caller.connection),
-    );
+  const { appendEntries, requestVote } = raftMethods(receiver);
   return [
     method(
       'surfstore.propose',
@@ -118,28 +110,8 @@ function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Me
         'the call. On the leader only.',
       ([from], { caller }) => heard(from, () => log.readAsLeader(caller, from).then(() => node.lastApplied)),
     ),
-    raftMethod('surfstore.appendEntries'),
-    raftMethod('surfstore.installSnapshot'),
-    raftMethod('surfstore.requestVote'),
+    appendEntries,
+    raftMethod('surfstore.installSnapshot', receiver),
+    requestVote,
   ];
-}
-
-/**
- * Makes a crashed server answer with `isCrashed` even when the arguments are invalid, because an autograder calls these
- * methods with arguments of its own.
- */
-function withCrashedFault(node: Replica['node'], strict: Method): Method {
-  const invokeCrashed: Method['invoke'] = async (params, call, principal): Promise<XmlRpcValue> => {
-    try {
-      return await strict.invoke(params, call, principal);
-    } catch (error) {
-      node.requireRunning();
-      throw error;
-    }
-  };
-  return {
-    ...strict,
-    invoke: (params, call, principal) =>
-      node.isCrashed ? invokeCrashed(params, call, principal) : strict.invoke(params, call, principal),
-  };
 }

@@ -1,29 +1,12 @@
 import type { ServerOptions } from '../../../config/options.js';
-import { type BlockService, blockNotFound } from '../../service/blockService.js';
 import type { ClusterService } from '../../service/clusterService.js';
 import type { FileService } from '../../service/fileService.js';
 import type { Services } from '../../service/services.js';
-import type { RequestContext } from '../../service/context.js';
-import { whenElsewhereOf } from '../forwarding.js';
 import type { Members } from '../../peers/members.js';
+import * as assignment from './assignmentMethods.js';
 import { struct, statusStruct, traceStruct } from './statusXml.js';
-import { fileMapWriter } from './fileXml.js';
 import { method, type Method, type Parameter } from './method.js';
-import {
-  anyFileName,
-  arrayOfBlockHashes,
-  arrayOfServers,
-  blockHash,
-  bytes,
-  epoch,
-  fileName,
-  hashList,
-  requestId,
-  serverOf,
-  version,
-  wholeNumber,
-  flag,
-} from './validate.js';
+import { arrayOfServers, flag, serverOf, wholeNumber } from './validate.js';
 
 /** The methods that only other servers call. */
 export interface MethodsForPeers {
@@ -32,56 +15,33 @@ export interface MethodsForPeers {
   readonly requests: readonly Method[];
 }
 
-/** The table of XML-RPC methods, including those that the course assignment specifies. */
+/** The table of XML-RPC methods: the assignment's, and those that SurfStore adds. The landing page shows this order. */
 export function surfstoreMethods(
-  { files, cluster, blocks, caches }: Services,
+  services: Services,
   members: Members,
   options: ServerOptions,
   forPeers: MethodsForPeers,
 ): Method[] {
+  const { files, cluster, blocks } = services;
   return [
-    ...metadataMethods(files, cluster, caches),
+    ...assignment.metadataMethods(services),
+    ...sessionMethods(files),
+    ...assignment.testerMethods(services),
+    ...statusMethods(cluster),
     ...forgettingMethods(files),
     ...forPeers.reports,
+    ...assignment.stateMethods(cluster),
     ...leadershipMethods(cluster, members),
-    ...(options.chaosHooks ? chaosMethods(cluster, members) : []),
-    ...blockMethods(blocks),
+    ...(options.chaosHooks
+      ? [...partitionMethods(cluster, members), ...assignment.crashMethods(cluster)]
+      : []),
+    ...assignment.blockMethods(blocks),
     ...forPeers.requests,
   ];
 }
 
-function routed(context: RequestContext): RequestContext {
-  return whenElsewhereOf(context.caller) === 'forward' ? { ...context, whenElsewhere: 'forward' } : context;
-}
-
-function metadataMethods(files: FileService, cluster: ClusterService, caches: Services['caches']): Method[] {
-  const toXml = fileMapWriter(caches);
+function sessionMethods(files: FileService): Method[] {
   return [
-    method('surfstore.ping', 'open', [], 'boolean', 'True: the server is there, crashed or not.', () => true),
-    method(
-      'surfstore.getfileinfomap',
-      'prefix read',
-      [],
-      'struct',
-      'All files: name -> [version, hashlist]. On the leader only; waits until a majority of the servers has ' +
-        'confirmed that it leads, without a limit.',
-      (_args, context) => files.list(routed(context), toXml),
-      { waitsAs: 'leader' },
-    ),
-    method(
-      'surfstore.updatefile',
-      'prefix write',
-      [fileName('filename'), version('version'), hashList('hashlist'), requestId('request'), epoch('epoch')],
-      'boolean',
-      'Sets the hash list of a file. True when applied; false when version is not exactly one above the stored ' +
-        'version (0 for a file never written). On the leader only; waits until a majority has it, without a limit. ' +
-        'With a request, a name for this very call or a struct {clientId, sequence} of a session or of a client that ' +
-        'has named itself, it may be sent again: it takes effect once and gives the same answer. With the epoch of /blocks/stored it is refused when a ' +
-        'garbage collection of blocks has begun since.',
-      ([name, number, hashes, , collected], context) =>
-        files.update(name, number, hashes, collected, routed(context)),
-      { waitsAs: 'leader' },
-    ),
     method(
       'surfstore.openSession',
       'prefix write',
@@ -89,16 +49,13 @@ function metadataMethods(files: FileService, cluster: ClusterService, caches: Se
       'string',
       'Opens a session: the clientId for requests with a struct {clientId, sequence}. A session has one request in ' +
         'flight at a time, and its sequences rise from 1. On the leader only; waits until a majority has it, without a limit.',
-      (_args, context) => files.openSession(routed(context)),
+      (_args, context) => files.openSession(assignment.routed(context)),
     ),
-    method(
-      'surfstore.tester_getversion',
-      'prefix read',
-      [anyFileName('filename')],
-      'int',
-      'The committed version of a file on this very server, 0 for a file never written. Answers when crashed too.',
-      ([name], context) => files.localVersionOf(name, context),
-    ),
+  ];
+}
+
+function statusMethods(cluster: ClusterService): Method[] {
+  return [
     method(
       'surfstore.status',
       'status',
@@ -138,7 +95,7 @@ function forgettingMethods(files: FileService): Method[] {
       'struct',
       'How many names were ever forgotten (names), the highest version that one of them had (version), and the id of ' +
         'the cluster that counts them (cluster). On the leader only; waits for a majority, without a limit.',
-      (_args, context) => files.forgotten(routed(context)).then(struct),
+      (_args, context) => files.forgotten(assignment.routed(context)).then(struct),
     ),
   ];
 }
@@ -149,22 +106,6 @@ function leadershipMethods(cluster: ClusterService, members: Members): Method[] 
     isOptional: true,
   };
   return [
-    method(
-      'surfstore.isLeader',
-      'open',
-      [],
-      'boolean',
-      'Whether this server leads; false on a crashed one.',
-      () => cluster.isLeader,
-    ),
-    method(
-      'surfstore.isCrashed',
-      'open',
-      [],
-      'boolean',
-      'Whether this server is crashed.',
-      () => cluster.isCrashed,
-    ),
     method(
       'surfstore.transfer',
       'operate',
@@ -177,7 +118,7 @@ function leadershipMethods(cluster: ClusterService, members: Members): Method[] 
   ];
 }
 
-function chaosMethods(cluster: ClusterService, members: Members): Method[] {
+function partitionMethods(cluster: ClusterService, members: Members): Method[] {
   return [
     method(
       'surfstore.makeUnreachableFrom',
@@ -190,68 +131,6 @@ function chaosMethods(cluster: ClusterService, members: Members): Method[] {
         cluster.hooks(context).makeUnreachableFrom(servers, context.caller.connection.remoteAddress);
         return true;
       },
-    ),
-    method(
-      'surfstore.crash',
-      'operate',
-      [],
-      'boolean',
-      'Crashes this server until restore; true, also when it was crashed.',
-      (_args, context) => {
-        cluster.hooks(context).crash(context.caller.connection.remoteAddress);
-        return true;
-      },
-    ),
-    method(
-      'surfstore.restore',
-      'operate',
-      [],
-      'boolean',
-      'Ends a crash: back as a follower; true, also when it was up.',
-      (_args, context) =>
-        new Promise((resolve) =>
-          cluster.hooks(context).restore(() => resolve(true), context.caller.connection.remoteAddress),
-        ),
-    ),
-  ];
-}
-
-function blockMethods(blocks: BlockService): Method[] {
-  return [
-    method(
-      'surfstore.putblock',
-      'prefix write',
-      [bytes('block')],
-      'boolean',
-      'Stores a block, under the SHA-256 of its bytes in lower case hex, on a majority of the servers, or on as many as are up.',
-      ([block], context) => blocks.put(block, undefined, 'cluster', context).then(() => true),
-      { waitsAs: 'assignment' },
-    ),
-    method(
-      'surfstore.getblock',
-      'prefix read',
-      [blockHash('hash')],
-      'base64',
-      'The block with this SHA-256, whichever server has it.',
-      async ([hash], context) => {
-        const block = await blocks.get(hash.key, 'cluster', context);
-        if (block === undefined) throw blockNotFound('cluster');
-        return block;
-      },
-      { waitsAs: 'assignment' },
-    ),
-    method(
-      'surfstore.hasblocks',
-      'prefix read',
-      [arrayOfBlockHashes('hashlist')],
-      'array',
-      'Those of the hashes whose block a server stores, in the order and the form given: hex or base64.',
-      async ([hashes], context) => {
-        const keys = hashes.map(({ key }) => key);
-        const stored = new Set((await blocks.stored(keys, 'cluster', context)).stored);
-        return hashes.filter(({ key }) => stored.has(key)).map(({ given }) => given);
-      },
-      { waitsAs: 'assignment' },
     ),
   ];
 }
