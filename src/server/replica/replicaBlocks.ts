@@ -28,20 +28,26 @@ import type { ServerSetup } from '../setup.js';
 import { storageErrorOf } from '../storage/storage.js';
 
 /** Timeout of the linearizable read that precedes a backfill of missing blocks. */
-const BACKFILL_MS = 10_000;
+const BACKFILL_READ_TIMEOUT_MS = 10_000;
 
 /** The name of the block folder inside the data directory. */
-const BLOCKS = 'blocks';
+const BLOCKS_FOLDER = 'blocks';
 
 /** One server's access to the cluster's blocks. */
 export interface ReplicaBlocks {
+  /** Reads and writes blocks on all servers that hold them. */
   readonly blocks: ClusterBlocks;
   /** The store of this server. */
   readonly own: CollectedStore;
+  /** Fetches the blocks that this server has missed from its peers. */
   readonly backfill: Pick<Backfill, 'missing'>;
   readonly contact: Pick<ClusterContact, 'earlyDeadline'>;
+  /** The conditions of the alerts about blocks. */
   concerns(): Pick<AlertConditions, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
-  /** `Backfill.hasAllBlocks`, or with `refresh`, `Backfill.check`; true with an object store. Never rejects. */
+  /**
+   * Whether this server holds every block that it should, which is always true with an object store. The answer is
+   * the result of the last backfill, unless `refresh` asks for a new check. Never rejects.
+   */
   readonly hasAllBlocks: (refresh: boolean) => Promise<boolean>;
   /** Probes the block store and updates `blockStoreProblem`. Never rejects. */
   checkStore(): Promise<void>;
@@ -56,27 +62,70 @@ export async function openReplicaBlocks(
   metrics: BlockEvents,
   budgets: BlockBudgets,
 ): Promise<ReplicaBlocks> {
-  const { server, log } = setup;
-  const { state } = replica;
-  const tryStore = (): Promise<void> =>
+  const { server, log, options } = setup;
+
+  // The store reports its failures to this check, so the check must exist before the store that it probes.
+  const probeStore = (): Promise<void> =>
     probe().catch((error: unknown) => {
       // A store that has failed may have lost or missed blocks.
       backfill.invalidate();
       throw error;
     });
-  const check: RetriedCheck = new RetriedCheck(tryStore, log, {
+  const accessCheck: RetriedCheck = new RetriedCheck(probeStore, log, {
     failed: 'blocks can be neither stored nor read',
     recovered: 'the block store works again',
   });
-  const { store, probe } = await openStore(setup, check.suspect);
-  const own = new CollectedStore(store);
-  const room = new RetriedCheck(() => own.requireRoom(), log, {
+  const { store, probe } = await openStore(setup, accessCheck.suspect);
+  const localStore = new CollectedStore(store);
+  const spaceCheck = watchFreeSpace(localStore, log);
+
+  const clusterContact = new ClusterContact(replica, options.dataDir !== undefined);
+  const events = addRepairLogging(metrics, log);
+  const blocks = new ClusterBlocks(server.id, localStore, [], events, clusterContact, budgets);
+
+  // All servers use the same object store, so none of them can miss a block that another has.
+  const needsBackfill = !localStore.isShared;
+  const backfill = buildBackfill(setup, replica, localStore, blocks);
+  localStore.onStored = (hash) => backfill.arrived(hash);
+  if (needsBackfill) backfill.start();
+  followPlacement(replica, blocks, peers, () => {
+    if (needsBackfill) backfill.reset();
+  });
+
+  return {
+    blocks,
+    own: localStore,
+    backfill,
+    contact: clusterContact,
+    concerns: () => ({
+      isFetchingBlocks: needsBackfill && !backfill.isFilled && replica.state.files.size > 0,
+      blocksMissing: backfill.missing ?? 0,
+      blockStoreProblem: accessCheck.problem ?? spaceCheck.problem ?? null,
+    }),
+    hasAllBlocks: async (refresh) => !needsBackfill || (refresh ? backfill.check() : backfill.hasAllBlocks),
+    checkStore: () => Promise.all([accessCheck.run(), spaceCheck.run()]).then(() => undefined),
+    close: () => {
+      spaceCheck.close();
+      accessCheck.close();
+      backfill.close();
+      localStore.close();
+    },
+  };
+}
+
+/** Returns a check that starts when the store refuses a block for lack of space, and repeats until there is space. */
+function watchFreeSpace(localStore: CollectedStore, log: ServerSetup['log']): RetriedCheck {
+  const spaceCheck = new RetriedCheck(() => localStore.requireRoom(), log, {
     failed: 'the block store is full',
     recovered: 'the block store has room again',
   });
-  own.onFull = room.suspect;
-  const contact = new ClusterContact(replica, setup.options.dataDir !== undefined);
-  const events: BlockEvents = {
+  localStore.onFull = spaceCheck.suspect;
+  return spaceCheck;
+}
+
+/** Passes every event on to the metrics, and also logs each read repair. */
+function addRepairLogging(metrics: BlockEvents, log: ServerSetup['log']): BlockEvents {
+  return {
     stored: metrics.stored.bind(metrics),
     read: metrics.read.bind(metrics),
     repaired: (hash, to) => {
@@ -84,86 +133,79 @@ export async function openReplicaBlocks(
       log.info({ hash, to }, 'read repair: restored a missing copy of a block');
     },
   };
-  const blocks = new ClusterBlocks(server.id, own, [], events, contact, budgets);
-  const backfill = buildBackfill(setup, replica, own, blocks);
-  own.onStored = (hash) => backfill.arrived(hash);
-  if (!own.isShared) backfill.start();
-  const { members } = replica.status;
+}
+
+/**
+ * Tells `blocks` which servers hold blocks and how to reach them, now and after every change of the members.
+ * @param onPlacementChange called after a change that affects which servers hold blocks
+ */
+function followPlacement(
+  { status: { members } }: Replica,
+  blocks: ClusterBlocks,
+  peers: () => readonly BlockPeer[],
+  onPlacementChange: () => void,
+): void {
   let placement = placementIn(members.configuration);
   blocks.follow(placement, peers());
   members.onChange(() => {
-    const before = placement;
+    const previous = placement;
     placement = placementIn(members.configuration);
     blocks.follow(placement, peers());
-    if (!own.isShared && !isDeepStrictEqual(before, placement)) backfill.reset();
+    if (!isDeepStrictEqual(previous, placement)) onPlacementChange();
   });
-  return {
-    blocks,
-    own,
-    backfill,
-    contact,
-    concerns: () => ({
-      isFetchingBlocks: !own.isShared && !backfill.isFilled && state.files.size > 0,
-      blocksMissing: backfill.missing ?? 0,
-      blockStoreProblem: check.problem ?? room.problem ?? null,
-    }),
-    hasAllBlocks: async (refresh) => own.isShared || (refresh ? backfill.check() : backfill.hasAllBlocks),
-    checkStore: () => Promise.all([check.run(), room.run()]).then(() => undefined),
-    close: () => {
-      room.close();
-      check.close();
-      backfill.close();
-      own.close();
-    },
-  };
 }
 
+/** Builds the backfill, which learns from the replica's files which blocks this server needs. */
 function buildBackfill(
   { log }: ServerSetup,
   { node, router, state, status }: Replica,
-  own: CollectedStore,
+  localStore: CollectedStore,
   blocks: ClusterBlocks,
 ): Backfill {
-  const changes = new ChangedFiles(state.files);
-  // A look at the files ends when the state is dropped, because it would keep that state alive.
-  function* untilDropped(view: () => FileView): Generator<HashList, void, undefined> {
+  const changedFiles = new ChangedFiles(state.files);
+
+  /** Throws once the replica has dropped its state, because a scan that went on would keep that state in memory. */
+  function* scanHashLists(takeView: () => FileView): Generator<HashList, void, undefined> {
     state.requireContents();
-    for (const hashList of hashListsOf(view())) {
+    for (const hashList of hashListsOf(takeView())) {
       state.requireContents();
       yield hashList;
     }
   }
+
+  /** Waits until the replica's files are up to date. A rejection ends this attempt of the backfill. */
+  async function catchUp(isChecking: boolean): Promise<void> {
+    // A server without files skips the linearizable read, which would load the leader for nothing if the cluster is empty.
+    if (state.files.size === 0 && !isChecking) {
+      // A server that has caught up and finds no files has missed no blocks. Any other may still receive files.
+      if (whyNotReady(node.status) === undefined) backfill.isFilled = true;
+      throw new Error('this server knows of no files');
+    }
+    await router.read(BACKFILL_READ_TIMEOUT_MS).promise;
+    // A configuration takes effect before it is committed, and the backfill must see every file that precedes it in the log.
+    if (!isChecking && state.lastApplied < status.members.configuration.index)
+      throw new Error('the change of the members is not committed yet');
+  }
+
   const backfill: Backfill = new Backfill({
-    own,
+    own: localStore,
     blocks,
-    catchUp: async (isChecking) => {
-      // The server may not have received the file metadata yet. If there are no files, a read would load the leader for
-      // nothing.
-      if (state.files.size === 0 && !isChecking) {
-        // A server that has caught up and finds no files has missed no blocks.
-        if (whyNotReady(node.status) === undefined) backfill.isFilled = true;
-        throw new Error('this server knows of no files');
-      }
-      await router.read(BACKFILL_MS).promise;
-      // A configuration is in use before it is committed, and files that were written before it must not be missed.
-      if (!isChecking && state.lastApplied < status.members.configuration.index)
-        throw new Error('the change of the members is not committed yet');
-    },
-    needed: () => Promise.resolve(untilDropped(() => state.files.viewWithHistory())),
+    catchUp,
+    needed: () => Promise.resolve(scanHashLists(() => state.files.viewWithHistory())),
     history: {
-      current: () => Promise.resolve(untilDropped(() => state.files.view())),
+      current: () => Promise.resolve(scanHashLists(() => state.files.view())),
       isRetained: () => state.files.history.retention.forMs > 0,
     },
     changed: () => {
-      const files = changes.take();
-      return files && Promise.resolve(untilDropped(() => files));
+      const files = changedFiles.take();
+      return files && Promise.resolve(scanHashLists(() => files));
     },
     copied: (count) => log.info({ blocks: count }, 'backfill: fetched missing blocks from peers'),
   });
   return backfill;
 }
 
-interface OpenStore {
+interface OpenedStore {
   readonly store: BlockStore;
   /** Rejects when the store cannot be used. */
   readonly probe: () => Promise<void>;
@@ -174,20 +216,20 @@ interface OpenStore {
  * @param onFailure called when a request to the object store has failed
  * @throws StorageError when the directory cannot be created
  */
-async function openStore({ options, log }: ServerSetup, onFailure: () => void): Promise<OpenStore> {
+async function openStore({ options, log }: ServerSetup, onFailure: () => void): Promise<OpenedStore> {
   const { dataDir, blockStoreBytesMax: bytesMax, blocks } = options;
   if (blocks !== undefined) {
     const store = new S3BlockStore(blockLocationOf(blocks, process.env), {
       onCorrupt: (hash, name) => log.error({ hash, name }, 'a block in the object store is corrupt'),
       onFailure,
     });
-    // Runs in the background: the server serves everything except blocks without it.
+    // The server does not wait for this check, because it can serve everything except blocks without the object store.
     store.check().catch(onFailure);
     return { store, probe: () => store.probe() };
   }
   const limits = bytesMax === undefined ? {} : { bytesMax };
   if (dataDir === undefined) return { store: new MemoryBlockStore(limits), probe: () => Promise.resolve() };
-  const directory = join(dataDir, BLOCKS);
+  const directory = join(dataDir, BLOCKS_FOLDER);
   try {
     const store = await DirectoryBlockStore.open(directory, {
       limits,
