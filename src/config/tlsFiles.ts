@@ -90,8 +90,8 @@ type Three = ReturnType<typeof tlsPathsIn>;
 function parse(paths: Three, texts: Three): TlsFiles {
   const chain = certificatesOf(paths.certificate, texts.certificate);
   const authorities = certificatesOf(paths.ca, texts.ca);
-  const [own] = chain;
-  if (!own.checkPrivateKey(keyOf(paths.key, texts.key)))
+  const [leaf] = chain;
+  if (!leaf.checkPrivateKey(keyOf(paths.key, texts.key)))
     throw new ConfigError(
       `${paths.key} is not the key of the first certificate in ${paths.certificate}; copy both together`,
     );
@@ -107,7 +107,7 @@ function parse(paths: Three, texts: Three): TlsFiles {
     context: contextOf(paths, texts),
     verifyingContext,
     ca: texts.ca,
-    serial: own.serialNumber,
+    serial: leaf.serialNumber,
     endsAt,
   };
 }

@@ -145,10 +145,10 @@ export function parseTokens(text: string, source: string): Tokens {
 }
 
 function principalOf(
-  { level, grants: own, name, token, isNamed, isCertificate }: Line,
+  { level, grants: lineGrants, name, token, isNamed, isCertificate }: Line,
   everybody: Principal,
 ): Principal {
-  const grants = isAtLeast(level, 'write') ? [] : [...own, ...everybody.grants];
+  const grants = isAtLeast(level, 'write') ? [] : [...lineGrants, ...everybody.grants];
   // The name outlasts a rotation of the token, which the number of a line may not.
   const scope = isNamed ? `name ${name}` : `token ${digestOf(token)}`;
   return {

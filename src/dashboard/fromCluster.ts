@@ -36,7 +36,7 @@ export function startFrom({ atMs, servers: answers }: ClusterLogs): Start | unde
     atMs,
     offset,
     servers: servers.map(({ log }, id): StartServer => {
-      const own = logs[id] ?? [];
+      const serverLog = logs[id] ?? [];
       if (log === null) {
         const term = Math.max(...terms);
         const leader = told.find((other) => other.role === 'leader' && other.term === term);
@@ -45,22 +45,25 @@ export function startFrom({ atMs, servers: answers }: ClusterLogs): Start | unde
           leads: false,
           term,
           votedFor: positionsOf([leader?.id])[0] ?? null,
-          commitIndex: Math.min(committed, own.length),
+          commitIndex: Math.min(committed, serverLog.length),
           isLearner: false,
           deafTo: [],
-          log: own,
+          log: serverLog,
         };
       }
       const isRunning = log.lifecycle === 'running';
       return {
         condition: conditionOf(log),
-        leads: isRunning && log.role === 'leader' && hasAllOf(log.term, own, logs),
+        leads: isRunning && log.role === 'leader' && hasAllOf(log.term, serverLog, logs),
         term: log.term,
         votedFor: positionsOf([log.votedFor])[0] ?? null,
-        commitIndex: Math.max(0, Math.min(log.commitIndex - offset, committed, sharedLength(own, main))),
+        commitIndex: Math.max(
+          0,
+          Math.min(log.commitIndex - offset, committed, sharedLength(serverLog, main)),
+        ),
         isLearner: log.isLearner,
         deafTo: positionsOf(log.unreachableFrom),
-        log: own,
+        log: serverLog,
       };
     }),
   };
@@ -139,9 +142,9 @@ function committedIn(logs: readonly (readonly Entry[])[], main: readonly Entry[]
 }
 
 /** Whether a leader has all entries of its term. Otherwise it would write a second entry at an index that is in use. */
-function hasAllOf(term: number, own: readonly Entry[], logs: readonly (readonly Entry[])[]): boolean {
+function hasAllOf(term: number, serverLog: readonly Entry[], logs: readonly (readonly Entry[])[]): boolean {
   return logs.every((log) =>
-    log.every((entry) => entry.term !== term || own[entry.index - 1]?.term === term),
+    log.every((entry) => entry.term !== term || serverLog[entry.index - 1]?.term === term),
   );
 }
 

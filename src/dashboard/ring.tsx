@@ -185,8 +185,8 @@ function spoken(views: readonly ServerView[]): string {
   return views
     .map((view) => {
       const term = view.sample === null ? '' : ` in term ${view.sample.term}`;
-      const contact = view.contactMs === null ? '' : `, heard ${duration(view.contactMs)} ago`;
-      return `server ${view.id}: ${roleWords[roleOf(view)]}${term}${contact}`;
+      const lastHeard = view.contactMs === null ? '' : `, heard ${duration(view.contactMs)} ago`;
+      return `server ${view.id}: ${roleWords[roleOf(view)]}${term}${lastHeard}`;
     })
     .join('; ');
 }

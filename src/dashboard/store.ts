@@ -23,8 +23,10 @@ export const ownSample = computed(
 
 /** The message, with this server in each command that it recommends. Commands cannot use the path prefix of a proxy. */
 export function withCluster(text: string): string {
-  const own = servers.peek().find(({ id }) => id === sample.peek()?.self);
-  const address = location.pathname.startsWith('/ui/') ? location.origin : (own?.address ?? 'HOST:PORT');
+  const thisServer = servers.peek().find(({ id }) => id === sample.peek()?.self);
+  const address = location.pathname.startsWith('/ui/')
+    ? location.origin
+    : (thisServer?.address ?? 'HOST:PORT');
   return completeCommands(text, { word: printableWord(address), isFile: false });
 }
 

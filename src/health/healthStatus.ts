@@ -37,7 +37,9 @@ export function healthOfCluster({ servers, elections, leaderlessMs }: Evidence):
   const mayNotStart =
     summary.next !== null && cluster.gone.some((view) => hasEnded(view) && !isFull(view.sample));
   const next = mayNotStart ? `${summary.next}; if a server does not start, its log says why` : summary.next;
-  const memory = cluster.up.flatMap(({ id, memory: own }) => (own === undefined ? [] : { id, ...own }));
+  const memory = cluster.up.flatMap(({ id, memory: serverMemory }) =>
+    serverMemory === undefined ? [] : { id, ...serverMemory },
+  );
   const warnings = warningsOf(cluster, elections);
   const backup = latestReport(cluster.up.map(({ concerns }) => concerns?.backup));
   return {

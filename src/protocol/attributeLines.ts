@@ -89,8 +89,8 @@ export function syncedTimeMs(mtimeMs: number): number | undefined {
 function isPathInFolder(name: string, path: string): boolean {
   const bare = name.replace(/\/$/, '');
   if (bare === '' || bare.includes('/')) return false;
-  const own = path.replace(/\/$/, '');
-  return problemOfName(own, 'tree') === undefined && !isOutside(own, 'tree');
+  const barePath = path.replace(/\/$/, '');
+  return problemOfName(barePath, 'tree') === undefined && !isOutside(barePath, 'tree');
 }
 
 function isMoment(ms: number | undefined): boolean {

@@ -63,11 +63,11 @@ export function matcherOf(filter: AuthorFilter): (change: Attribution) => boolea
   if (!isFiltering(filter)) return () => true;
   // The tokens file normalizes its names.
   const [name, note] = [filter.by?.normalize(), filter.byNote && cleanNote(filter.byNote)];
-  return ({ author, note: own = '' }) =>
+  return ({ author, note: changeNote = '' }) =>
     author !== undefined &&
     (name === undefined || name === author.name.normalize()) &&
     (filter.byKind ?? author.kind) === author.kind &&
-    (note ?? own) === own;
+    (note ?? changeNote) === changeNote;
 }
 
 /** Such as `token ci`. The kind comes first, so that no name can pass for another kind. */

@@ -99,10 +99,10 @@ export function packStart({ atMs, offset, servers }: Start): unknown[] {
   };
   const packed = servers.map(({ condition, leads, isLearner, term, votedFor, commitIndex, deafTo, log }) => {
     const flags = conditions.indexOf(condition) + (leads ? LEADS : 0) + (isLearner ? LEARNS : 0);
-    const own = log.map(placeOf);
-    const other = own.findIndex((place, index) => place !== index);
-    const shared = other < 0 ? own.length : other;
-    return [flags, term, votedFor ?? -1, commitIndex, deafTo, shared, ...own.slice(shared)];
+    const logPlaces = log.map(placeOf);
+    const other = logPlaces.findIndex((place, index) => place !== index);
+    const shared = other < 0 ? logPlaces.length : other;
+    return [flags, term, votedFor ?? -1, commitIndex, deafTo, shared, ...logPlaces.slice(shared)];
   });
   return [atMs, offset, rows, packed];
 }
@@ -128,14 +128,14 @@ function serverIn(value: unknown, rows: readonly Row[], size: number): StartServ
   if (!Array.isArray(deafTo) || !deafTo.every((id) => isId(id, size))) return undefined;
   if (!isIntegerIn(shared) || shared > rows.length || !others.every((value) => isIntegerIn(value)))
     return undefined;
-  const own = [...rows.keys()].slice(0, shared).concat(others);
-  const log = own.flatMap((place, before): Entry[] => {
+  const logPlaces = [...rows.keys()].slice(0, shared).concat(others);
+  const log = logPlaces.flatMap((place, before): Entry[] => {
     const row = rows[place];
     return row === undefined ? [] : [entryOf(row, before + 1)];
   });
   const terms = [...log.map((entry) => entry.term), term];
   const isInOrder = terms.every((each, place) => each >= (terms[place - 1] ?? 0));
-  if (log.length !== own.length || log.length > ENTRIES_MAX || commitIndex > log.length || !isInOrder)
+  if (log.length !== logPlaces.length || log.length > ENTRIES_MAX || commitIndex > log.length || !isInOrder)
     return undefined;
   if (vote !== -1 && !isId(vote, size)) return undefined;
   return {

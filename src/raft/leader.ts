@@ -456,9 +456,9 @@ export class Leader {
     if (identity === null) return {};
     const news = progress.offerIncarnations(identity.met) ? { lives: identity.met } : {};
     if (entries.length > 0) return news;
-    const own = Math.min(state.log.stableIndex, state.commitIndex);
+    const leaderIndex = Math.min(state.log.stableIndex, state.commitIndex);
     const acknowledgements = Array.from({ length: Math.max(state.id, ...state.peers) + 1 }, (_, id) =>
-      id === state.id ? own : this.acknowledgedBy(id),
+      id === state.id ? leaderIndex : this.acknowledgedBy(id),
     );
     return { acknowledgements, ...news };
   }

@@ -297,8 +297,8 @@ export const identityMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: '      return own !== undefined && own !== term;\n',
-        replace: '      return own !== undefined && own !== term && index < 0;\n',
+        find: '      return localTerm !== undefined && localTerm !== term;\n',
+        replace: '      return localTerm !== undefined && localTerm !== term && index < 0;\n',
       },
     ],
   },

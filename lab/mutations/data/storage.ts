@@ -114,7 +114,9 @@ export const storageMutations: readonly Mutation[] = [
     id: 's86',
     title: 'the directory of another server will do',
     source: ours,
-    edits: [{ file: directory, find: 'if (server !== own.server)', replace: 'if (own.server < 0)' }],
+    edits: [
+      { file: directory, find: 'if (server !== claimant.server)', replace: 'if (claimant.server < 0)' },
+    ],
   },
   {
     id: 's87',
@@ -123,8 +125,8 @@ export const storageMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/storage/directory.ts',
-        find: 'if (hasChanged && own.isMove?.(servers, own.servers) !== true)',
-        replace: 'if (servers.length !== own.servers.length)',
+        find: 'if (hasChanged && claimant.isMove?.(servers, claimant.servers) !== true)',
+        replace: 'if (servers.length !== claimant.servers.length)',
       },
     ],
   },

@@ -107,12 +107,15 @@ export function Table({ label, columns, empty, children = [] }: TableProps): JSX
 
 /** The browser reads the state of its own server, which does not advance while that server is cut off. */
 export function StaleWarning(): JSX.Element | null {
-  const own = ownSample.value;
+  const thisServer = ownSample.value;
   // The health banner already reports a lost stream.
-  if (own === null || stream.value.kind !== 'open') return null;
-  const hasLeader = own.role === 'leader' ? own.hasQuorum : own.role === 'follower' && own.leader !== null;
-  const isCurrent = own.lifecycle === 'running' && hasLeader && health.value.level !== 'down';
+  if (thisServer === null || stream.value.kind !== 'open') return null;
+  const hasLeader =
+    thisServer.role === 'leader'
+      ? thisServer.hasQuorum
+      : thisServer.role === 'follower' && thisServer.leader !== null;
+  const isCurrent = thisServer.lifecycle === 'running' && hasLeader && health.value.level !== 'down';
   return isCurrent ? null : (
-    <p class="warning">{`Server ${own.id} is not in contact with a majority. Its data may be out of date, and changes may fail.`}</p>
+    <p class="warning">{`Server ${thisServer.id} is not in contact with a majority. Its data may be out of date, and changes may fail.`}</p>
   );
 }

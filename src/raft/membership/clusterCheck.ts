@@ -15,10 +15,10 @@ type ClusterClaim = Pick<Sender, 'cluster' | 'isNamed' | 'nameHash'>;
  * A cluster name allows copies of all directories to run at other addresses with the same cluster id as the originals,
  * so the names must be equal too. Releases up to 0.3 send no `nameHash`; their name is part of the peer-list hash.
  */
-export function haveSameClusterId(own: ClusterClaim, other: ClusterClaim): boolean {
-  if (own.nameHash !== other.nameHash || (other.isNamed === true && other.nameHash === undefined))
+export function haveSameClusterId(local: ClusterClaim, other: ClusterClaim): boolean {
+  if (local.nameHash !== other.nameHash || (other.isNamed === true && other.nameHash === undefined))
     return false;
-  return own.cluster !== null && own.cluster === other.cluster && !own.cluster.startsWith(MIGRATED);
+  return local.cluster !== null && local.cluster === other.cluster && !local.cluster.startsWith(MIGRATED);
 }
 
 /**

@@ -193,8 +193,8 @@ export class FixedMembership {
       this.storePromotions((known) => withPromotion(known, entry));
       if (entry.command === `${state.id} ${identity.directory}` && identity.standing === 'learner')
         stored.update({ standing: 'voter' });
-      const own = stored.identity?.admitted?.[state.id];
-      if (own?.index === entry.index) this.retireIfDisplacedBy(own);
+      const ownAdmission = stored.identity?.admitted?.[state.id];
+      if (ownAdmission?.index === entry.index) this.retireIfDisplacedBy(ownAdmission);
     }
   }
 
@@ -209,8 +209,9 @@ export class FixedMembership {
     const { identity } = this.stored;
     if (identity?.standing !== 'voter' || directory === identity.directory || identity.isRetired === true)
       return;
-    const own = this.reading.promotions[this.state.id];
-    if (own?.directory !== identity.directory || own.index < index) this.stored.update({ isRetired: true });
+    const ownPromotion = this.reading.promotions[this.state.id];
+    if (ownPromotion?.directory !== identity.directory || ownPromotion.index < index)
+      this.stored.update({ isRetired: true });
   }
 
   private names(server: NodeId, directory: string): boolean {

@@ -297,8 +297,8 @@ export class Membership {
     const { prevLogIndex, prevLogTerm, entries } = append;
     const isOther = (index: number, term: number): boolean => {
       if (index > commitIndex) return false;
-      const own = log.termAt(index);
-      return own !== undefined && own !== term;
+      const localTerm = log.termAt(index);
+      return localTerm !== undefined && localTerm !== term;
     };
     if (isOther(prevLogIndex, prevLogTerm) || entries.some(({ index, term }) => isOther(index, term)))
       return this.reportMismatch(append, 'history');
@@ -394,11 +394,11 @@ export class Membership {
   private reasonToRefuse(sender: Sender): RefusalReason | 'unbound' | null {
     const { identity, state } = this;
     const { nameHash } = state.config;
-    const own = {
+    const localClaim = {
       cluster: this.cluster ?? (identity && this.clusterOfLog),
       ...(nameHash !== undefined && { nameHash }),
     };
-    if (this.hasOtherList(sender) && !haveSameClusterId(own, sender)) return 'roster';
+    if (this.hasOtherList(sender) && !haveSameClusterId(localClaim, sender)) return 'roster';
     if (this.cluster === null || sender.directory === '') return null;
     // Rule F5: late answers of a directory that was not bound yet are ignored.
     if (!isBound(sender))

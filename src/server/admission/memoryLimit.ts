@@ -98,7 +98,7 @@ export class MemoryLimit {
   private peakBytes = 0;
   /** The result of {@link awaitsRelease} at the last check. */
   private wasAwaitingRelease = false;
-  private own: MemoryReport = { dataBytesMax: Number.MAX_SAFE_INTEGER };
+  private localReport: MemoryReport = { dataBytesMax: Number.MAX_SAFE_INTEGER };
 
   constructor(private readonly parts: MemoryLimitParts) {
     this.account = new MemoryAccount(parts);
@@ -108,7 +108,7 @@ export class MemoryLimit {
 
   /** This server's report as of the last {@link check}. */
   get report(): MemoryReport {
-    return this.own;
+    return this.localReport;
   }
 
   get sample(): MemorySample {
@@ -124,7 +124,7 @@ export class MemoryLimit {
   }
 
   private computeHistoryLimit(extraBytes: number): number {
-    let bytesMax = correctedLimit(this.own, extraBytes);
+    let bytesMax = correctedLimit(this.localReport, extraBytes);
     for (const report of this.reports.values())
       bytesMax = Math.min(bytesMax, correctedLimit(report, extraBytes));
     return Math.max(0, bytesMax - this.parts.state.bytes);
@@ -168,7 +168,7 @@ export class MemoryLimit {
     this.peakBytes = Math.max(this.peakBytes, dataBytes);
     // A heap that replies have filled stops the history from growing, but discards none of it.
     const keptBytes = Math.min(
-      this.own.measuredBytesMax ?? Infinity,
+      this.localReport.measuredBytesMax ?? Infinity,
       dataBytes + Math.floor(GROWTH_SHARE * heap.bytesMax),
     );
     const measuredBytesMax = Math.max(
@@ -178,7 +178,9 @@ export class MemoryLimit {
     const dataBytesMax = Math.min(Math.floor(account.dataBytesMax), measuredBytesMax);
     // Clients do not retry the refusal for data, so that refusal needs a measurement without pinned values.
     const full = this.wasAwaitingRelease || guard.isOutdated ? 'pinned' : 'data';
-    this.own = guard.isFull ? { dataBytesMax, measuredBytesMax, full } : { dataBytesMax, measuredBytesMax };
+    this.localReport = guard.isFull
+      ? { dataBytesMax, measuredBytesMax, full }
+      : { dataBytesMax, measuredBytesMax };
     if (this.backups.size > 0) this.limitBackups(guard.isFull && this.isPinning);
   }
 
@@ -330,9 +332,9 @@ export class MemoryLimit {
 
   /** Prefers a report of pinned values, which refuses more writes. */
   private findFull(): Pick<ServerReport, 'server' | 'full'> | undefined {
-    let found: Pick<ServerReport, 'server' | 'full'> | undefined = this.own.full && {
+    let found: Pick<ServerReport, 'server' | 'full'> | undefined = this.localReport.full && {
       server: this.parts.server,
-      full: this.own.full,
+      full: this.localReport.full,
     };
     for (const report of this.reports.values())
       if (report.full !== undefined && found?.full !== 'pinned') found = report;

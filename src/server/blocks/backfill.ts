@@ -187,7 +187,7 @@ export class Backfill {
 
   /** @returns whether it has made a full scan */
   private async findMissing(): Promise<boolean> {
-    const { own, blocks, changed } = this.parts;
+    const { own: localStore, blocks, changed } = this.parts;
     const { lacking } = this;
     const written = await changed?.();
     const assigned = new CompactSet();
@@ -203,18 +203,18 @@ export class Backfill {
     }
     for (let at = 0; at < hashes.length; at += LOOKED_UP_AT_ONCE) {
       const part = hashes.slice(at, at + LOOKED_UP_AT_ONCE);
-      const stored = new Set(await own.has(part));
+      const stored = new Set(await localStore.has(part));
       for (const hash of part) if (!stored.has(hash)) lacking.wanted.add(hash);
     }
     return false;
   }
 
   private async scan(): Promise<void> {
-    const { own, blocks, needed, history } = this.parts;
+    const { own: localStore, blocks, needed, history } = this.parts;
     this.isScanRequired = false;
     const begunAt = performance.now();
     const { stored, lacking } = (this.scanning = { stored: new CompactSet(), lacking: new MissingBlocks() });
-    for await (const { hash, bytes } of own.list()) if (!isTruncated(hash, bytes)) stored.add(hash);
+    for await (const { hash, bytes } of localStore.list()) if (!isTruncated(hash, bytes)) stored.add(hash);
     const wanted = history === undefined ? lacking.wanted : lacking.wantedForHistory;
     await visitBlocks(await needed(), (hash) => {
       if (!stored.has(hash) && blocks.isHome(hash))

@@ -113,10 +113,10 @@ export class ClusterBlocks {
 
   constructor(
     private readonly self: number,
-    private readonly own: CollectedStore,
+    private readonly localStore: CollectedStore,
     peers: readonly BlockPeer[],
     private readonly events: BlockEvents = noBlockEvents,
-    private readonly contact: Contact = fixedMembers,
+    private readonly clusterContact: Contact = fixedMembers,
     private readonly budgets: BlockBudgets = {
       blockReads: new Budget(Infinity),
       blockWrites: new Budget(Infinity),
@@ -132,7 +132,7 @@ export class ClusterBlocks {
    */
   follow(placement: Placement, peers: readonly BlockPeer[]): void {
     // A store that all servers share is asked once.
-    this.placement = this.own.isShared ? { holders: [this.self], newcomers: [] } : placement;
+    this.placement = this.localStore.isShared ? { holders: [this.self], newcomers: [] } : placement;
     this.peers = new Map(peers.map((peer) => [peer.id, peer]));
   }
 
@@ -181,12 +181,15 @@ export class ClusterBlocks {
    */
   async heldBy(keys: readonly string[]): Promise<ReadonlyMap<number, readonly string[] | undefined>> {
     const { self, otherHolders, placement } = this;
-    const [own, ...others] = await Promise.allSettled([
-      this.own.has(keys),
+    const [localResult, ...others] = await Promise.allSettled([
+      this.localStore.has(keys),
       ...otherHolders.map(async (server) => this.peerOf(server).has(keys)),
     ]);
-    if (own.status === 'rejected' && others.every(({ status }) => status === 'rejected')) throw own.reason;
-    const held = [own, ...others].map((each) => (each.status === 'fulfilled' ? each.value : undefined));
+    if (localResult.status === 'rejected' && others.every(({ status }) => status === 'rejected'))
+      throw localResult.reason;
+    const held = [localResult, ...others].map((each) =>
+      each.status === 'fulfilled' ? each.value : undefined,
+    );
     const byServer = new Map([self, ...otherHolders].map((server, at) => [server, held[at]]));
     if (!placement.holders.includes(self)) byServer.delete(self);
     return byServer;
@@ -204,14 +207,14 @@ export class ClusterBlocks {
    */
   async copyHere(hash: string): Promise<boolean> {
     const { block, silent } = await this.askPeers(hash);
-    if (block !== undefined) await this.own.put(block, hash);
+    if (block !== undefined) await this.localStore.put(block, hash);
     else if (silent.length > 0) throw new PeersSilentError(silent);
     return block !== undefined;
   }
 
   /** Whether all servers keep their blocks in one store. */
   get isShared(): boolean {
-    return this.own.isShared;
+    return this.localStore.isShared;
   }
 
   private get otherHolders(): number[] {
@@ -234,7 +237,7 @@ export class ClusterBlocks {
       servers: [...order.filter((server) => !silent.includes(server)), ...silent],
       copies: copiesIn(holders.length),
       put: (server, onSilent) => this.putOn(server, block, hash, onSilent),
-      isCutOff: () => !this.contact.hasLeader,
+      isCutOff: () => !this.clusterContact.hasLeader,
     });
     if (stored.length === 0) throw whyNotStored(errors);
     const { length: copies } = await this.membersAmong(stored);
@@ -247,19 +250,19 @@ export class ClusterBlocks {
   /** @throws BlocksUnavailableError */
   private async membersAmong(servers: readonly number[]): Promise<number[]> {
     if (!this.isShared)
-      await this.contact.confirmMembers(servers.length >= copiesIn(this.placement.holders.length));
+      await this.clusterContact.confirmMembers(servers.length >= copiesIn(this.placement.holders.length));
     return servers.filter((server) => this.placement.holders.includes(server));
   }
 
   private async find(hash: string): Promise<Uint8Array | undefined> {
-    const [own] = await Promise.allSettled([this.own.get(hash)]);
-    if (own.status === 'fulfilled' && own.value !== undefined) {
+    const [localResult] = await Promise.allSettled([this.localStore.get(hash)]);
+    if (localResult.status === 'fulfilled' && localResult.value !== undefined) {
       this.events.read('own');
-      return own.value;
+      return localResult.value;
     }
     const { block, lacking, silent } = await this.askPeers(hash);
     // This server may have the only copy.
-    if (block === undefined && own.status === 'rejected') throw own.reason;
+    if (block === undefined && localResult.status === 'rejected') throw localResult.reason;
     this.events.read(block === undefined ? 'none' : 'peer');
     if (block !== undefined) {
       const homes = this.homesOf(hash);
@@ -301,7 +304,9 @@ export class ClusterBlocks {
     hash: string,
     onSilent?: () => void,
   ): Promise<{ readonly isNew: boolean }> {
-    return server === this.self ? this.own.put(block, hash) : this.peerOf(server).put(block, hash, onSilent);
+    return server === this.self
+      ? this.localStore.put(block, hash)
+      : this.peerOf(server).put(block, hash, onSilent);
   }
 
   private peerOf(server: number): BlockPeer {

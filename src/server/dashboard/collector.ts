@@ -34,7 +34,7 @@ interface CollectorOptions {
   /** The current members. */
   readonly servers: readonly LeaderAddress[];
   /** Samples this server. */
-  readonly own: (withHistory: boolean) => Promise<ServerSample>;
+  readonly sampleSelf: (withHistory: boolean) => Promise<ServerSample>;
   /** Samples a peer; rejects with a short reason. */
   readonly ask: (server: number, withHistory: boolean) => Promise<ServerSample>;
   /** Requests for log tails, which take the place of a step's poll. */
@@ -147,8 +147,8 @@ export class Collector {
   }
 
   private async lookAtSelf(): Promise<void> {
-    const { self, own } = this.options;
-    const sample = await own(!this.sampled.has(self));
+    const { self, sampleSelf } = this.options;
+    const sample = await sampleSelf(!this.sampled.has(self));
     this.answered(self, sample);
     // Poll a new leader first, because its sample has the most information.
     if (sample.leader !== null && sample.leader !== this.leaderSeen && sample.leader !== self)

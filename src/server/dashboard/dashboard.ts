@@ -76,7 +76,7 @@ export class Dashboard implements Route {
     'POST /ui/chaos/*': 'operate',
   } as const;
   private readonly files: PageFiles;
-  private readonly own: OwnSample;
+  private readonly ownSample: OwnSample;
   private readonly viewers: Viewers;
   private readonly collector: Collector;
   private readonly logs: LogTails;
@@ -90,7 +90,7 @@ export class Dashboard implements Route {
     // The members change, so the parts get them through getters.
     const ids = (): number[] => source.members.servers.map(({ id }) => id);
     this.files = new PageFiles(options.page ?? dashboardFolder);
-    this.own = new OwnSample(options);
+    this.ownSample = new OwnSample(options);
     this.recorder = new Recorder({
       metrics: options.metrics,
       waitingCalls: () => node.status.waitingCalls + options.leaderlessCalls(),
@@ -109,7 +109,7 @@ export class Dashboard implements Route {
       get servers() {
         return ids();
       },
-      own: () => shownLog(node),
+      localLog: () => shownLog(node),
       ask: (server) => peers.logOf(server),
     });
     this.collector = new Collector({
@@ -118,7 +118,7 @@ export class Dashboard implements Route {
       get servers() {
         return source.members.servers;
       },
-      own: (withHistory) => this.sample(withHistory),
+      sampleSelf: (withHistory) => this.sample(withHistory),
       ask: (server, withHistory) => peers.sampleOf(server, withHistory),
       publish: (sample) => this.viewers.send('sample', sample),
       publishHistory: (hello) => this.viewers.queue('hello', hello),
@@ -175,12 +175,12 @@ export class Dashboard implements Route {
   close(): void {
     this.chaos.close();
     this.viewers.close();
-    this.own.close();
+    this.ownSample.close();
     this.recorder.close();
   }
 
   private async sample(withHistory: boolean): Promise<ServerSample> {
-    return { ...(await this.own.take()), history: withHistory ? this.recorder.history() : undefined };
+    return { ...(await this.ownSample.take()), history: withHistory ? this.recorder.history() : undefined };
   }
 
   private async answer(call: HttpCall, path: string, principal: Principal): Promise<void> {

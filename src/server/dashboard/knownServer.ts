@@ -178,7 +178,7 @@ export class KnownServer {
 
   view(address: string, leader: KnownServer | undefined, nowMs: number): ServerView {
     const { id, sample, failure, rates, lag } = this;
-    const contact = leader?.sample?.peers.find((peer) => peer.id === id)?.contactMs ?? null;
+    const sinceContactMs = leader?.sample?.peers.find((peer) => peer.id === id)?.contactMs ?? null;
     return {
       id,
       address,
@@ -187,7 +187,7 @@ export class KnownServer {
       failure,
       rates,
       lag,
-      contactMs: leader === this ? null : contact,
+      contactMs: leader === this ? null : sinceContactMs,
     };
   }
 }

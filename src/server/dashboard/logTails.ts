@@ -38,7 +38,7 @@ interface LogTailsOptions {
   readonly self: number;
   /** The ids of all servers. */
   readonly servers: readonly number[];
-  readonly own: () => ShownLog;
+  readonly localLog: () => ShownLog;
   /** Fetches a peer's log tail; rejects with a short reason. */
   readonly ask: (server: number) => Promise<ShownLog>;
 }
@@ -105,8 +105,8 @@ export class LogTails {
    */
   private endIfDone(round: Round): void {
     if (round.open.length > 0 || round.asking > 0) return;
-    const { self, own } = this.options;
-    round.logs.set(self, { id: self, log: own(), failure: null });
+    const { self, localLog } = this.options;
+    round.logs.set(self, { id: self, log: localLog(), failure: null });
     const logs = [...round.logs.values()].sort((a, b) => a.id - b.id);
     const newest = Math.max(...logs.map(({ log }) => log?.term ?? 0));
     const older = logs.filter(({ id, log }) => id !== self && log !== null && log.term < newest);

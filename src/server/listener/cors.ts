@@ -19,7 +19,7 @@ export class CorsPolicy {
   check({ headers }: ServerRequest, reply: ServerReply): Refusal | undefined {
     const { origin, host = '' } = headers;
     if (origin === undefined) return undefined;
-    const own = `http://${host}`;
+    const serverOrigin = `http://${host}`;
     const from = originOf(origin);
     if (from === undefined || (!isOwnPage(from, headers) && !this.allowed.has(from))) {
       const reason =
@@ -28,7 +28,7 @@ export class CorsPolicy {
         'the host and port that the browser asked for, as Host or X-Forwarded-Host.';
       return { status: 403, reason };
     }
-    if (origin !== own) letRead(origin, reply);
+    if (origin !== serverOrigin) letRead(origin, reply);
     return undefined;
   }
 }

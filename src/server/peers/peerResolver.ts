@@ -89,12 +89,12 @@ export class PeerResolver {
   private isComplete = false;
 
   /**
-   * @param own `isNamed`: the operator has set a cluster name, which decides which servers belong together
+   * @param localIdentity `isNamed`: the operator has set a cluster name, which decides which servers belong together
    * @param ask fetches a peer's report as JSON, and asks the peer to refresh it if `isInDoubt`; rejects when the peer
    * is unreachable
    */
   constructor(
-    private readonly own: {
+    private readonly localIdentity: {
       readonly name: string;
       readonly roster: string;
       readonly isNamed: boolean;
@@ -103,13 +103,13 @@ export class PeerResolver {
     private readonly ask: (peer: NodeId, isInDoubt: boolean) => Promise<string>,
     private readonly nowMs: () => number = () => performance.now(),
   ) {
-    this.names.set(members.self, [own.name]);
+    this.names.set(members.self, [localIdentity.name]);
     members.onChange(() => (this.isComplete = false));
   }
 
   /** This server's report as JSON. If the caller is undecided, a new probe round refreshes it for the next call. */
   tell(isInDoubt: boolean): string {
-    const { name, roster, isNamed } = this.own;
+    const { name, roster, isNamed } = this.localIdentity;
     this.endRound();
     if (isInDoubt && !isNamed) this.askAll(isComplete(this.view) ? REFRESH_MS : SOON_MS, false);
     return JSON.stringify({
@@ -128,7 +128,7 @@ export class PeerResolver {
    */
   resolved<T extends Message>(message: T): T | undefined {
     const { sender, from } = message;
-    const { roster, isNamed } = this.own;
+    const { roster, isNamed } = this.localIdentity;
     if (sender === undefined || sender.roster === roster || sender.roster === '' || isNamed) return message;
     this.endRound();
     const list = `${from} ${sender.roster}`;
@@ -236,7 +236,7 @@ export class PeerResolver {
       if (ours.length > 0 && theirs.length > 0) return false;
       if (ours.length > 0 || theirs.length > 0) areEqual = false;
     }
-    return areEqual || report.sameLists.includes(`${members.self} ${this.own.roster}`) || undefined;
+    return areEqual || report.sameLists.includes(`${members.self} ${this.localIdentity.roster}`) || undefined;
   }
 }
 

@@ -10,7 +10,7 @@ export class ChecksumComparison {
   private readonly differedAt = new Map<NodeId, number>();
 
   constructor(
-    private readonly own: { readonly sums: readonly ResultChecksum[] },
+    private readonly localChecksums: { readonly sums: readonly ResultChecksum[] },
     private readonly log: Pick<Logger, 'error'>,
   ) {}
 
@@ -22,9 +22,9 @@ export class ChecksumComparison {
 
   /** Only the server that is ahead can compare, because it still has its checksum for the earlier index. */
   compare(peer: NodeId, { index, crc }: ResultChecksum): void {
-    const own = this.own.sums.find((sum) => sum.index === index);
-    if (own === undefined) return;
-    if (own.crc === crc) {
+    const localSum = this.localChecksums.sums.find((sum) => sum.index === index);
+    if (localSum === undefined) return;
+    if (localSum.crc === crc) {
       this.differedAt.delete(peer);
       return;
     }

@@ -22,7 +22,7 @@ export class BlockService {
   constructor(
     private readonly replica: BlockReplica,
     private readonly blocks: Pick<ClusterBlocks, 'put' | 'get' | 'has' | 'reading'>,
-    private readonly own: Pick<CollectedStore, 'put' | 'get' | 'has'>,
+    private readonly localStore: Pick<CollectedStore, 'put' | 'get' | 'has'>,
   ) {}
 
   /**
@@ -49,8 +49,10 @@ export class BlockService {
     const actual = keyOf(block);
     if (hash !== undefined && actual !== hash)
       throw new InputError(`the SHA-256 of the ${block.byteLength} bytes that arrived is ${actual}`);
-    const { own, blocks } = this;
-    return scope === 'local' ? { ...(await own.put(block, actual)), copies: 1 } : blocks.put(block, actual);
+    const { localStore, blocks } = this;
+    return scope === 'local'
+      ? { ...(await localStore.put(block, actual)), copies: 1 }
+      : blocks.put(block, actual);
   }
 
   /**
@@ -79,15 +81,15 @@ export class BlockService {
     this.admit('read', context);
     // Read the epoch before querying the stores, so that a collection that begins meanwhile invalidates the answer.
     const epoch = this.replica.state.epoch.current;
-    return { epoch, stored: await (scope === 'local' ? this.own : this.blocks).has(hashes) };
+    return { epoch, stored: await (scope === 'local' ? this.localStore : this.blocks).has(hashes) };
   }
 
   /** As {@link get}, but the block does not count. */
   read(hash: string, scope: BlockScope, context: RequestContext): Promise<Uint8Array | undefined> {
     this.admit('read', context);
     // A peer holds one of its own reads meanwhile, so two servers would wait for each other.
-    if (scope === 'local' && context.caller.ticket?.isPeer !== false) return this.own.get(hash);
-    return scope === 'local' ? this.blocks.reading(() => this.own.get(hash)) : this.blocks.get(hash);
+    if (scope === 'local' && context.caller.ticket?.isPeer !== false) return this.localStore.get(hash);
+    return scope === 'local' ? this.blocks.reading(() => this.localStore.get(hash)) : this.blocks.get(hash);
   }
 }
 

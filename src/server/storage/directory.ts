@@ -29,9 +29,9 @@ export interface DirectoryOwner {
   readonly server: number;
   readonly servers: readonly string[];
   /** Whether two lists name the same servers; by default they are compared as strings. */
-  readonly areSame?: (stored: readonly string[], own: readonly string[]) => boolean;
+  readonly areSame?: (stored: readonly string[], given: readonly string[]) => boolean;
   /** Whether the lists differ only because servers have moved, so that the new list is stored. By default never. */
-  readonly isMove?: (stored: readonly string[], own: readonly string[]) => boolean;
+  readonly isMove?: (stored: readonly string[], given: readonly string[]) => boolean;
   /** Whether another list is acceptable for a log with this configuration, and is stored. By default never. */
   readonly fits?: (stored: readonly string[], configuration: ConfigurationRecord) => boolean;
   /** Whether the server's state machine knows the command of an entry; by default it knows all. */
@@ -61,7 +61,7 @@ const LOG_ID_BYTES = 12;
  * `owner` file is a data directory whatever else it contains; any other must hold nothing that could be overwritten.
  * @throws StorageError, Corruption, or a file system error
  */
-export async function prepareDirectory(path: string, own: DirectoryOwner): Promise<void> {
+export async function prepareDirectory(path: string, claimant: DirectoryOwner): Promise<void> {
   await makeDirectory(resolve(path));
   const names = (await readdir(path)).filter((name) => !isSystemName(name));
   if (OLDER.some((name) => names.includes(name)))
@@ -76,8 +76,8 @@ export async function prepareDirectory(path: string, own: DirectoryOwner): Promi
     if (error instanceof Corruption && !hasLog) return null;
     throw error;
   });
-  const newest = FORMAT + (own.level ?? 0);
-  if (stored === null) refuseForeign(path, names, hasLog, own);
+  const newest = FORMAT + (claimant.level ?? 0);
+  if (stored === null) refuseForeign(path, names, hasLog, claimant);
   else if (stored.format < FORMAT || stored.format > newest)
     throw unusable(
       path,
@@ -87,7 +87,12 @@ export async function prepareDirectory(path: string, own: DirectoryOwner): Promi
 }
 
 /** The first segment is the first file that is created: without a segment, no other file can be ours. */
-function refuseForeign(path: string, names: readonly string[], hasLog: boolean, own: DirectoryOwner): void {
+function refuseForeign(
+  path: string,
+  names: readonly string[],
+  hasLog: boolean,
+  claimant: DirectoryOwner,
+): void {
   const isOfLog = (name: string): boolean =>
     [ACKNOWLEDGED, NEW_OWNER].includes(name) ||
     segmentsAmong([name]).length + snapshotsAmong([name]).length > 0;
@@ -95,7 +100,7 @@ function refuseForeign(path: string, names: readonly string[], hasLog: boolean, 
     (name) => !isLockName(name) && !IGNORED_NAMES.has(name) && !(hasLog && isOfLog(name)),
   );
   if (foreign[0] === undefined) return;
-  const below = `server${own.server}`;
+  const below = `server${claimant.server}`;
   throw unusable(
     path,
     `it holds other files, such as ${foreign[0]}`,
@@ -144,24 +149,24 @@ export interface LogSummary {
 export async function requireOwner(
   path: string,
   { server, servers }: Pick<DirectoryOwner, 'server' | 'servers'>,
-  own: DirectoryOwner,
+  claimant: DirectoryOwner,
   summarize: () => Promise<LogSummary> = () => Promise.resolve({ isUnused: false }),
 ): Promise<boolean> {
-  const areSame = own.areSame ?? ((stored, given) => stored.join() === given.join());
-  const hasChanged = !areSame(servers, own.servers);
-  if (hasChanged && own.isMove?.(servers, own.servers) !== true) {
+  const areSame = claimant.areSame ?? ((stored, given) => stored.join() === given.join());
+  const hasChanged = !areSame(servers, claimant.servers);
+  if (hasChanged && claimant.isMove?.(servers, claimant.servers) !== true) {
     const { isUnused, configuration } = await summarize();
-    if (configuration === undefined || own.fits?.(servers, configuration) !== true)
+    if (configuration === undefined || claimant.fits?.(servers, configuration) !== true)
       throw unusable(
         path,
-        `it belongs to a cluster of ${servers.join(', ')}, not of ${own.servers.join(', ')}`,
-        isUnused ? NEVER_JOINED : adviceFor(servers, own.servers, configuration),
+        `it belongs to a cluster of ${servers.join(', ')}, not of ${claimant.servers.join(', ')}`,
+        isUnused ? NEVER_JOINED : adviceFor(servers, claimant.servers, configuration),
       );
   }
-  if (server !== own.server)
+  if (server !== claimant.server)
     throw unusable(
       path,
-      `it belongs to server ${server} and this is server ${own.server}`,
+      `it belongs to server ${server} and this is server ${claimant.server}`,
       'give every server a directory of its own',
     );
   return hasChanged;

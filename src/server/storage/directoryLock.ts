@@ -125,10 +125,10 @@ function noSockets(directory: string, error: Error): Error {
 }
 
 function otherUser(directory: string): string {
-  const [{ uid }, own] = [statSync(directory), process.getuid?.()];
-  return own === undefined || own === uid
+  const [{ uid }, processUid] = [statSync(directory), process.getuid?.()];
+  return processUid === undefined || processUid === uid
     ? ''
-    : `: it belongs to user ${uid}, and this server runs as user ${own}`;
+    : `: it belongs to user ${uid}, and this server runs as user ${processUid}`;
 }
 
 /** Null when no process listens; otherwise a description of it, to follow the words "another process". */

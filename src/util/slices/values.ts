@@ -36,26 +36,26 @@ type Run<Item> = { readonly short: readonly Item[] } | { readonly long: Item };
 /** All items in their order, in runs. */
 export function* runsOf<Item>(items: Iterable<Item>): Generator<Run<Item>, void, undefined> {
   let short: Item[] = [];
-  let room = SLICE_CHARS;
+  let budgetChars = SLICE_CHARS;
   for (const item of items) {
     const chars = SLICE_CHARS - roomAfter(item, SLICE_CHARS);
-    if (chars > room && short.length > 0) {
+    if (chars > budgetChars && short.length > 0) {
       yield { short };
       short = [];
-      room = SLICE_CHARS;
+      budgetChars = SLICE_CHARS;
     }
     if (chars > SLICE_CHARS) yield { long: item };
     else {
       short.push(item);
-      room -= chars;
+      budgetChars -= chars;
     }
   }
   if (short.length > 0) yield { short };
 }
 
 /** The capacity left after this value; negative if the value does not fit. */
-function roomAfter(value: unknown, room: number): number {
-  let left = room - VALUE_CHARS;
+function roomAfter(value: unknown, budgetChars: number): number {
+  let left = budgetChars - VALUE_CHARS;
   if (typeof value === 'string') return left - value.length;
   if (typeof value !== 'object' || value === null) return left;
   if (Array.isArray(value)) {

@@ -263,7 +263,7 @@ export class HttpCall extends ClientCall {
 
   private writeHead(status: number, contentType: string, length: number, headers = NO_HEADERS): void {
     this.answered(String(status));
-    const own = { 'Content-Type': contentType, 'Content-Length': length };
-    this.beginReply(status, headers === NO_HEADERS ? own : { ...headers, ...own });
+    const contentHeaders = { 'Content-Type': contentType, 'Content-Length': length };
+    this.beginReply(status, headers === NO_HEADERS ? contentHeaders : { ...headers, ...contentHeaders });
   }
 }

@@ -42,7 +42,7 @@ function hasIPv6Loopback(): boolean {
   try {
     return Object.values(networkInterfaces())
       .flat()
-      .some((own) => own?.address === IPV6_LOOPBACK.address);
+      .some((assigned) => assigned?.address === IPV6_LOOPBACK.address);
   } catch {
     // Some sandboxes do not list their interfaces.
     return true;

@@ -29,7 +29,7 @@ describe('dashboard: the collector', () => {
     collector = new Collector({
       self: 0,
       servers,
-      own: () => {
+      sampleSelf: () => {
         looks += 1;
         return Promise.resolve(serverSample(0, { atMs: START_MS + clock }));
       },

@@ -30,7 +30,7 @@ describe('dashboard: the logs of all servers', () => {
     logs = new LogTails({
       self: 0,
       servers: [0, 1, 2],
-      own: () => logOf(0, terms[0] ?? 0),
+      localLog: () => logOf(0, terms[0] ?? 0),
       ask: (server) => {
         asked.push(server);
         const term = terms[server];
@@ -96,7 +96,7 @@ describe('dashboard: the logs of all servers', () => {
     const alone = new LogTails({
       self: 0,
       servers: [0],
-      own: () => logOf(0, 7),
+      localLog: () => logOf(0, 7),
       ask: () => Promise.reject(new Error('nobody')),
     });
     expect((await alone.collect()).servers[0]?.log?.term).to.equal(7);

@@ -212,12 +212,12 @@ async function waitForTurn(
   };
   for (;;) {
     const {
-      keys: [own, predecessor],
+      keys: [waiter, predecessor],
       revision: seen,
     } = await parts.ranges.read(query, detached(call));
-    if (own?.name !== key || own.created !== created)
+    if (waiter?.name !== key || waiter.created !== created)
       throw new GrpcError(GRPC.unknown, 'mutex: session is expired');
-    if (predecessor === undefined) return own;
+    if (predecessor === undefined) return waiter;
     await nextChange({ key: predecessor.name }, seen + 1);
   }
 }

@@ -171,13 +171,13 @@ export class ContentHttp implements Route {
         ),
       );
     else {
-      const own = {
+      const contentHeaders = {
         ...headersOf(record.revision),
         'Content-Type': BYTES,
         'Content-Disposition': 'attachment',
       };
-      if (!call.answersPrecondition(own))
-        await sendStream(call, own, method === 'HEAD' ? [] : contents.read(record, context));
+      if (!call.answersPrecondition(contentHeaders))
+        await sendStream(call, contentHeaders, method === 'HEAD' ? [] : contents.read(record, context));
     }
   }
 }

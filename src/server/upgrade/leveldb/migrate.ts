@@ -31,7 +31,7 @@ const WORK = 'migrating';
  * valid and the next start finishes moving them into place.
  * @throws StorageError
  */
-export async function migrate(directory: string, own: DirectoryOwner): Promise<string | null> {
+export async function migrate(directory: string, claimant: DirectoryOwner): Promise<string | null> {
   // `WriteAheadLog.open` reports any problem with the directory itself.
   if (!isOlder(await readdir(directory).catch(() => []))) return null;
   try {
@@ -42,7 +42,7 @@ export async function migrate(directory: string, own: DirectoryOwner): Promise<s
       if (!isOlder(names)) return null;
       if (names.includes(LEVEL)) {
         refuseSecondLog(directory, names);
-        await convert(directory, own);
+        await convert(directory, claimant);
         await syncDirectory(directory);
         await rename(join(directory, LEVEL), join(directory, KEPT));
         await syncDirectory(directory);
@@ -73,7 +73,7 @@ function refuseSecondLog(directory: string, names: readonly string[]): void {
 }
 
 /** Builds the new files in the folder {@link WORK}. */
-async function convert(directory: string, own: DirectoryOwner): Promise<void> {
+async function convert(directory: string, claimant: DirectoryOwner): Promise<void> {
   const work = join(directory, WORK);
   await rm(work, { recursive: true, force: true });
   await mkdir(work, PRIVATE_DIRECTORY);
@@ -82,8 +82,8 @@ async function convert(directory: string, own: DirectoryOwner): Promise<void> {
   try {
     const database = await LevelDatabase.open(directory, paths, copy);
     try {
-      if (database.identity !== null) await requireOwner(directory, database.identity, own);
-      await write(database, join(work, 'new'), own);
+      if (database.identity !== null) await requireOwner(directory, database.identity, claimant);
+      await write(database, join(work, 'new'), claimant);
     } finally {
       await database.close();
     }
@@ -95,9 +95,9 @@ async function convert(directory: string, own: DirectoryOwner): Promise<void> {
 }
 
 /** Writes the whole content of the database to a directory in the current format. */
-async function write(database: LevelDatabase, to: string, own: DirectoryOwner): Promise<void> {
+async function write(database: LevelDatabase, to: string, claimant: DirectoryOwner): Promise<void> {
   const { hardState, before, snapshot } = database.meta;
-  const { server, servers } = database.identity ?? own;
+  const { server, servers } = database.identity ?? claimant;
   const storage = await WriteAheadLog.open(to, { server, servers });
   try {
     if (snapshot !== null)

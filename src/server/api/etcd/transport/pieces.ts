@@ -31,8 +31,8 @@ export function isShort(message: object): boolean {
   return roomAfter(message, SHORT_BYTES) >= 0;
 }
 
-function roomAfter(value: unknown, room: number): number {
-  let left = room - FIELD_BYTES;
+function roomAfter(value: unknown, budgetBytes: number): number {
+  let left = budgetBytes - FIELD_BYTES;
   if (typeof value !== 'object') return left;
   if (value instanceof LongList || value instanceof LongBytes) return -1;
   if (value instanceof Uint8Array) return left - value.length;
