@@ -13,7 +13,7 @@ import { hasFeature } from '../../../src/protocol/levels.js';
 import { ChangeReader, type ReadLimits } from '../../../src/server/revisions/changeReader.js';
 import { attachValues } from '../../../src/server/stateMachine/entry/forms.js';
 import type { Command, ClientChange } from '../../../src/server/stateMachine/commandTable.js';
-import { commandOf, encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
+import { commandOf, encodeCommand, urgencyOf } from '../../../src/server/stateMachine/entry/encode.js';
 import { completed } from '../../../src/util/slices/sliced.js';
 import type { RevisionsPlan } from '../plan.js';
 import type { Prng } from '../../kit/prng.js';
@@ -141,7 +141,12 @@ export class RevisionClient {
         // A server that has yet to apply the level sends the plain form, so any retry may have the other form.
         const attached = process.state.level.has('attachments') ? attachValues(command) : undefined;
         const sent = attached !== undefined && this.random.chance(0.7) ? attached : text;
-        const { promise, cancel } = process.router.propose(sent, limits.deadline.timeoutMs);
+        const { promise, cancel } = process.router.propose(
+          sent,
+          limits.deadline.timeoutMs,
+          'forward',
+          urgencyOf(command),
+        );
         limits.caller.onHangUp(cancel);
         return (await promise).result;
       });
