@@ -1,3 +1,4 @@
+import { historyOf } from '../../src/server/stateMachine/history.js';
 import { hasAttachments } from '../../src/util/bytes/attachments.js';
 import type { Entry } from '../../src/raft/types.js';
 import {
@@ -486,7 +487,7 @@ export function isAsReference(state: ServiceState, reference: Reference): boolea
   const heldLeases = [...leases.idsAfter(undefined)].map((id) => [id, leases.expiring.get(id)]);
   const { past } = reference;
   return (
-    (reference.level < 3 || (past.files.matches(files.history) && past.keys.matches(keys.history))) &&
+    (reference.level < 3 || (past.files.matches(historyOf(files)) && past.keys.matches(historyOf(keys)))) &&
     sorted(heldLeases) === sorted([...reference.leases]) &&
     sessions.size === reference.sessions.length + reference.singles.length &&
     epoch.current === reference.epoch &&

@@ -1,5 +1,6 @@
 import type { NamedChange, NamedRecord } from '../../src/protocol/records.js';
-import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
+import type { Revised } from '../../src/server/stateMachine/changeIndex.js';
+import type { History } from '../../src/server/stateMachine/history.js';
 import { bytesOfRecord, bytesOfValue } from '../../src/protocol/sizes.js';
 
 const CHANGE_BYTES = 96;
@@ -106,7 +107,7 @@ export class ReferenceHistory {
   }
 
   /** Whether a server has the same settings, dates and order of changes. */
-  matches(history: ServiceState['files' | 'keys']['history']): boolean {
+  matches(history: Pick<History<Revised>, 'retention' | 'frozen' | 'bytes' | 'dates'>): boolean {
     const {
       bytesMax,
       forMs,

@@ -1,5 +1,6 @@
 import type { Defer } from '../../../src/driver/clock.js';
 import { WatchHub } from '../../../src/server/revisions/watchHub.js';
+import { historyOf } from '../../../src/server/stateMachine/history.js';
 import type { Prng } from '../../kit/prng.js';
 import type { SimProcess } from '../simServer.js';
 
@@ -25,7 +26,7 @@ export class SimHub {
     // Production retains more compacted changes than a run writes, so no watcher would ever fall behind.
     const retainedBytes = random.pick([0, 2_000, Infinity]);
     state.onApplied = () => {
-      state.keys.history.retainedBytesMin = retainedBytes;
+      historyOf(state.keys).retainedBytesMin = retainedBytes;
       this.watchers.applied();
     };
   }

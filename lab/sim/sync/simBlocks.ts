@@ -191,6 +191,7 @@ export class SimBlocks {
             state: {
               files: {
                 viewWithHistory: listed,
+                recordOf: (name) => state.files.recordOf(name),
                 bytes: 0,
                 get history() {
                   return state.files.history;

@@ -27,8 +27,7 @@ export async function replay(at: Selection, warn: Warn): Promise<RecordedBackup>
   const base = await readBase({ ...period, bases }, warn);
   const { state, header } = base;
   const [absent, start] = [new Set(base.absent), state.revisions.current];
-  const histories = [state.files, state.keys].map(({ history }) => ({ history, ...history.retention }));
-  for (const { history } of histories) history.keep(start, 0);
+  const restartHistories = state.suspendHistories();
   const leasesOfBase = new Set(state.leases.expiring.keys());
   let time = revision === start ? header.time : undefined;
   for (const file of revision === start ? [] : filesOf(period, start)) {
@@ -49,7 +48,7 @@ export async function replay(at: Selection, warn: Warn): Promise<RecordedBackup>
   advance(state, revision);
   for (const id of [...state.leases.expiring.keys()])
     if (!leasesOfBase.has(id) && state.keys.leasedTo(id).size === 0) state.leases.revoke(id);
-  for (const { history, bytesMax, forMs } of histories) history.keep(revision, bytesMax, forMs);
+  restartHistories(revision);
   return { ...base, ...at, header: { ...header, index: state.lastApplied, time }, absent };
 }
 

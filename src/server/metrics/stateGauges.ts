@@ -1,5 +1,5 @@
 import { Gauge, type Registry } from 'prom-client';
-import type { NameSpace } from '../../protocol/records.js';
+import { historyOf } from '../stateMachine/history.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 type Gauges<Source> = readonly (readonly [name: string, help: string, read: (source: Source) => number])[];
@@ -14,7 +14,7 @@ const gauges: Gauges<ServiceState> = [
   ['leases', 'Leases in the applied state', ({ leases }) => leases.expiring.size],
 ];
 
-const historyGauges: Gauges<ServiceState[NameSpace]['history']> = [
+const historyGauges: Gauges<ReturnType<typeof historyOf>> = [
   ['history_bytes', 'Approximate memory used by the history, in bytes', ({ bytes }) => bytes],
   [
     'history_bytes_max',
@@ -46,7 +46,7 @@ export function stateGauges(registry: Registry, state: ServiceState): (() => voi
     }),
     ...historyGauges.flatMap(([name, help, read]) => {
       const gauge = new Gauge({ name: `surfstore_${name}`, help, labelNames: ['of'], registers });
-      return (['files', 'keys'] as const).map((of) => () => gauge.set({ of }, read(state[of].history)));
+      return (['files', 'keys'] as const).map((of) => () => gauge.set({ of }, read(historyOf(state[of]))));
     }),
   ];
 }

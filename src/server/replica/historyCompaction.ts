@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import type { NameSpace } from '../../protocol/records.js';
 import type { Command } from '../stateMachine/commandTable.js';
+import { historyOf } from '../stateMachine/history.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 const WARN_EVERY_MS = 60_000;
@@ -48,7 +49,7 @@ function compactionOf(state: ServiceState, of: NameSpace, keptBytes: number): Co
   const { history } = state[of];
   let excessBytes = history.bytes - shareOfHistory(state, of, keptBytes);
   if (excessBytes <= 0) return undefined;
-  for (const { revision, bytes } of history.changesFrom(0)) {
+  for (const { revision, bytes } of historyOf(state[of]).changesFrom(0)) {
     excessBytes -= bytes;
     if (excessBytes <= 0) return { type: 'compact', of, revision: revision + 1 };
   }

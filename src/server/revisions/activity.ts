@@ -4,7 +4,7 @@ import type { Activity } from '../../protocol/activity.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Revised } from '../stateMachine/changeIndex.js';
-import type { Change, History } from '../stateMachine/history.js';
+import { type Change, historyOf } from '../stateMachine/history.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
 import { CHANGES_PER_SLICE, requireReadable } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
@@ -32,7 +32,7 @@ export function* activityOf(
 ): Sliced<Activity> {
   const { of, since = 0 } = query;
   requireReadable(state, of, state.revisions.current);
-  const history = state[of].history as unknown as History<Stored>;
+  const history = historyOf<Stored>(state[of]);
   do yield;
   while (!history.linkSome());
   const after = typeof since === 'number' ? since : revisionSurelyBefore(history.dates, Date.parse(since));

@@ -6,7 +6,7 @@ import type { NamedRecord, NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Revised } from '../stateMachine/changeIndex.js';
 import type { StoredFile } from '../stateMachine/fileMetadata.js';
-import type { Change } from '../stateMachine/history.js';
+import { type Change, historyOf } from '../stateMachine/history.js';
 import { DATE_EVERY_MS, type DateMark } from '../stateMachine/historyDates.js';
 import { PAGE_BYTES } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
@@ -39,7 +39,7 @@ export function* allChangesPage(
   reserve: Reserve,
 ): Sliced<AllChangesPage | undefined> {
   do yield;
-  while (!SPACES.every((of) => state[of].history.linkSome()));
+  while (!SPACES.every((of) => historyOf(state[of]).linkSome()));
   requireContinuous(state, position);
   const { timeline, current } = state.revisions;
   if (timeline === undefined) return undefined;
@@ -71,7 +71,7 @@ export function* allChangesPage(
 
 function requireContinuous(state: ServiceState, position: ChangesPosition | undefined): void {
   const flags = SPACES.filter((of) => !state[of].history.isKept).map((of) => `--${of} 16MiB`);
-  const oldest = Math.max(...SPACES.map((of) => state[of].history.retainedAfter));
+  const oldest = Math.max(...SPACES.map((of) => historyOf(state[of]).retainedAfter));
   if (position !== undefined && !state.revisions.includes(position.timeline, position.after))
     throw new ServiceError('cursorRefused', 'that revision is from another cluster; begin again with {}');
   if (flags.length > 0) throw new ServiceError('compacted', `${NO_HISTORY} ${flags.join(' ')}`);
@@ -81,9 +81,9 @@ function requireContinuous(state: ServiceState, position: ChangesPosition | unde
 
 /** Within a revision, files come before keys. */
 function* changesAfter(state: ServiceState, after: number): Generator<Sized, void, undefined> {
-  const files = state.files.history.retainedFrom(after + 1);
+  const files = historyOf(state.files).retainedFrom(after + 1);
   let file = files.next().value;
-  for (const key of state.keys.history.retainedFrom(after + 1)) {
+  for (const key of historyOf(state.keys).retainedFrom(after + 1)) {
     for (; file !== undefined && file.revision <= key.revision; file = files.next().value)
       yield fileChange(state, file);
     yield keyChange(state, key);
@@ -94,23 +94,23 @@ function* changesAfter(state: ServiceState, after: number): Generator<Sized, voi
 function fileChange(state: ServiceState, change: Change<StoredFile>): Sized {
   const { files } = state;
   const { name, revision, previous } = change;
-  const written = files.history.writtenBy(change);
+  const written = historyOf(files).writtenBy(change);
   const record = recordOf(state, 'files', change, written && files.named(name, written, revision));
   if (isTombstone(previous?.hashList)) Object.assign(record, { was: 'deleted' });
-  return [record, files.history.bytesToReplace(name, written)];
+  return [record, historyOf(files).bytesToReplace(name, written)];
 }
 
 function keyChange(state: ServiceState, change: Change<StoredValue>): Sized {
   const { keys, leases } = state;
   const { name, revision, previous } = change;
-  const whole = keys.history.writtenBy(change);
+  const whole = historyOf(keys).writtenBy(change);
   const added = whole && previous && change.isShared ? addedItems(previous, whole) : undefined;
   const written = added ?? whole;
   const record = recordOf(state, 'keys', change, written && keys.named(name, written, revision));
   const ttlMs = written?.lease === undefined ? undefined : leases.lastTtlOf(written.lease);
   if ((previous?.lease ?? previous?.expiry) !== undefined) Object.assign(record, { was: 'expiring' });
   Object.assign(record, added && { appended: true }, ttlMs && { lease_ttl_ms: ttlMs });
-  return [record, keys.history.bytesToReplace(name, written)];
+  return [record, historyOf(keys).bytesToReplace(name, written)];
 }
 
 /** For an append: the version with only its new items. Whole lists would make a backup grow quadratically. */
@@ -139,7 +139,7 @@ function recordOf(
 
 /** One entry dates both histories, so a revision has one time. */
 function timestampsBetween(state: ServiceState, after: number, until: number): ChangesTimestamp[] {
-  const marks = SPACES.flatMap((of) => state[of].history.datesFrom(after + 1, until));
+  const marks = SPACES.flatMap((of) => historyOf(state[of]).datesFrom(after + 1, until));
   const byRevision = new Map<number, DateMark>();
   for (const mark of marks)
     if ((mark[2] ?? 0) <= (byRevision.get(mark[0])?.[2] ?? Infinity)) byRevision.set(mark[0], mark);

@@ -19,6 +19,7 @@ import {
 import type { IndexNeed } from '../stateMachine/changeIndex.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import { CursorError, isAtEnd } from '../stateMachine/cursor.js';
+import { historyOf } from '../stateMachine/history.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { ChangeWaiters } from './changeWaiters.js';
 import type { Reserve } from './keyView.js';
@@ -160,7 +161,7 @@ export class ChangeReader {
   private *selectInTurn(query: ChangeQuery, reserve: Reserve): Sliced<SelectionOrNeed> {
     const { state } = this.parts;
     do yield;
-    while (readsHistory(query) && !state[query.of].history.linkSome());
+    while (readsHistory(query) && !historyOf(state[query.of]).linkSome());
     const page = this.selectNow(query);
     if (page !== 'noTimeline' && 'records' in page) reserve(page.records.length * RECORD_BYTES);
     return page;

@@ -2,7 +2,7 @@ import { bytesOfName } from '../../protocol/binaryNames.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { TooLargeError } from '../../protocol/inputError.js';
 import type { Sliced } from '../../util/slices/sliced.js';
-import type { History } from '../stateMachine/history.js';
+import { type History, historyOf } from '../stateMachine/history.js';
 import { type KeyRange, boundsOf, isWithin } from '../stateMachine/keyRange.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { type NameRange, mergedNames, workOf } from '../stateMachine/sortedKeys.js';
@@ -59,7 +59,8 @@ export function answerBytesOf({ name, stored }: KeyVersion, withValue = true): n
 }
 
 /** The history of keys. @throws ServiceError unless this server has all changes after this revision */
-export function retainedHistory({ keys: { history } }: ServiceState, revision: number): History<StoredValue> {
+export function retainedHistory({ keys }: ServiceState, revision: number): History<StoredValue> {
+  const history = historyOf(keys);
   if (history.isKept && history.inMemoryAfter <= revision) return history;
   throw new ServiceError(
     'timedOut',
@@ -103,8 +104,8 @@ export class KeyView {
         const withValue = sortBy === undefined ? wants === 'values' : sortBy === 'value';
         const bytes = answerBytesOf(key, withValue);
         // Sorting by value copies the values.
-        const ownBytes = sortBy === 'value' ? bytes : KEY_VERSION_BYTES;
-        if (this.reserve(ownBytes, bytes - ownBytes)) found.push(key);
+        const copiedBytes = sortBy === 'value' ? bytes : KEY_VERSION_BYTES;
+        if (this.reserve(copiedBytes, bytes - copiedBytes)) found.push(key);
         else found.length = 0;
       }
       // Within a transaction that has written, only the scan can count the keys.

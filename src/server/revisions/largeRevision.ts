@@ -1,6 +1,6 @@
 import { type ByteString, bytesOfName } from '../../protocol/binaryNames.js';
 import type { NamedChange } from '../../protocol/records.js';
-import type { Change } from '../stateMachine/history.js';
+import { type Change, historyOf } from '../stateMachine/history.js';
 import { isWithin } from '../stateMachine/keyRange.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { type NameRange, workOf } from '../stateMachine/sortedKeys.js';
@@ -109,7 +109,7 @@ function batchOf(all: readonly KeyEvent[], events: () => KeyEvent[]): EventBatch
 
 export function eventOf(state: ServiceState, change: Change<StoredValue>): KeyEvent {
   const { name, revision, previous } = change;
-  const written = state.keys.history.writtenBy(change);
+  const written = historyOf(state.keys).writtenBy(change);
   return {
     name,
     revision,

@@ -1,4 +1,5 @@
 import type { Clock } from '../../driver/clock.js';
+import { historyOf } from '../stateMachine/history.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 /** This much of the newest changes always stays in memory after a compaction. */
@@ -12,7 +13,7 @@ const LINGER_MS = 60_000;
  * Decides how much of the compacted changes of keys stays in memory, for the answers and deliveries that are under way.
  *
  * A deletion can be larger than the history's budget, and the next write then compacts it. While such a revision is
- * being read, the history may also use the room that the state has left. Together they stay within their two limits,
+ * being read, the history may also use the memory that the state has left. Together they stay within their two limits,
  * and within the memory that there is.
  */
 export class RetainedChanges {
@@ -38,7 +39,7 @@ export class RetainedChanges {
     this.stateBytes = bytes;
     if (this.lingersUntilMs !== undefined && this.clock.now() >= this.lingersUntilMs)
       this.lingersUntilMs = undefined;
-    keys.history.retainedBytesMin =
+    historyOf(keys).retainedBytesMin =
       this.lingersUntilMs === undefined
         ? RETAINED_BYTES
         : Math.min(

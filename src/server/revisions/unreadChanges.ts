@@ -1,4 +1,5 @@
 import type { Clock } from '../../driver/clock.js';
+import { historyOf } from '../stateMachine/history.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 /** How long a poll keeps the later changes. A follower polls every server at least twice in this time. */
@@ -31,16 +32,19 @@ export class UnreadChanges {
     if (last !== undefined && atMs - last.atMs < STEP_MS) last.after = Math.min(last.after, after);
     else this.polls = [...this.polls.filter((poll) => atMs - poll.atMs < KEPT_MS), { atMs, after }];
     // A snapshot replaces the histories.
-    for (const { history } of [this.state.files, this.state.keys])
-      history.isRetainedForBackup = this.isUnread;
+    for (const table of [this.state.files, this.state.keys])
+      historyOf(table).isRetainedForBackup = this.isUnread;
   }
 
   private readonly isUnread = (revision: number): boolean => {
     const nowMs = this.clock.now();
-    return this.polls.some(({ atMs, after }) => after < revision && nowMs - atMs < KEPT_MS) && this.hasRoom();
+    return (
+      this.polls.some(({ atMs, after }) => after < revision && nowMs - atMs < KEPT_MS) &&
+      this.hasSpareMemory()
+    );
   };
 
-  private hasRoom(): boolean {
+  private hasSpareMemory(): boolean {
     const { state, limits } = this;
     const retainedBytes = state.files.history.footprint.bytes + state.keys.history.footprint.bytes;
     return (

@@ -2,6 +2,7 @@ import type { Clock, Defer } from '../../driver/clock.js';
 import { bytesOfName } from '../../protocol/binaryNames.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { Share } from '../../util/budget.js';
+import { historyOf } from '../stateMachine/history.js';
 import { type KeyRange, boundsOf, isWithin } from '../stateMachine/keyRange.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { NameRange } from '../stateMachine/sortedKeys.js';
@@ -126,7 +127,7 @@ export class WatchHub {
 
   /** Call after each entry, and after a snapshot was installed. Only notes which watchers have events. */
   applied(): void {
-    const { history } = this.state.keys;
+    const history = historyOf(this.state.keys);
     const { seen } = this;
     if (this.all.size === 0 || history.lastRevision === seen) return;
     this.seen = history.lastRevision;
@@ -136,7 +137,7 @@ export class WatchHub {
 
   /** Returns false if that is too much work. */
   private wakeAffected(from: number): boolean {
-    const { changes, cutAt } = this.state.keys.history.retainedSlice(from, 0, 4 * CHANGES_PER_PAGE);
+    const { changes, cutAt } = historyOf(this.state.keys).retainedSlice(from, 0, 4 * CHANGES_PER_PAGE);
     if (cutAt !== undefined) return false;
     let work = 0;
     for (const { name, revision } of changes) {
@@ -174,7 +175,7 @@ export class WatchHub {
   }
 
   private serve(watcher: RangeWatcher): void {
-    const { history } = this.state.keys;
+    const history = historyOf(this.state.keys);
     const { group, sink, next } = watcher;
     const { bounds, idle } = group;
     if (next <= history.inMemoryAfter || !history.isKept) {
@@ -199,7 +200,7 @@ export class WatchHub {
   /** Undefined if it has only done a slice of the preparation, which all watchers share. */
   private pageOf(bounds: NameRange, from: number): EventPage | undefined {
     const { state } = this;
-    const { history } = state.keys;
+    const history = historyOf(state.keys);
     if (!history.linkSome()) return undefined;
     const [first] = history.retainedSlice(from, 0, 1).changes;
     if (first === undefined) return { events: [], until: history.lastRevision };
@@ -217,7 +218,7 @@ export class WatchHub {
 
   /** The revisions before the first large one. Undefined if there are none. */
   private smallPageOf(bounds: NameRange, from: number): EventPage | undefined {
-    const { history } = this.state.keys;
+    const history = historyOf(this.state.keys);
     const { changes, cutAt } = history.retainedSlice(from, 0, CHANGES_PER_PAGE);
     const events: KeyEvent[] = [];
     let [bytes, current, isCut] = [0, 0, false];

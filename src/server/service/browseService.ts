@@ -14,6 +14,7 @@ import { activityOf } from '../revisions/activity.js';
 import type { ActivityQuery } from '../revisions/bursts.js';
 import type { ExpiryTimer } from '../revisions/expiry.js';
 import { recordOf } from '../stateMachine/changeFeed.js';
+import { historyOf } from '../stateMachine/history.js';
 import { spellBytes } from '../stateMachine/longValues.js';
 import { isTombstone } from '../stateMachine/fileMetadata.js';
 import { type VersionQuery, versionPage } from '../stateMachine/pastReads.js';
@@ -72,14 +73,14 @@ export class BrowseService {
     const prefixes = readablePrefixes(context, of, query.prefix);
     const { files, keys } = this.state;
     const addsDeleted = of === 'keys' && query.showsDeleted;
-    if (addsDeleted) while (!keys.history.linkSome()) await setImmediate();
+    if (addsDeleted) while (!historyOf(keys).linkSome()) await setImmediate();
     const hidesDeleted = of === 'files' && !query.showsDeleted;
     const sorted = await this.sorted(of);
     const readable: Pick<SortedKeys, 'after'> = {
       after: (_prefix, last) =>
         mergedNames(
           sorted.within(prefixes, last, true),
-          addsDeleted ? keys.history.removedNames.within(prefixes, last, true) : [].values(),
+          addsDeleted ? historyOf(keys).removedNames.within(prefixes, last, true) : [].values(),
         ),
     };
     const { names, next } = listFolder(readable, {
@@ -87,7 +88,7 @@ export class BrowseService {
       // The removed names include those whose changes are compacted, but not yet freed.
       isHidden: (name) =>
         addsDeleted
-          ? keys.recordOf(name) === undefined && keys.history.changesOf(name).next().done === true
+          ? keys.recordOf(name) === undefined && historyOf(keys).changesOf(name).next().done === true
           : hidesDeleted && files.recordOf(name)?.deletion !== undefined,
     });
     return { entries: await inSlices(this.state.reading(this.entries(of, names))), next };
@@ -126,7 +127,7 @@ export class BrowseService {
       } else
         entries.push({
           name,
-          revision: state[of].history.changesOf(name).next().value?.revision ?? 0,
+          revision: historyOf(state[of]).changesOf(name).next().value?.revision ?? 0,
           summary: summaryOf(record),
         });
     }

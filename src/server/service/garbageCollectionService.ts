@@ -6,6 +6,7 @@ import type { SweepResult, HistoryOutcome, ReplacedVersions } from '../../protoc
 import type { CollectedStore, Marks } from '../blocks/collectedStore.js';
 import { markBlocks } from '../blocks/referencedBlocks.js';
 import { type FileMetadata, isTombstone } from '../stateMachine/fileMetadata.js';
+import { historyOf } from '../stateMachine/history.js';
 import { PAGE_BYTES, versionsBefore } from '../stateMachine/pastReads.js';
 import type { Revisions } from '../stateMachine/revisions.js';
 import type { RequestContext } from './context.js';
@@ -22,7 +23,7 @@ interface CollectingReplica {
   readonly scans?: Budget;
   readonly log: Pick<ReplicatedLog, 'proposeIdempotent' | 'linearizableRead'>;
   readonly state: {
-    readonly files: Pick<FileMetadata, 'viewWithHistory' | 'history' | 'bytes'>;
+    readonly files: Pick<FileMetadata, 'viewWithHistory' | 'history' | 'recordOf' | 'bytes'>;
     readonly revisions: Pick<Revisions, 'current' | 'of'>;
     readonly epoch: { readonly current: number };
   };
@@ -151,7 +152,7 @@ export class GarbageCollectionService {
     await log.linearizableRead(context);
     const versions: ReplacedVersions['versions'][number][] = [];
     let [last, bytes] = [after, 0];
-    for (const change of state.files.history.changesFrom(after + 1)) {
+    for (const change of historyOf(state.files).changesFrom(after + 1)) {
       const { name, revision, previous } = change;
       if (bytes >= PAGE_BYTES && revision > last) return { versions, next: last };
       if (previous !== undefined && !isTombstone(previous.hashList))
@@ -184,7 +185,7 @@ export class GarbageCollectionService {
       state.revisions.current + 1,
       state.files.history.expiredBefore(this.earliestNowMs()),
     );
-    const droppedVersions = versionsBefore(state.files.history, revision);
+    const droppedVersions = versionsBefore(state.files, revision);
     if (collection === undefined) return { keptFrom: revision, droppedVersions };
     if (droppedVersions > 0) await log.proposeIdempotent({ type: 'compact', of: 'files', revision }, context);
     // The mark relies only on what the history really holds.

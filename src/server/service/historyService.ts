@@ -125,8 +125,8 @@ export class HistoryService {
     const { history } = state.files;
     const expired =
       history.retention.forMs === 0 ? revision : history.expiredBefore(wallClock.now().earliestMs);
-    const versions = versionsBefore(history, revision);
-    return { versions, retained: versions - versionsBefore(history, Math.min(revision, expired)) };
+    const versions = versionsBefore(state.files, revision);
+    return { versions, retained: versions - versionsBefore(state.files, Math.min(revision, expired)) };
   }
 
   async status(context: RequestContext): Promise<HistoryStatus> {

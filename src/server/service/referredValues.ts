@@ -3,19 +3,13 @@ import type { NamedRecord } from '../../protocol/records.js';
 import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 import type { Replaced } from '../../wire/budgets.js';
 import type { Revised } from '../stateMachine/changeIndex.js';
-import type { History } from '../stateMachine/history.js';
+import { historyOf, type TableWithHistory } from '../stateMachine/history.js';
 import type { List } from '../stateMachine/storedValue.js';
 import type { Caller } from './context.js';
 
 const RECORDS_PER_SLICE = 1_000;
 /** What an item takes in the copy of a list. */
 const ITEM_BYTES = 8;
-
-/** The files or the keys. */
-interface Table<Stored extends Revised> {
-  readonly history: History<Stored>;
-  recordOf(name: string): Stored | undefined;
-}
 
 type Finding = Generator<Replaced | undefined, void, undefined>;
 
@@ -24,7 +18,7 @@ const identities = new WeakMap<object, symbol>();
 /** @param versions gives the same versions each time */
 export function referToStored<Stored extends Revised>(
   { ticket }: Caller,
-  table: Table<Stored>,
+  table: TableWithHistory<Stored>,
   versions: () => Iterable<readonly [name: string, stored: Stored]>,
 ): void {
   ticket?.reply.refer(function* (): Finding {
@@ -34,9 +28,9 @@ export function referToStored<Stored extends Revised>(
       const current = table.recordOf(name);
       const list = listIdentityOf(stored);
       if (current === stored || (list !== undefined && list === listIdentityOf(current))) continue;
-      while (!table.history.linkSome()) yield;
-      if (table.history.retainedAt(name, stored.revision ?? 0) !== stored)
-        yield { id: list ?? stored, bytes: table.history.bytesToReplace(name, stored) };
+      while (!historyOf(table).linkSome()) yield;
+      if (historyOf(table).retainedAt(name, stored.revision ?? 0) !== stored)
+        yield { id: list ?? stored, bytes: historyOf(table).bytesToReplace(name, stored) };
     }
   });
 }
@@ -51,7 +45,7 @@ export function referToCopy({ ticket }: Caller, copy: readonly unknown[]): void 
 /** For records as clients get them, which are recognized by their revisions. */
 export function referToRecords<Stored extends Revised>(
   { ticket }: Caller,
-  table: Table<Stored>,
+  table: TableWithHistory<Stored>,
   records: readonly NamedRecord[],
 ): void {
   if (records.length === 0) return;
@@ -68,12 +62,12 @@ export function referToRecords<Stored extends Revised>(
     for (const [at, record] of records.entries()) {
       if (at % RECORDS_PER_SLICE === 0)
         do yield;
-        while (!table.history.linkSome());
+        while (!historyOf(table).linkSome());
       if ('removed' in record) continue;
       const { name, revision } = record;
       const value = 'value' in record ? record.value : record.hashlist;
       const stored =
-        identityOf(table.history) === generation ? table.history.retainedAt(name, revision) : undefined;
+        identityOf(table.history) === generation ? historyOf(table).retainedAt(name, revision) : undefined;
       const list = lists.get(record);
       const isGrowing = list !== undefined && list === listIdentityOf(table.recordOf(name));
       if (!isGrowing && (stored === undefined || (stored.revision ?? revision) !== revision))

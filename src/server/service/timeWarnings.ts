@@ -4,6 +4,7 @@ import { doubtfulTimeText, type Moment } from '../../protocol/history.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import type { Sliced } from '../../util/slices/sliced.js';
+import { historyOf } from '../stateMachine/history.js';
 import { DATE_EVERY_MS, doubtfulRanges } from '../stateMachine/historyDates.js';
 import { CHANGES_PER_SLICE } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
@@ -22,7 +23,7 @@ export async function warnOfDoubtfulTime(
   if (typeof at !== 'string' || warn === undefined) return;
   const { current } = state.revisions;
   const find = (): Sliced<number | undefined> =>
-    state.reading(doubtfulChange(state[of].history, isSelected, Date.parse(at), current));
+    state.reading(doubtfulChange(historyOf(state[of]), isSelected, Date.parse(at), current));
   let revision = await inSlices(find());
   const isUndated = (): boolean => revision !== undefined && state[of].history.timeOf(revision) === undefined;
   if (isUndated()) {
@@ -36,7 +37,7 @@ export async function warnOfDoubtfulTime(
 
 /** The newest such change up to the revision `last`. */
 function* doubtfulChange(
-  history: ServiceState[NameSpace]['history'],
+  history: ReturnType<typeof historyOf>,
   isSelected: (name: string) => boolean,
   timeMs: number,
   last: number,

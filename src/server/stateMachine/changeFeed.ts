@@ -5,7 +5,7 @@ import type { ChangePage, NamedChange, NamedRecord, NameSpace } from '../../prot
 import { completed, type Sliced } from '../../util/slices/sliced.js';
 import type { IndexNeed, Revised } from './changeIndex.js';
 import { CursorError, readCursor, writeCursor, type Cursor } from './cursor.js';
-import type { Change } from './history.js';
+import { type Change, historyOf } from './history.js';
 import {
   CHANGES_PER_SLICE,
   revisionOfMoment,
@@ -225,7 +225,7 @@ class PageBuilder {
       ? [prefix]
       : mergedNames(
           state.changes[of].namesAfter(prefix, after, withBinary),
-          state[of].history.removedNames.after(prefix, after, withBinary),
+          historyOf(state[of]).removedNames.after(prefix, after, withBinary),
         );
     let [last, skipped] = [after, 0];
     for (const name of names) {

@@ -20,7 +20,7 @@ import {
   onlyNamedKeys,
 } from './definition.js';
 import { historyCommands } from './historyCommands.js';
-import type { KeyValue } from './keyValue.js';
+import type { ReplicatedKeys } from './keyValue.js';
 import { leaseCommands } from './leaseCommands.js';
 import { isWholeNumber } from './revisions.js';
 import { AFTER_ALL_BYTES } from './sortedKeys.js';
@@ -377,7 +377,7 @@ const expireKeys: Definition<ExpireKeys> = {
   keysTouched: onlyNamedKeys,
 };
 
-function expiredKeys(keys: KeyValue, command: ExpireKeys): string[] {
+function expiredKeys(keys: ReplicatedKeys, command: ExpireKeys): string[] {
   const pairs = command.keys.filter(([key, renewedAt]) => keys.wasRenewedAt(key, renewedAt));
   return [...new Set(pairs.map(([key]) => key))];
 }

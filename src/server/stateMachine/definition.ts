@@ -2,17 +2,19 @@ import type { Urgency } from '../../driver/urgency.js';
 import type { ChangeResult, HashList, JsonValue, RequestId } from '../../protocol/command.js';
 import type { Step } from '../../protocol/records.js';
 import type { CollectionEpoch } from './collectionEpoch.js';
-import type { FileMetadata } from './fileMetadata.js';
-import type { KeyValue } from './keyValue.js';
+import type { ReplicatedFiles, StoredFile } from './fileMetadata.js';
+import type { ReplicatedHistory } from './history.js';
+import type { ReplicatedKeys } from './keyValue.js';
 import type { Leases } from './leases.js';
 import type { ClusterLevel } from './level.js';
 import type { Revisions } from './revisions.js';
 import type { Sessions } from './sessions.js';
+import type { StoredValue } from './storedValue.js';
 
-/** The parts of the replicated state. */
+/** The parts of the replicated state, as a command sees them. */
 export interface CommandTarget {
-  readonly files: FileMetadata;
-  readonly keys: KeyValue;
+  readonly files: ReplicatedFiles & { readonly history: ReplicatedHistory<StoredFile> };
+  readonly keys: ReplicatedKeys & { readonly history: ReplicatedHistory<StoredValue> };
   readonly leases: Leases;
   readonly sessions: Sessions;
   readonly epoch: CollectionEpoch;
@@ -50,7 +52,7 @@ export interface Definition<C extends { readonly type: string }, Result = Change
    * An estimate of the keys that the command would delete or compare without naming them, as by a prefix. Such work is
    * paced, because it delays heartbeats. A command that names all its keys uses {@link onlyNamedKeys}.
    */
-  readonly keysTouched: (keys: CommandTarget['keys'], command: C) => number;
+  readonly keysTouched: (keys: ReplicatedKeys, command: C) => number;
   /**
    * Whether the command is accepted on a nearly full disk, given a growth of 0 or less. True for deletes and the
    * commands that they need. @default never

@@ -9,8 +9,9 @@ import {
   nothingToValidate,
   neverUrgent,
 } from './definition.js';
+import type { ReplicatedFigures } from './history.js';
 import { boundsOf, type KeyRange } from './keyRange.js';
-import type { KeyValue } from './keyValue.js';
+import type { ReplicatedKeys } from './keyValue.js';
 import { spellBytes } from './longValues.js';
 import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 import { valueOf, type StoredValue } from './storedValue.js';
@@ -27,7 +28,10 @@ import {
   partsOfTxn,
 } from './etcdTxn.js';
 
-type Store = Pick<CommandTarget, 'keys' | 'leases' | 'revisions'>;
+/** A transaction that only reads is planned outside the log, so a plan needs only the figures of the history. */
+interface Store extends Pick<CommandTarget, 'leases' | 'revisions'> {
+  readonly keys: ReplicatedKeys & { readonly history: ReplicatedFigures };
+}
 
 /** Comparing or copying this much of a value counts as touching one more key. */
 const BYTES_PER_KEY = 512;
@@ -107,7 +111,7 @@ export class TxnPlan {
 }
 
 /** @param revision 0 for the present */
-export function obstacleToRead({ history }: KeyValue, revision: number): TxnObstacle | undefined {
+export function obstacleToRead({ history }: Store['keys'], revision: number): TxnObstacle | undefined {
   if (revision > history.lastRevision) return 'future';
   return revision !== 0 && revision < history.etcdStart.compactionRevision ? 'compacted' : undefined;
 }
@@ -123,11 +127,11 @@ function satisfies(difference: number, relation: KeyComparison['is']): boolean {
 }
 
 /** A single key is returned even if it does not exist. */
-function keysIn(keys: KeyValue, range: KeyRange): Iterable<string> {
+function keysIn(keys: ReplicatedKeys, range: KeyRange): Iterable<string> {
   return range.end === undefined ? [range.key] : keys.sorted.range(boundsOf(range));
 }
 
-function applyPut(keys: KeyValue, action: TxnPut): void {
+function applyPut(keys: ReplicatedKeys, action: TxnPut): void {
   const { put: key, value, lease } = action;
   const kept = lease === 'keep' ? keys.recordOf(key) : undefined;
   const encoding = (value === undefined ? keys.recordOf(key) : action)?.encoding;
@@ -137,7 +141,7 @@ function applyPut(keys: KeyValue, action: TxnPut): void {
   });
 }
 
-function growthOf(keys: KeyValue, { actions, obstacle }: TxnPlan): number {
+function growthOf(keys: ReplicatedKeys, { actions, obstacle }: TxnPlan): number {
   if (obstacle !== undefined) return 0;
   const [first] = actions;
   if (actions.length === 1 && first !== undefined && 'delete' in first)
@@ -186,7 +190,7 @@ export const runTxn: Definition<RunTxn, RequestResult> = {
 export const KEYS_IN_FLIGHT_MAX = REMOVED_KEYS_MAX / 4;
 
 /** An estimate from this state, for both branches of the transaction. */
-function countTouchedKeys(keys: KeyValue, command: Txn): number {
+function countTouchedKeys(keys: ReplicatedKeys, command: Txn): number {
   let count = 0;
   for (const part of partsOfTxn(command)) {
     const range = 'delete' in part ? part.delete : 'target' in part ? part : undefined;

@@ -2,7 +2,7 @@ import type { ChangeResult, HashList } from '../../protocol/command.js';
 import type { ChangeTracker, Revised } from './changeIndex.js';
 import type { FileRecord } from '../../protocol/records.js';
 import type { Footprint } from './footprint.js';
-import { History, type Versioned } from './history.js';
+import { History, type HistorySummary, type Versioned } from './history.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
 import { isWholeNumber } from './revisions.js';
 import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
@@ -89,7 +89,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
   onChange: ((name?: string) => void) | undefined;
   private files = new SizedMap<StoredFile>(bytesOfFile);
   /** Replaced when a snapshot is installed. */
-  history = new History(versioned(this.files));
+  private past = new History(versioned(this.files));
   /**
    * A cached list of all files, built on first use. An update replaces one element, after copying the list if a reader
    * holds it: rebuilding a list of 100,000 files takes 10 ms, and copying it less than 1 ms.
@@ -110,6 +110,10 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
   /** The size of all files together, as {@link bytesOfRecord} counts it. */
   get bytes(): number {
     return this.files.bytes;
+  }
+
+  get history(): HistorySummary {
+    return this.past;
   }
 
   get footprint(): Footprint {
@@ -146,7 +150,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
         ? liveFile(version, hashList, revision)
         : new DeletedFile(version, hashList, deletion, revision);
     this.track(name, true);
-    if (this.history.isKept) this.history.add(name, revision ?? 0, this.files.get(name), true);
+    if (this.past.isKept) this.past.add(name, revision ?? 0, this.files.get(name), true);
     this.files.set(name, record);
     this.updateList(name, record);
     this.onChange?.(name);
@@ -211,7 +215,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
       const version = Math.max(this.lost.version, this.versionOf(name));
       this.lost = { forgotten: this.lost.forgotten + 1, version };
       // A purge is not recorded as a change, so the history must not reach back to the file's deletion.
-      if (this.history.isKept) this.history.compact((this.files.get(name)?.revision ?? 0) + 1);
+      if (this.past.isKept) this.past.compact((this.files.get(name)?.revision ?? 0) + 1);
       this.track(name, false);
       this.files.delete(name);
       this.listed = undefined;
@@ -262,7 +266,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
    * moment, because a version moves from the map to the history when it is replaced, and back when it is restored.
    */
   viewWithHistory(revision = 0): FileView {
-    const [current, changes] = [this.view(), this.history.frozen(revision)];
+    const [current, changes] = [this.view(), this.past.frozen(revision)];
     return (function* (): Generator<NamedFile, void, undefined> {
       yield* current;
       for (const { name, previous } of changes) if (previous !== undefined) yield [name, previous];
@@ -273,11 +277,11 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
   pastRecords(emptyAt?: number): Iterator<unknown> {
     const records = historyRecords(
       'files',
-      this.history,
+      this.past,
       ({ version, hashList: v, revision: r }) => [r === undefined ? { version, v } : { version, v, r }],
       emptyAt,
     );
-    return emptyAt === undefined ? this.history.countAsPinned(records) : records;
+    return emptyAt === undefined ? this.past.countAsPinned(records) : records;
   }
 
   records(): Iterator<unknown> {
@@ -297,16 +301,16 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
     const dates = new Map<number | undefined, DeletionDate>();
     let lost = NOTHING_FORGOTTEN;
     const files = new SizedMap<StoredFile>(bytesOfFile);
-    const past = new HistoryLoader(versioned(files), pastFileIn);
+    const pastLoader = new HistoryLoader(versioned(files), pastFileIn);
     return {
       add: (record) => {
-        if ('history' in record) past.add(record);
+        if ('history' in record) pastLoader.add(record);
         else if ('forgotten' in record) lost = forgottenIn(record);
         else addRecord(files, dates, record);
       },
       install: () => {
         this.files = files;
-        this.history = past.history;
+        this.past = pastLoader.history;
         this.listed = undefined;
         this.undated = dates.get(undefined);
         this.lost = lost;
@@ -315,6 +319,12 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
     };
   }
 }
+
+/** The files without the members that show the history, or this server's memory. */
+export type ReplicatedFiles = Omit<
+  FileMetadata,
+  'history' | 'footprint' | 'viewWithHistory' | 'pastRecords' | 'load'
+>;
 
 /** A record without a revision has no property for it, which saves memory. */
 function liveFile(version: number, hashList: HashList, revision: number | undefined): StoredFile {

@@ -72,21 +72,63 @@ export interface Versioned<Stored> {
   readonly bytesOf: (name: string, record: Stored) => number;
 }
 
+/** The figures of a history that are the same on every server. */
+export type ReplicatedFigures = Pick<
+  History<Revised>,
+  | 'retention'
+  | 'isKept'
+  | 'bytes'
+  | 'size'
+  | 'lastRevision'
+  | 'medianRevision'
+  | 'etcdStart'
+  | 'dates'
+  | 'timeOf'
+  | 'needsDate'
+  | 'expiredBefore'
+>;
+
+/** All that a command can see of a history. No result may depend on what this server still has in memory. */
+export type ReplicatedHistory<Stored extends Revised> = ReplicatedFigures &
+  Pick<
+    History<Stored>,
+    'at' | 'knows' | 'keep' | 'markChosen' | 'compact' | 'compactForEtcd' | 'hold' | 'date'
+  >;
+
+/** What the state shows of a history to the rest of the server: figures, but no changes and no way to alter it. */
+export type HistorySummary = ReplicatedFigures & Pick<History<Revised>, 'footprint'>;
+
+/** The files or the keys. */
+export interface TableWithHistory<Stored extends Revised> {
+  readonly history: HistorySummary;
+  recordOf(name: string): Stored | undefined;
+}
+
+/**
+ * The whole history behind a table's summary, including its local part. Only `stateMachine` and `revisions` may import
+ * this function. A command cannot call it, because the tables of a `CommandTarget` have no summary.
+ */
+export function historyOf<Stored extends Revised>(table: TableWithHistory<Stored>): History<Stored>;
+export function historyOf(table: TableWithHistory<Revised>): History<Revised>;
+export function historyOf(table: TableWithHistory<Revised>): History<Revised> {
+  return table.history as History<Revised>;
+}
+
 /**
  * The recent changes of the files, or of the keys: a queue in the order of revisions, with a chain for each name. A
  * read at a past revision is the current state with the later changes undone.
  *
  * The chains are derived from the queue. They are built for readers and in the background, so that a write only appends.
+ *
+ * The local part (the compacted changes that are still in memory, the chains and the pins) differs between servers. It
+ * shares the queue with the {@link ReplicatedHistory}, so the two are separate types of one object.
  */
 export class History<Stored extends Revised> {
-  /**
-   * This much of the newest changes is retained even if it is compacted, so that the reads in progress can finish. This
-   * is not replicated state, so no command may use the members that are named `retained` or `inMemory`.
-   */
+  /** This much of the newest changes is retained even if it is compacted, so that the reads in progress can finish. */
   retainedBytesMin = 0;
   /** This server has all changes after this revision. */
   inMemoryAfter: number;
-  /** Whether a continuous backup still needs the compacted changes of a revision. Not replicated either. */
+  /** Whether a continuous backup still needs the compacted changes of a revision. */
   isRetainedForBackup: ((revision: number) => boolean) | undefined;
   /** No reader may see the changes up to this revision, although they may still be in memory. */
   private erasedThrough = 0;

@@ -1,6 +1,6 @@
 import type { ChangeResult, JsonValue, KeyPage } from '../../protocol/command.js';
 import type { ChangeTracker } from './changeIndex.js';
-import { type Versioned, History } from './history.js';
+import { History, type HistorySummary, type Versioned } from './history.js';
 import type { Footprint } from './footprint.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
 import type { Revisions } from './revisions.js';
@@ -83,13 +83,16 @@ class Keys extends SizedMap<StoredValue> {
   }
 }
 
+/** The keys without the members that show the history, or this server's memory. */
+export type ReplicatedKeys = Omit<KeyValue, 'history' | 'footprint' | 'pastRecords' | 'load'>;
+
 /** The key/value map: key -> any JSON value (assignments 000 and 001, which store lists of strings and any value). */
 export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
   /** Called for each key whose entry in {@link expiring} has changed, or without a key if any may have changed. */
   onExpiryChanged: ((key?: string) => void) | undefined;
   private keys = this.observed(new Keys());
   /** Replaced when a snapshot is installed. */
-  history = new History(this.keys.versioned);
+  private past = new History(this.keys.versioned);
 
   /** @param counting the numbering of revisions, once the feature level gives keys `created` and `version` */
   constructor(
@@ -146,6 +149,10 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
     return this.keys.bytes;
   }
 
+  get history(): HistorySummary {
+    return this.past;
+  }
+
   get footprint(): Footprint {
     return this.keys;
   }
@@ -198,7 +205,7 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
   delete({ key }: { readonly key: string }): ChangeResult {
     const before = this.tracker?.isTracking === true ? this.keys.get(key) : undefined;
     if (before !== undefined) this.tracker?.changing(key, before, false);
-    if (before !== undefined && this.history.isKept) this.remember(key, before, undefined);
+    if (before !== undefined && this.past.isKept) this.remember(key, before, undefined);
     return this.keys.delete(key) ? 'applied' : 'missing';
   }
 
@@ -243,7 +250,7 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
     }
     const before = this.keys.get(key);
     tracker.changing(key, before, true);
-    if (this.history.isKept) this.remember(key, before, stored);
+    if (this.past.isKept) this.remember(key, before, stored);
     const revisions = this.counting();
     const isCounted = before !== undefined && revisions !== undefined;
     const metadata = {
@@ -262,7 +269,7 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
     if (list?.view !== undefined) list.view = undefined;
     const isShared = after !== undefined && 'list' in after && after.list.items === list?.items;
     const bytes = after === undefined ? this.keys.sorted.bytesOf(key) : undefined;
-    this.history.add(key, this.tracker?.revision ?? 0, before, after !== undefined, isShared, bytes);
+    this.past.add(key, this.tracker?.revision ?? 0, before, after !== undefined, isShared, bytes);
   }
 
   private expiryFromNow(ttlMs: number): Expiry {
@@ -280,22 +287,22 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
 
   /** @param emptyAt see {@link historyRecords} */
   pastRecords(emptyAt?: number): Iterator<unknown> {
-    const records = historyRecords('keys', this.history, pastKeyFields, emptyAt);
-    return emptyAt === undefined ? this.history.countAsPinned(records) : records;
+    const records = historyRecords('keys', this.past, pastKeyFields, emptyAt);
+    return emptyAt === undefined ? this.past.countAsPinned(records) : records;
   }
 
   load(): PartLoader<KeySnapshotRecord | HistoryRecord> {
     const keys = new Keys();
-    const past = new HistoryLoader(keys.versioned, pastKeyReader(keys));
+    const pastLoader = new HistoryLoader(keys.versioned, pastKeyReader(keys));
     let lastKey: string | undefined;
     return {
       add: (record) => {
-        if ('history' in record) past.add(record);
+        if ('history' in record) pastLoader.add(record);
         else lastKey = addRecord(keys, record, lastKey);
       },
       install: () => {
         this.keys = this.observed(keys);
-        this.history = past.history;
+        this.past = pastLoader.history;
         this.onExpiryChanged?.();
       },
     };

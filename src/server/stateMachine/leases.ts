@@ -1,6 +1,6 @@
 import type { ChangeResult } from '../../protocol/command.js';
 import { isLeaseId } from '../../protocol/history.js';
-import type { KeyValue } from './keyValue.js';
+import type { ReplicatedKeys } from './keyValue.js';
 import { type Revisions, isWholeNumber } from './revisions.js';
 import { bytesOfRecord } from '../../protocol/sizes.js';
 import { SizedMap } from './sizedMap.js';
@@ -32,7 +32,7 @@ export class Leases implements StatePart<LeaseRecord> {
   private ended = { older: new Map<string, number>(), newer: new Map<string, number>() };
 
   constructor(
-    private readonly keys: KeyValue,
+    private readonly keys: ReplicatedKeys,
     private readonly revisions: Pick<Revisions, 'current'>,
   ) {}
 

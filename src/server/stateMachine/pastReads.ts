@@ -12,7 +12,8 @@ import type {
 } from '../../protocol/records.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Revised } from './changeIndex.js';
-import type { Change, History } from './history.js';
+import type { StoredFile } from './fileMetadata.js';
+import { type Change, type History, historyOf, type TableWithHistory } from './history.js';
 import type { SharedAuthor } from './historyAuthors.js';
 import { revisionAt } from './historyDates.js';
 import type { Revisions } from './revisions.js';
@@ -102,7 +103,6 @@ interface Version {
 
 /** The files or the keys. The functions here pass a table only records from its own history. */
 interface Table {
-  readonly history: History<Revised>;
   named(name: string, stored: Revised, revision: number): NamedRecord;
 }
 
@@ -121,7 +121,7 @@ function versionOf(
   const table = tableOf(state, of);
   return {
     exists: stored !== undefined,
-    bytes: table.history.bytesToReplace(name, stored) + (by?.text.length ?? 0),
+    bytes: historyOf(state[of]).bytesToReplace(name, stored) + (by?.text.length ?? 0),
     record: () =>
       stored === undefined
         ? removalOf({ name, revision: removedAt, by })
@@ -131,22 +131,23 @@ function versionOf(
 
 /** @throws ServiceError if the history does not reach back to this revision */
 export function versionAt(state: ServiceState, of: NameSpace, name: string, revision: number): Version {
-  const { history } = tableOf(state, of);
+  const history = historyOf(state[of]);
   if (!history.knows(name, revision, state.revisions)) throw notKept(state, of, `revision ${revision}`);
   return nearestVersion(state, of, name, revision);
 }
 
 /** The version at a revision or, before the history, the oldest version that is known. */
 export function nearestVersion(state: ServiceState, of: NameSpace, name: string, revision: number): Version {
-  return versionOf(state, of, name, tableOf(state, of).history.at(name, revision));
+  return versionOf(state, of, name, historyOf(state[of]).at(name, revision));
 }
 
 /** The file that the transaction of this revision has deleted while it wrote the same content to `name`. */
 export function renamedFrom(
-  { files: { history } }: ServiceState,
+  { files }: ServiceState,
   { name, revision, hashlist }: FileRecord,
 ): string | undefined {
   if (isTombstone(hashlist)) return undefined;
+  const history = historyOf(files);
   let content: string | undefined;
   for (const change of history.changesFrom(revision)) {
     if (change.revision > revision) break;
@@ -158,9 +159,9 @@ export function renamedFrom(
 }
 
 /** The old versions of files, without tombstones, that a compaction at this revision discards. */
-export function versionsBefore(history: ServiceState['files']['history'], revision: number): number {
+export function versionsBefore(files: TableWithHistory<StoredFile>, revision: number): number {
   let count = 0;
-  for (const change of history.changesFrom(0)) {
+  for (const change of historyOf(files).changesFrom(0)) {
     if (change.revision >= revision) break;
     if (change.previous !== undefined && !isTombstone(change.previous.hashList)) count += 1;
   }
@@ -173,12 +174,12 @@ export function everyChangeAfter(
   of: NameSpace,
   since: number,
 ): Iterable<Change<Revised>> {
-  return tableOf(state, of).history.changesFrom(since + 1);
+  return historyOf(state[of]).changesFrom(since + 1);
 }
 
 export function versionWrittenBy(state: ServiceState, of: NameSpace, change: Change<Revised>): Version {
   const { name, revision, by } = change;
-  return versionOf(state, of, name, tableOf(state, of).history.writtenBy(change), revision, by);
+  return versionOf(state, of, name, historyOf(state[of]).writtenBy(change), revision, by);
 }
 
 /** The record of a change that removed its name. Does not read the state, which may have changed since. */
@@ -199,7 +200,7 @@ export const PAGE_BYTES = 1024 * 1024;
 
 /** @throws ServiceError if no history is kept */
 export function versionPage(state: ServiceState, { of, name, before, limit }: VersionQuery): VersionPage {
-  const { history } = tableOf(state, of);
+  const history = historyOf(state[of]);
   requireReadable(state, of, state.revisions.current);
   const oldest = history.retention.compactionRevision;
   const versions: VersionPage['versions'][number][] = [];
@@ -234,7 +235,7 @@ export function* bytesForRevert(
   revision: number,
   isReverted: (name: string) => boolean,
 ): Sliced<number> {
-  const { history } = tableOf(state, of);
+  const history = historyOf(state[of]);
   const names = new Set<string>();
   let bytes = 0;
   for (const [at, change] of history.frozen(revision).entries()) {

@@ -3,7 +3,9 @@ import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
 import { checkingEachSlice, completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
+import type { CommandTarget } from './definition.js';
 import { authorOfEntry } from './entry/author.js';
+import { historyOf, type ReplicatedHistory } from './history.js';
 import type { HistoryRecord } from './historyRecords.js';
 import { Leases, type LeaseRecord } from './leases.js';
 import { ChunkReader, recordsOf } from './chunks.js';
@@ -17,7 +19,7 @@ import { isSlowToDecode } from './entry/forms.js';
 import { definitionOf } from './commandTable.js';
 import { isNewerCommand } from './entry/head.js';
 import { DecodedCommands } from './entry/decodedCommands.js';
-import { FileMetadata, type Forgotten } from './fileMetadata.js';
+import { FileMetadata, type Forgotten, type StoredFile } from './fileMetadata.js';
 import type { KeySnapshotRecord } from './keyRecords.js';
 import { KeyValue } from './keyValue.js';
 import { ClusterLevel, type LevelRecord } from './level.js';
@@ -25,6 +27,7 @@ import { Revisions, type RevisionsRecord } from './revisions.js';
 import { StateChecksums, type ResultsRecord } from './stateChecksums.js';
 import { Sessions, type SessionRecord } from './sessions.js';
 import { measure } from '../../protocol/sizes.js';
+import type { StoredValue } from './storedValue.js';
 import { needsHistoryLevel } from './transactionSteps.js';
 
 /** Overrides constants of the state machine, for tests. All servers of a cluster must have the same limits. */
@@ -145,7 +148,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   /** By how much the command would change {@link bytes} if it were applied now; 0 for text that is not a command. */
   growthBy(text: string): number {
     const command = this.decoded.peek(text);
-    return command === undefined ? 0 : definitionOf(command).growth(this, command);
+    return command === undefined ? 0 : definitionOf(command).growth(this.commandTarget, command);
   }
 
   /** An estimate of the keys that the entry would delete or compare if it were applied now. */
@@ -161,18 +164,39 @@ export class ServiceState implements StateMachine<CommandResult> {
     const result = this.effectOf(entry);
     if (this.recordsAuthors) {
       const author = authorOfEntry(entry.command);
-      this.files.history.attribute(this.revisions.current, author);
-      this.keys.history.attribute(this.revisions.current, author);
+      historyOf(this.files).attribute(this.revisions.current, author);
+      historyOf(this.keys).attribute(this.revisions.current, author);
     }
     this.onApplied?.();
     if (this.level.has('history')) {
-      this.files.history.settle(this.revisions.current);
-      this.keys.history.settle(this.revisions.current);
+      historyOf(this.files).settle(this.revisions.current);
+      historyOf(this.keys).settle(this.revisions.current);
       this.changes.keys.catchUp();
     }
     this.results.add(entry.index, result);
     this.changed += entry.command.length + Math.abs(this.bytesWithHistory - bytesBefore);
     return result;
+  }
+
+  /** Stops recording changes, and discards those so far. The result restarts both histories with their former settings. */
+  suspendHistories(): (restartRevision: number) => void {
+    const suspended = [this.files, this.keys].map((table) => {
+      const history = historyOf(table);
+      const { bytesMax, forMs } = history.retention;
+      history.keep(this.revisions.current, 0);
+      return { history, bytesMax, forMs };
+    });
+    return (restartRevision) => {
+      for (const { history, bytesMax, forMs } of suspended) history.keep(restartRevision, bytesMax, forMs);
+    };
+  }
+
+  /** This state with the replicated part of each history in the place of its summary. Both are the same object. */
+  private get commandTarget(): CommandTarget {
+    return this as unknown as ServiceState & {
+      files: { history: ReplicatedHistory<StoredFile> };
+      keys: { history: ReplicatedHistory<StoredValue> };
+    };
   }
 
   private effectOf(entry: Entry): CommandResult {
@@ -192,13 +216,13 @@ export class ServiceState implements StateMachine<CommandResult> {
     if (!this.level.has('history') && command.type === 'transact' && command.steps.some(needsHistoryLevel))
       return 'none';
     if ((definitionOf(command).needsLevel ?? 0) > this.level.current) return 'refused';
-    if (command.request === undefined) return definitionOf(command).apply(this, command, index);
+    if (command.request === undefined) return definitionOf(command).apply(this.commandTarget, command, index);
     // Below this level an older server may apply the same entry, and that server knows only one kind of fingerprint.
     const printLike = this.level.has('attachments')
       ? (known: number) => this.decoded.takePrintLike(known, command, entry.command)
       : undefined;
     return this.sessions.once({ request: command.request, print, printLike, index }, () =>
-      definitionOf(command).apply(this, command, index),
+      definitionOf(command).apply(this.commandTarget, command, index),
     );
   }
 

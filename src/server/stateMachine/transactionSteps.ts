@@ -2,15 +2,15 @@
 import type { HashList, RequestResult, ChangeResult } from '../../protocol/command.js';
 import { isLeaseId, REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import type { FileStep, Step } from '../../protocol/records.js';
-import { type FileMetadata, isTombstone } from './fileMetadata.js';
-import type { KeyValue } from './keyValue.js';
+import type { CommandTarget } from './definition.js';
+import { isTombstone } from './fileMetadata.js';
 import type { Leases } from './leases.js';
 import { isWholeNumber, type Revisions } from './revisions.js';
 import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 
 interface Store {
-  readonly files: FileMetadata;
-  readonly keys: KeyValue;
+  readonly files: CommandTarget['files'];
+  readonly keys: CommandTarget['keys'];
   readonly leases: Leases;
   readonly revisions: Revisions;
 }
@@ -156,7 +156,7 @@ function growthOf({ files, keys }: Store, step: Step): number {
 }
 
 /** The hash list that the step writes; undefined if it leaves the file unchanged. */
-function hashListAfter(files: FileMetadata, step: FileStep): HashList | undefined {
+function hashListAfter(files: CommandTarget['files'], step: FileStep): HashList | undefined {
   if (step.restore !== undefined) {
     const restored = files.history.at(step.file, step.restore)?.hashList ?? TOMBSTONE;
     return isTombstone(restored) && !isLive(files, step.file) ? undefined : restored;
@@ -164,7 +164,7 @@ function hashListAfter(files: FileMetadata, step: FileStep): HashList | undefine
   return step.delete === true && isLive(files, step.file) ? TOMBSTONE : step.hashlist;
 }
 
-function isLive(files: FileMetadata, name: string): boolean {
+function isLive(files: CommandTarget['files'], name: string): boolean {
   const record = files.recordOf(name);
   return record !== undefined && record.deletion === undefined;
 }

@@ -8,6 +8,7 @@ import { historyCompactor } from '../../../src/server/replica/historyCompaction.
 import { type MemoryCollaborators, MemoryLimit } from '../../../src/server/admission/memoryLimit.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
+import { historyOf } from '../../../src/server/stateMachine/history.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { messageOf } from '../../../src/util/errors.js';
 
@@ -156,11 +157,11 @@ describe('the memory limit', () => {
       for (let count = 0; count < 4; count += 1) apply(put('k0'));
       const { historyBytes } = state;
       const snapshot = state.snapshot(1_000);
-      state.keys.history.retainedBytesMin = Infinity;
+      historyOf(state.keys).retainedBytesMin = Infinity;
       apply({ type: 'compact', of: 'keys', revision: Number.MAX_SAFE_INTEGER });
       expect(limit.sample).to.include({ historyBytes, pinnedBytes: 0 });
-      state.keys.history.retainedBytesMin = 0;
-      state.keys.history.free();
+      historyOf(state.keys).retainedBytesMin = 0;
+      historyOf(state.keys).free();
       expect(limit.sample).to.include({ historyBytes: 0, pinnedBytes: historyBytes });
       snapshot.return?.();
       expect(limit.sample.pinnedBytes).to.equal(0);
@@ -186,7 +187,7 @@ describe('the memory limit', () => {
     });
 
     it('only when it outgrows the memory that the state leaves, which puts its retention time at risk', async () => {
-      state.keys.history.keep(state.revisions.current, undefined, 60_000);
+      historyOf(state.keys).keep(state.revisions.current, undefined, 60_000);
       expect([await overwrite(34), limit.hasCompacted]).to.deep.equal([33, false]);
       expect(await overwrite(1)).to.equal(25);
       expect(historiesAtRisk(state, undefined, limit)).to.deep.equal(['keys']);

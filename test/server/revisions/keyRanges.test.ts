@@ -7,6 +7,7 @@ import { KeyView } from '../../../src/server/revisions/keyView.js';
 import { type EventPage, WatchHub } from '../../../src/server/revisions/watchHub.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
+import { historyOf } from '../../../src/server/stateMachine/history.js';
 import {
   boundsOf,
   isWithin,
@@ -65,7 +66,7 @@ describe('transactions and reads on ranges of keys', () => {
     fc.assert(
       fc.property(commands, range, fc.boolean(), (others, keys, isDescending) => {
         const [state, reference] = [new ServiceState(10), new Reference(10)];
-        state.keys.history.retainedBytesMin = Infinity;
+        historyOf(state.keys).retainedBytesMin = Infinity;
         const moments = [...first, ...others].map((each, at) => {
           const entry = {
             index: at + 1,
@@ -101,7 +102,7 @@ describe('transactions and reads on ranges of keys', () => {
     it(`read one revision ${isDescending ? 'backward' : 'forward'}, whatever is applied between the slices`, () => {
       const names = Array.from({ length: 2_500 }, (_, at) => `k${1_000 + at}`);
       const state = stateWithHistory(2 ** 24, ...names.map((name) => put(name, 1)));
-      state.keys.history.retainedBytesMin = 2 ** 24;
+      historyOf(state.keys).retainedBytesMin = 2 ** 24;
       const read = viewOf(state, state.revisions.current).read({
         ...ALL,
         revision: 0,

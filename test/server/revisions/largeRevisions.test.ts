@@ -9,6 +9,7 @@ import { NEVER_HANGS_UP } from '../../../src/server/service/context.js';
 import { LogAdmission } from '../../../src/server/service/logAdmission.js';
 import { defaultOptions } from '../../../src/config/options.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
+import { historyOf } from '../../../src/server/stateMachine/history.js';
 import { ticketOf } from '../../support/tickets.js';
 import type { KeyRange } from '../../../src/server/stateMachine/keyRange.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
@@ -54,7 +55,7 @@ class Watchers {
       this.retained.update();
       this.hub.applied();
     };
-    const { history } = state.keys;
+    const history = historyOf(state.keys);
     const writtenBy = history.writtenBy.bind(history);
     history.writtenBy = (change) => {
       this.eventsBuilt += 1;

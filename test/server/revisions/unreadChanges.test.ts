@@ -3,6 +3,7 @@ import { LEVEL } from '../../../src/protocol/levels.js';
 import { UnreadChanges } from '../../../src/server/revisions/unreadChanges.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
+import { historyOf } from '../../../src/server/stateMachine/history.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 
 describe('the changes that a continuous backup has not read', () => {
@@ -22,8 +23,8 @@ describe('the changes that a continuous backup has not read', () => {
       apply({ type: 'kvPut', key: 'k', value: 'v'.repeat(1_000) }, to);
   };
   const areKept = (): boolean => {
-    state.keys.history.free();
-    return state.keys.history.retainedAfter <= polledAt;
+    historyOf(state.keys).free();
+    return historyOf(state.keys).retainedAfter <= polledAt;
   };
 
   beforeEach(() => {
@@ -39,7 +40,7 @@ describe('the changes that a continuous backup has not read', () => {
   it('stay in memory without changing the replicated state', () => {
     const other = begin();
     overwrite(other);
-    expect([areKept(), other.keys.history.retainedAfter > polledAt]).to.deep.equal([true, true]);
+    expect([areKept(), historyOf(other.keys).retainedAfter > polledAt]).to.deep.equal([true, true]);
     expect([state.keys.history.retention, state.historyBytes]).to.deep.equal([
       other.keys.history.retention,
       other.historyBytes,

@@ -9,6 +9,7 @@ import type { Sender } from '../../../src/raft/types.js';
 import { authorIn, withAuthor } from '../../../src/server/stateMachine/entry/author.js';
 import { encodeCommand, encodePut } from '../../../src/server/stateMachine/entry/encode.js';
 import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
+import { historyOf } from '../../../src/server/stateMachine/history.js';
 import { generateId } from '../../../src/server/storage/dataDirectory.js';
 import { attachValues, packCommand } from '../../../src/server/stateMachine/entry/forms.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
@@ -400,7 +401,7 @@ describe('the author of a command', () => {
   /** The author in the log's last entry and in the history, and the level. Stops the server. */
   const outcome = ({ node, state }: Leader) => {
     node.stop();
-    const [change] = state.keys.history.changesOf('k');
+    const [change] = historyOf(state.keys).changesOf('k');
     return [authorIn(node.logTail.entries.at(-1)?.command ?? ''), change?.by?.text, state.level.current];
   };
 
