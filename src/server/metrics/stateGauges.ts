@@ -1,10 +1,15 @@
 import { Gauge, type Registry } from 'prom-client';
-import { historyOf } from '../stateMachine/history.js';
+import type { NameSpace } from '../../protocol/records.js';
+import { timeOfOldestChange } from '../revisions/store.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
-type Gauges<Source> = readonly (readonly [name: string, help: string, read: (source: Source) => number])[];
+type Gauges<Source extends unknown[]> = readonly (readonly [
+  name: string,
+  help: string,
+  read: (...source: Source) => number,
+])[];
 
-const gauges: Gauges<ServiceState> = [
+const gauges: Gauges<[state: ServiceState]> = [
   [
     'revision',
     'Revision of the applied state; 0 below feature level 2',
@@ -14,20 +19,23 @@ const gauges: Gauges<ServiceState> = [
   ['leases', 'Leases in the applied state', ({ leases }) => leases.expiring.size],
 ];
 
-const historyGauges: Gauges<ReturnType<typeof historyOf>> = [
-  ['history_bytes', 'Approximate memory used by the history, in bytes', ({ bytes }) => bytes],
+const historyGauges: Gauges<[state: ServiceState, of: NameSpace]> = [
+  [
+    'history_bytes',
+    'Approximate memory used by the history, in bytes',
+    (state, of) => state[of].history.bytes,
+  ],
   [
     'history_bytes_max',
     'Budget of the history; 0 if no history is kept',
-    ({ retention }) => retention.bytesMax,
+    (state, of) => state[of].history.retention.bytesMax,
   ],
-  ['history_changes', 'Changes in the history', ({ size }) => size],
+  ['history_changes', 'Changes in the history', (state, of) => state[of].history.size],
   [
     'history_oldest_change_age_seconds',
     'Age of the oldest change in the history; 0 if the history is empty',
-    (history) => {
-      const [oldest] = history.changesFrom(0);
-      const atMs = oldest && history.timeOf(oldest.revision);
+    (state, of) => {
+      const atMs = timeOfOldestChange(state, of);
       return atMs === undefined ? 0 : Math.max(0, Date.now() - atMs) / 1000;
     },
   ],
@@ -46,7 +54,7 @@ export function stateGauges(registry: Registry, state: ServiceState): (() => voi
     }),
     ...historyGauges.flatMap(([name, help, read]) => {
       const gauge = new Gauge({ name: `surfstore_${name}`, help, labelNames: ['of'], registers });
-      return (['files', 'keys'] as const).map((of) => () => gauge.set({ of }, read(historyOf(state[of]))));
+      return (['files', 'keys'] as const).map((of) => () => gauge.set({ of }, read(state, of)));
     }),
   ];
 }
