@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import type { NameSpace } from '../../protocol/records.js';
+import { revisionThatFrees } from '../revisions/store.js';
 import type { Command } from '../stateMachine/commandTable.js';
-import { historyOf } from '../stateMachine/history.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 const WARN_EVERY_MS = 60_000;
@@ -46,12 +46,7 @@ export function shareOfHistory(state: ServiceState, of: NameSpace, keptBytes: nu
 }
 
 function compactionOf(state: ServiceState, of: NameSpace, keptBytes: number): Command | undefined {
-  const { history } = state[of];
-  let excessBytes = history.bytes - shareOfHistory(state, of, keptBytes);
-  if (excessBytes <= 0) return undefined;
-  for (const { revision, bytes } of historyOf(state[of]).changesFrom(0)) {
-    excessBytes -= bytes;
-    if (excessBytes <= 0) return { type: 'compact', of, revision: revision + 1 };
-  }
-  return undefined;
+  const excessBytes = state[of].history.bytes - shareOfHistory(state, of, keptBytes);
+  const revision = excessBytes <= 0 ? undefined : revisionThatFrees(state, of, excessBytes);
+  return revision === undefined ? undefined : { type: 'compact', of, revision };
 }

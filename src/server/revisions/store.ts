@@ -10,3 +10,13 @@ export function timeOfOldestChange(state: ServiceState, of: NameSpace): number |
   const [oldest] = history.changesFrom(0);
   return oldest && history.timeOf(oldest.revision);
 }
+
+/** The lowest revision at which a compaction frees this many bytes of changes. Undefined if all of them are too few. */
+export function revisionThatFrees(state: ServiceState, of: NameSpace, bytes: number): number | undefined {
+  let missingBytes = bytes;
+  for (const change of historyOf(state[of]).changesFrom(0)) {
+    missingBytes -= change.bytes;
+    if (missingBytes <= 0) return change.revision + 1;
+  }
+  return undefined;
+}
