@@ -1,4 +1,4 @@
-import { historyOf } from '../stateMachine/history.js';
+import { freeCompactedChanges } from '../revisions/retainedChanges.js';
 import { DATE_EVERY_MS } from '../stateMachine/historyDates.js';
 import { historyDater } from './historyDater.js';
 import type { Replica } from './replica.js';
@@ -26,7 +26,7 @@ export function startLeaderTasks(
   replica.onStopping(() => dateHistory({ isStopping: true }));
   const timer = setInterval(() => {
     raiseIfDue();
-    for (const table of [files, state.keys]) historyOf(table).free();
+    freeCompactedChanges(state);
     state.changes.keys.catchUp();
     dateHistory();
     const isDue = files.hasUndatedDeletions && performance.now() - datedAt >= DATE_TOMBSTONES_MS;

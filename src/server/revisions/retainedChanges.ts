@@ -49,3 +49,9 @@ export class RetainedChanges {
           );
   }
 }
+
+/** Call periodically. Frees a slice of the compacted changes that are no longer retained, even if no entry arrives. */
+export function freeCompactedChanges({ files, keys }: ServiceState): void {
+  historyOf(files).free();
+  historyOf(keys).free();
+}
