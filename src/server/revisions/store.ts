@@ -1,7 +1,12 @@
 // What the rest of the server may ask about the changes in a history. A view of the keys at a revision is a `KeyView`,
 // and a subscription is a watcher of the `WatchHub`.
+import type { ReplacedVersions } from '../../protocol/blockCollection.js';
+import { isTombstone } from '../../protocol/hashLists.js';
 import type { NameSpace } from '../../protocol/records.js';
-import { historyOf } from '../stateMachine/history.js';
+import type { StoredFile } from '../stateMachine/fileMetadata.js';
+import { historyOf, type TableWithHistory } from '../stateMachine/history.js';
+import { PAGE_BYTES } from '../stateMachine/pastReads.js';
+import type { Revisions } from '../stateMachine/revisions.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 /** The time by which the oldest change was made. Undefined if there is none, or if it has no timestamp yet. */
@@ -19,4 +24,34 @@ export function revisionThatFrees(state: ServiceState, of: NameSpace, bytes: num
     if (missingBytes <= 0) return change.revision + 1;
   }
   return undefined;
+}
+
+/** The old versions of files, without tombstones, that a compaction at this revision discards. */
+export function versionsBefore(files: TableWithHistory<StoredFile>, revision: number): number {
+  let count = 0;
+  for (const change of historyOf(files).changesFrom(0)) {
+    if (change.revision >= revision) break;
+    if (change.previous !== undefined && !isTombstone(change.previous.hashList)) count += 1;
+  }
+  return count;
+}
+
+/** A page of the versions of files, without tombstones, that the changes after this revision have replaced. */
+export function versionsReplacedAfter(
+  files: TableWithHistory<StoredFile>,
+  revisions: Pick<Revisions, 'of'>,
+  after: number,
+): ReplacedVersions {
+  const versions: ReplacedVersions['versions'][number][] = [];
+  let last = after;
+  let bytes = 0;
+  for (const change of historyOf(files).changesFrom(after + 1)) {
+    const { name, revision, previous } = change;
+    if (bytes >= PAGE_BYTES && revision > last) return { versions, next: last };
+    if (previous !== undefined && !isTombstone(previous.hashList))
+      versions.push({ name, revision: revisions.of(previous), hashlist: previous.hashList });
+    last = revision;
+    bytes += change.bytes;
+  }
+  return { versions, next: null };
 }

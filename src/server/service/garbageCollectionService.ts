@@ -5,9 +5,8 @@ import type { BlockUsage } from '../blocks/blockStore.js';
 import type { SweepResult, HistoryOutcome, ReplacedVersions } from '../../protocol/blockCollection.js';
 import type { CollectedStore, Marks } from '../blocks/collectedStore.js';
 import { markBlocks } from '../blocks/referencedBlocks.js';
-import { type FileMetadata, isTombstone } from '../stateMachine/fileMetadata.js';
-import { historyOf } from '../stateMachine/history.js';
-import { PAGE_BYTES, versionsBefore } from '../stateMachine/pastReads.js';
+import { versionsBefore, versionsReplacedAfter } from '../revisions/store.js';
+import type { FileMetadata } from '../stateMachine/fileMetadata.js';
 import type { Revisions } from '../stateMachine/revisions.js';
 import type { RequestContext } from './context.js';
 import { requireLevel } from './permissions.js';
@@ -59,7 +58,7 @@ export class GarbageCollectionService {
   /** @param onCollected receives the number of blocks that a sweep has removed, and their size */
   constructor(
     private readonly replica: CollectingReplica,
-    private readonly own: CollectedStore,
+    private readonly localStore: CollectedStore,
     private readonly backfill: Pick<Backfill, 'missing'>,
     private readonly onCollected: (blocks: number, bytes: number) => void,
     private readonly earliestNowMs = (): number => Date.now(),
@@ -67,7 +66,7 @@ export class GarbageCollectionService {
 
   /** With a shared store, one server runs the whole collection in {@link sweep}. */
   get isShared(): boolean {
-    return this.own.isShared;
+    return this.localStore.isShared;
   }
 
   /** @throws ServiceError when this server is down */
@@ -78,7 +77,7 @@ export class GarbageCollectionService {
   async usage(context: RequestContext): Promise<StoreUsage> {
     requireLevel(context, 'read');
     this.requireRunning();
-    const { blocks, bytes, damaged } = await this.own.count();
+    const { blocks, bytes, damaged } = await this.localStore.count();
     const { missing = null } = this.backfill;
     return {
       blocks,
@@ -96,7 +95,7 @@ export class GarbageCollectionService {
     // A server that was just restarted may not know the last epoch yet.
     await this.replica.log.linearizableRead(context);
     this.requireRunning();
-    if (!this.isShared) this.own.begin(collection);
+    if (!this.isShared) this.localStore.begin(collection);
     return this.replica.state.epoch.current;
   }
 
@@ -127,7 +126,7 @@ export class GarbageCollectionService {
     const result = await this.withMemoryForMarks(context, () =>
       this.isShared
         ? this.sweepShared(sweep, isAbandoned, context)
-        : this.sweepOwn(sweep, isAbandoned, context),
+        : this.sweepLocal(sweep, isAbandoned, context),
     );
     this.requireRunning();
     if (sweep.collection !== undefined) this.onCollected(result.removed, result.removedBytes);
@@ -141,7 +140,7 @@ export class GarbageCollectionService {
 
   end(collection: string, context: RequestContext): number {
     requireLevel(context, 'operate');
-    this.own.end(collection);
+    this.localStore.end(collection);
     return this.replica.state.epoch.current;
   }
 
@@ -150,16 +149,7 @@ export class GarbageCollectionService {
     requireLevel(context, 'read');
     const { log, state } = this.replica;
     await log.linearizableRead(context);
-    const versions: ReplacedVersions['versions'][number][] = [];
-    let [last, bytes] = [after, 0];
-    for (const change of historyOf(state.files).changesFrom(after + 1)) {
-      const { name, revision, previous } = change;
-      if (bytes >= PAGE_BYTES && revision > last) return { versions, next: last };
-      if (previous !== undefined && !isTombstone(previous.hashList))
-        versions.push({ name, revision: state.revisions.of(previous), hashlist: previous.hashList });
-      [last, bytes] = [revision, bytes + change.bytes];
-    }
-    return { versions, next: null };
+    return versionsReplacedAfter(state.files, state.revisions, after);
   }
 
   /** A sweep may take minutes, so the next one waits for as long as its client does. */
@@ -198,13 +188,18 @@ export class GarbageCollectionService {
       throw new OutOfStepError(`the epoch is ${current}: raise it first, or start again`);
   }
 
-  private async sweepOwn(
+  private async sweepLocal(
     { collection, graceMs, epoch, keptFrom }: MarkedSweep,
     isAbandoned: () => boolean,
     context: RequestContext,
   ): Promise<SweepResult> {
     const referenced = await this.neededBlocks(context, keptFrom, () => this.requireEpoch(epoch));
-    return this.own.sweep({ collection, isReferenced: (hash) => referenced.has(hash), graceMs, isAbandoned });
+    return this.localStore.sweep({
+      collection,
+      isReferenced: (hash) => referenced.has(hash),
+      graceMs,
+      isAbandoned,
+    });
   }
 
   private sweepShared(
@@ -212,7 +207,7 @@ export class GarbageCollectionService {
     isAbandoned: () => boolean,
     context: RequestContext,
   ): Promise<SweepResult> {
-    return this.own.sweepShared({
+    return this.localStore.sweepShared({
       isDry: collection === undefined,
       id: collection ?? '',
       graceMs,

@@ -19,6 +19,7 @@ import type { Replica } from '../replica/replica.js';
 import { activityOf } from '../revisions/activity.js';
 import { allChangesPage, type ChangesPosition } from '../revisions/allChanges.js';
 import type { ActivityQuery } from '../revisions/bursts.js';
+import { versionsBefore } from '../revisions/store.js';
 import { UnreadChanges } from '../revisions/unreadChanges.js';
 import { type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
@@ -31,7 +32,6 @@ import {
   bytesForRevert,
   notKept,
   renamedFrom,
-  versionsBefore,
 } from '../stateMachine/pastReads.js';
 import { buildAnswer } from './answerMemory.js';
 import type { RequestContext } from './context.js';

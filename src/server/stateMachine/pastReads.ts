@@ -12,8 +12,7 @@ import type {
 } from '../../protocol/records.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Revised } from './changeIndex.js';
-import type { StoredFile } from './fileMetadata.js';
-import { type Change, type History, historyOf, type TableWithHistory } from './history.js';
+import { type Change, type History, historyOf } from './history.js';
 import type { SharedAuthor } from './historyAuthors.js';
 import { revisionAt } from './historyDates.js';
 import type { Revisions } from './revisions.js';
@@ -156,16 +155,6 @@ export function renamedFrom(
       return change.name;
   }
   return undefined;
-}
-
-/** The old versions of files, without tombstones, that a compaction at this revision discards. */
-export function versionsBefore(files: TableWithHistory<StoredFile>, revision: number): number {
-  let count = 0;
-  for (const change of historyOf(files).changesFrom(0)) {
-    if (change.revision >= revision) break;
-    if (change.previous !== undefined && !isTombstone(change.previous.hashList)) count += 1;
-  }
-  return count;
 }
 
 /** Every change after a revision, in order. */
