@@ -3,9 +3,11 @@
 import type { ReplacedVersions } from '../../protocol/blockCollection.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import type { NameSpace } from '../../protocol/records.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { StoredFile } from '../stateMachine/fileMetadata.js';
 import { historyOf, type TableWithHistory } from '../stateMachine/history.js';
-import { PAGE_BYTES } from '../stateMachine/pastReads.js';
+import { doubtfulRanges } from '../stateMachine/historyDates.js';
+import { CHANGES_PER_SLICE, PAGE_BYTES } from '../stateMachine/pastReads.js';
 import type { Revisions } from '../stateMachine/revisions.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
@@ -54,4 +56,23 @@ export function versionsReplacedAfter(
     bytes += change.bytes;
   }
   return { versions, next: null };
+}
+
+/** The newest revision up to `last` that has changed a selected name, and may belong on either side of the time. */
+export function* doubtfulChange(
+  state: ServiceState,
+  of: NameSpace,
+  isSelected: (name: string) => boolean,
+  timeMs: number,
+  last: number,
+): Sliced<number | undefined> {
+  const history = historyOf(state[of]);
+  const ranges = doubtfulRanges([...history.dates, [Infinity, Infinity, 0]], timeMs).reverse();
+  const changes = history.frozen((ranges[0]?.after ?? last) + 1).reverse();
+  for (const [at, { name, revision }] of changes.entries()) {
+    if (at % CHANGES_PER_SLICE === CHANGES_PER_SLICE - 1) yield;
+    while (revision <= (ranges.at(-1)?.after ?? 0)) ranges.pop();
+    if (revision <= Math.min(last, ranges.at(-1)?.until ?? 0) && isSelected(name)) return revision;
+  }
+  return undefined;
 }

@@ -4,9 +4,8 @@ import { doubtfulTimeText, type Moment } from '../../protocol/history.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import type { Sliced } from '../../util/slices/sliced.js';
-import { historyOf } from '../stateMachine/history.js';
-import { DATE_EVERY_MS, doubtfulRanges } from '../stateMachine/historyDates.js';
-import { CHANGES_PER_SLICE } from '../stateMachine/pastReads.js';
+import { doubtfulChange } from '../revisions/store.js';
+import { DATE_EVERY_MS } from '../stateMachine/historyDates.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { RequestContext } from './context.js';
 
@@ -23,7 +22,7 @@ export async function warnOfDoubtfulTime(
   if (typeof at !== 'string' || warn === undefined) return;
   const { current } = state.revisions;
   const find = (): Sliced<number | undefined> =>
-    state.reading(doubtfulChange(historyOf(state[of]), isSelected, Date.parse(at), current));
+    state.reading(doubtfulChange(state, of, isSelected, Date.parse(at), current));
   let revision = await inSlices(find());
   const isUndated = (): boolean => revision !== undefined && state[of].history.timeOf(revision) === undefined;
   if (isUndated()) {
@@ -33,21 +32,4 @@ export async function warnOfDoubtfulTime(
     revision = await inSlices(find());
   }
   if (revision !== undefined) warn(doubtfulTimeText(revision, at));
-}
-
-/** The newest such change up to the revision `last`. */
-function* doubtfulChange(
-  history: ReturnType<typeof historyOf>,
-  isSelected: (name: string) => boolean,
-  timeMs: number,
-  last: number,
-): Sliced<number | undefined> {
-  const ranges = doubtfulRanges([...history.dates, [Infinity, Infinity, 0]], timeMs).reverse();
-  const changes = history.frozen((ranges[0]?.after ?? last) + 1).reverse();
-  for (const [at, { name, revision }] of changes.entries()) {
-    if (at % CHANGES_PER_SLICE === CHANGES_PER_SLICE - 1) yield;
-    while (revision <= (ranges.at(-1)?.after ?? 0)) ranges.pop();
-    if (revision <= Math.min(last, ranges.at(-1)?.until ?? 0) && isSelected(name)) return revision;
-  }
-  return undefined;
 }
