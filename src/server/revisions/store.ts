@@ -10,6 +10,7 @@ import { doubtfulRanges } from '../stateMachine/historyDates.js';
 import { CHANGES_PER_SLICE, PAGE_BYTES } from '../stateMachine/pastReads.js';
 import type { Revisions } from '../stateMachine/revisions.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
+import type { SortedKeys } from '../stateMachine/sortedKeys.js';
 
 /** The time by which the oldest change was made. Undefined if there is none, or if it has no timestamp yet. */
 export function timeOfOldestChange(state: ServiceState, of: NameSpace): number | undefined {
@@ -75,4 +76,19 @@ export function* doubtfulChange(
     if (revision <= Math.min(last, ranges.at(-1)?.until ?? 0) && isSelected(name)) return revision;
   }
   return undefined;
+}
+
+/** The revision of the last change of a name. Undefined if the history has none. */
+export function lastChangeOf(state: ServiceState, of: NameSpace, name: string): number | undefined {
+  return historyOf(state[of]).changesOf(name).next().value?.revision;
+}
+
+/** Does a slice of the work that {@link removedKeys} would otherwise do at once. True if none is left. */
+export function prepareRemovedKeys({ keys }: ServiceState): boolean {
+  return historyOf(keys).linkSome();
+}
+
+/** The keys that no longer exist. Includes those whose changes are compacted, but not yet freed. */
+export function removedKeys({ keys }: ServiceState): Pick<SortedKeys, 'within'> {
+  return historyOf(keys).removedNames;
 }

@@ -13,8 +13,8 @@ import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import { activityOf } from '../revisions/activity.js';
 import type { ActivityQuery } from '../revisions/bursts.js';
 import type { ExpiryTimer } from '../revisions/expiry.js';
+import { lastChangeOf, prepareRemovedKeys, removedKeys } from '../revisions/store.js';
 import { recordOf } from '../stateMachine/changeFeed.js';
-import { historyOf } from '../stateMachine/history.js';
 import { spellBytes } from '../stateMachine/longValues.js';
 import { isTombstone } from '../stateMachine/fileMetadata.js';
 import { type VersionQuery, versionPage } from '../stateMachine/pastReads.js';
@@ -71,16 +71,17 @@ export class BrowseService {
     context: RequestContext,
   ): Promise<FolderPage> {
     const prefixes = readablePrefixes(context, of, query.prefix);
-    const { files, keys } = this.state;
+    const { state } = this;
+    const { files, keys } = state;
     const addsDeleted = of === 'keys' && query.showsDeleted;
-    if (addsDeleted) while (!historyOf(keys).linkSome()) await setImmediate();
+    if (addsDeleted) while (!prepareRemovedKeys(state)) await setImmediate();
     const hidesDeleted = of === 'files' && !query.showsDeleted;
     const sorted = await this.sorted(of);
     const readable: Pick<SortedKeys, 'after'> = {
       after: (_prefix, last) =>
         mergedNames(
           sorted.within(prefixes, last, true),
-          addsDeleted ? historyOf(keys).removedNames.within(prefixes, last, true) : [].values(),
+          addsDeleted ? removedKeys(state).within(prefixes, last, true) : [].values(),
         ),
     };
     const { names, next } = listFolder(readable, {
@@ -88,7 +89,7 @@ export class BrowseService {
       // The removed names include those whose changes are compacted, but not yet freed.
       isHidden: (name) =>
         addsDeleted
-          ? keys.recordOf(name) === undefined && historyOf(keys).changesOf(name).next().done === true
+          ? keys.recordOf(name) === undefined && lastChangeOf(state, 'keys', name) === undefined
           : hidesDeleted && files.recordOf(name)?.deletion !== undefined,
     });
     return { entries: await inSlices(this.state.reading(this.entries(of, names))), next };
@@ -127,7 +128,7 @@ export class BrowseService {
       } else
         entries.push({
           name,
-          revision: historyOf(state[of]).changesOf(name).next().value?.revision ?? 0,
+          revision: lastChangeOf(state, of, name) ?? 0,
           summary: summaryOf(record),
         });
     }
