@@ -10,6 +10,7 @@ import { whenReady } from '../../util/slices/inSlices.js';
 import { FREE_REPLY_BYTES } from '../../wire/replyMemory.js';
 import type { Replica } from '../replica/replica.js';
 import type { ChangeWaiters } from '../revisions/changeWaiters.js';
+import { referToStored } from '../revisions/referredValues.js';
 import type { ClientChange } from '../stateMachine/commandTable.js';
 import { commandOf } from '../stateMachine/entry/encode.js';
 import type { FileList } from '../stateMachine/fileMetadata.js';
@@ -18,7 +19,6 @@ import type { RequestContext } from './context.js';
 import { forgetDeleted } from './forgetting.js';
 import { requireLevel, requireAnyPrefix, permits, requireName } from './permissions.js';
 import { NOT_FORWARDABLE } from './proposals.js';
-import { referToStored } from './referredValues.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';
 

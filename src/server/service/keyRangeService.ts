@@ -2,6 +2,7 @@ import { ServiceError } from '../../protocol/errors.js';
 import { isLeaseId } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import type { RangeQuery } from '../revisions/keyView.js';
+import { referToStored } from '../revisions/referredValues.js';
 import {
   type TxnObstacle,
   type Txn,
@@ -15,7 +16,6 @@ import { buildAnswer } from './answerMemory.js';
 import { readRange, readTxn } from './rangeReads.js';
 import { type RequestContext, detached } from './context.js';
 import { requireAnyPrefix, requireRange, permits, requireName, requireLease } from './permissions.js';
-import { referToStored } from './referredValues.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import type { RecordService } from './recordService.js';
 import type { Replica } from '../replica/replica.js';

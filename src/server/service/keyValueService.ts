@@ -9,12 +9,12 @@ import {
   type Step,
   type TransactionOutcome,
 } from '../../protocol/records.js';
+import { referToCopy, referToStored } from '../revisions/referredValues.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
 import { leaseNotFound } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { requireName, readablePrefixes, requireAnyPrefix, needsForSync } from './permissions.js';
-import { referToCopy, referToStored } from './referredValues.js';
 import { valueOf } from '../stateMachine/storedValue.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 

@@ -14,6 +14,7 @@ import type { Replica } from '../replica/replica.js';
 import { ChangeReader } from '../revisions/changeReader.js';
 import { ChangeWaiters } from '../revisions/changeWaiters.js';
 import { ExpiryTimer } from '../revisions/expiry.js';
+import { referToRecords } from '../revisions/referredValues.js';
 import { recordOf, type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
 import { revisionOfMoment, versionAt } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
@@ -23,7 +24,6 @@ import { removedCountIn } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { type KeyValueService, leasesIn } from './keyValueService.js';
 import { requireAnyPrefix, requireName, permits, requireLease } from './permissions.js';
-import { referToRecords } from './referredValues.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import { warnOfDoubtfulTime } from './timeWarnings.js';
 

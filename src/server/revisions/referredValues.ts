@@ -1,15 +1,20 @@
 // Tells admission which stored values an answer refers to, so that it can count those that the state drops meanwhile.
+// It looks up every record of an answer in the local part of the history, so it has its own loops.
 import type { NamedRecord } from '../../protocol/records.js';
 import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 import type { Replaced } from '../../wire/budgets.js';
+import type { Ticket } from '../../wire/ticket.js';
 import type { Revised } from '../stateMachine/changeIndex.js';
 import { historyOf, type TableWithHistory } from '../stateMachine/history.js';
 import type { List } from '../stateMachine/storedValue.js';
-import type { Caller } from './context.js';
 
 const RECORDS_PER_SLICE = 1_000;
 /** What an item takes in the copy of a list. */
 const ITEM_BYTES = 8;
+
+interface Caller {
+  readonly ticket?: Ticket;
+}
 
 type Finding = Generator<Replaced | undefined, void, undefined>;
 
