@@ -20,67 +20,98 @@ type Warn = (text: string) => void;
 /** A moment of a continuous backup. Its file and header are those of the base, with the moment's index and time. */
 export type RecordedBackup = Backup & Selection & { readonly file: string };
 
-/** @throws BackupError */
-export async function replay(at: Selection, warn: Warn): Promise<RecordedBackup> {
-  const { period, revision } = at;
-  const bases = period.bases.filter((base) => base.revision <= revision);
-  const base = await readBase({ ...period, bases }, warn);
+/** What the files of changes say about a revision, besides the changes. */
+interface Findings {
+  /** The time of the revision. Undefined if the files end before it. */
+  readonly time: string | undefined;
+  /** The blocks that the cluster did not have. */
+  readonly absent: readonly string[];
+}
+
+/** Reads the newest base up to the selected revision, and repeats the changes in between. @throws BackupError */
+export async function replay(selection: Selection, warn: Warn): Promise<RecordedBackup> {
+  const { period, revision } = selection;
+  const earlierBases = period.bases.filter((base) => base.revision <= revision);
+  const base = await readBase({ ...period, bases: earlierBases }, warn);
   const { state, header } = base;
-  const [absent, start] = [new Set(base.absent), state.revisions.current];
-  const restartHistories = state.suspendHistories();
   const leasesOfBase = new Set(state.leases.expiring.keys());
-  let time = revision === start ? header.time : undefined;
-  for (const file of revision === start ? [] : filesOf(period, start)) {
-    for (const hash of file.absent()) absent.add(hash);
+  // A backup has the settings of the histories, but no past versions.
+  const restartHistories = state.suspendHistories();
+  const isAtBase = revision === state.revisions.current;
+  const { time, absent } = isAtBase
+    ? { time: header.time, absent: [] }
+    : applyRecordedChanges(state, selection);
+  if (time === undefined) throw new BackupError('failed', `${period.directory} has changed; try again`);
+  advanceTo(state, revision);
+  revokeEmptyLeases(state, leasesOfBase);
+  restartHistories(revision);
+  return {
+    ...base,
+    ...selection,
+    header: { ...header, index: state.lastApplied, time },
+    absent: new Set([...base.absent, ...absent]),
+  };
+}
+
+/** Applies the changes after the state's revision, up to the selected one. @throws BackupError */
+function applyRecordedChanges(state: ServiceState, { period, revision }: Selection): Findings {
+  const baseRevision = state.revisions.current;
+  const absent: string[] = [];
+  let time: string | undefined;
+  for (const file of filesOf(period, baseRevision)) {
+    for (const hash of file.absent()) absent.push(hash);
     for (const change of file.changes()) {
       if (change.revision > revision) break;
-      if (change.revision <= start) continue;
+      if (change.revision <= baseRevision) continue;
       if (!applyChange(state, change))
         throw new BackupError('damaged', `${file.path} does not fit its base; is it from another backup?`);
     }
     const { checkpoint, damage } = file;
     if (checkpoint === undefined || checkpoint.through.revision < revision) continue;
     time ??= (file.timestamps().find((mark) => mark.revision >= revision) ?? checkpoint.through).time;
-    // The blocks of a change may be listed as absent in a later file.
-    if (completeOf(checkpoint).revision >= revision || damage !== undefined) break;
+    // All changes are applied by now, but a later file may still list their blocks as absent.
+    const areBlocksSettled = completeOf(checkpoint).revision >= revision;
+    if (areBlocksSettled || damage !== undefined) break;
   }
-  if (time === undefined) throw new BackupError('failed', `${period.directory} has changed; try again`);
-  advance(state, revision);
-  for (const id of [...state.leases.expiring.keys()])
-    if (!leasesOfBase.has(id) && state.keys.leasedTo(id).size === 0) state.leases.revoke(id);
-  restartHistories(revision);
-  return { ...base, ...at, header: { ...header, index: state.lastApplied, time }, absent };
+  return { time, absent };
+}
+
+/** The end of a lease is not recorded, so a lease that began after the base ends with its last key. */
+function revokeEmptyLeases({ leases, keys }: ServiceState, leasesOfBase: ReadonlySet<string>): void {
+  for (const id of [...leases.expiring.keys()])
+    if (!leasesOfBase.has(id) && keys.leasedTo(id).size === 0) leases.revoke(id);
 }
 
 /** Like {@link replay}, but goes back to the last moment whose blocks are all in the directory. */
-export async function replayComplete(at: Selection, warn: Warn): Promise<RecordedBackup> {
-  const [backup, saved] = [await replay(at, warn), new SavedBlocks(at.period.directory)];
+export async function replayComplete(selection: Selection, warn: Warn): Promise<RecordedBackup> {
+  const backup = await replay(selection, warn);
   if ((await missingBlocks(backup)).size === 0) return backup;
-  const period = {
-    ...at.period,
-    bases: at.period.bases.filter(({ file }) => file === basename(backup.file)),
-  };
+  const usedBases = selection.period.bases.filter(({ file }) => file === basename(backup.file));
+  const period = { ...selection.period, bases: usedBases };
+  const saved = new SavedBlocks(period.directory);
   const contents = await readContents(period, (hashes) =>
     Promise.resolve(new Set(hashes.filter((hash) => !existsSync(saved.pathOf(hash))))),
   );
-  const last = completeRanges(contents).at(-1)?.[1];
+  const [, lastComplete] = completeRanges(contents).at(-1) ?? [];
   // If the base itself lacks a block, the reader reports that, because an earlier base would lose much more.
-  if (last === undefined || last.revision >= at.revision) return backup;
-  const names = contents.lacks.flatMap(({ name, revision, missing }) =>
-    revision > last.revision && missing.size > 0 ? name : [],
-  );
+  if (lastComplete === undefined || lastComplete.revision >= selection.revision) return backup;
+  const incompleteNames = contents.lacks
+    .filter(({ revision, missing }) => revision > lastComplete.revision && missing.size > 0)
+    .map(({ name }) => name);
   warn(
-    `warning: revisions ${last.revision + 1} to ${at.revision} are recorded, but lack blocks of ${namesText(names)} in ${saved.folder}, ` +
-      `so the changes from ${last.time} to ${period.end.through.time} are left out; to get them without those blocks, ` +
-      `select revision ${at.revision}, and give backup restore --allow-missing-blocks`,
+    `warning: revisions ${lastComplete.revision + 1} to ${selection.revision} are recorded, but lack blocks of ${namesText(incompleteNames)} in ${saved.folder}, ` +
+      `so the changes from ${lastComplete.time} to ${period.end.through.time} are left out; to get them without those blocks, ` +
+      `select revision ${selection.revision}, and give backup restore --allow-missing-blocks`,
   );
+  // The heap may be too small for two states.
   backup.state.drop();
-  return replay({ period, revision: last.revision }, warn);
+  return replay({ period, revision: lastComplete.revision }, warn);
 }
 
 /** The blocks of the moment that the cluster had, but for which the directory has no file. */
 export async function missingBlocks({ state, absent, period }: RecordedBackup): Promise<Set<string>> {
-  const [saved, referenced] = [new SavedBlocks(period.directory), await referencedBlocks(state.files.list())];
+  const saved = new SavedBlocks(period.directory);
+  const referenced = await referencedBlocks(state.files.list());
   return new Set([...referenced].filter((hash) => !absent.has(hash) && !existsSync(saved.pathOf(hash))));
 }
 
@@ -101,7 +132,7 @@ async function readBase(period: Period, warn: Warn): Promise<Omit<RecordedBackup
 export function applyChange(state: ServiceState, change: ChangeRecord): boolean {
   const { files, keys, leases } = state;
   const { name, replaced } = change;
-  advance(state, change.revision);
+  advanceTo(state, change.revision);
   if ('removed' in change) return keys.delete({ key: name }) === 'applied';
   if ('hashlist' in change) {
     // The cluster has purged the tombstone since the base.
@@ -115,7 +146,8 @@ export function applyChange(state: ServiceState, change: ChangeRecord): boolean 
   return (keys.recordOf(name)?.version ?? 1) === change.version;
 }
 
-function advance(state: ServiceState, revision: number): void {
+/** Raises the state's revision with an entry that has no effect, so that the next write gets this revision. */
+function advanceTo(state: ServiceState, revision: number): void {
   const { current, appliedTerm: term } = state.revisions;
   if (revision > current)
     state.apply({ kind: 'noop', term, index: state.lastApplied + revision - current, command: '' });
