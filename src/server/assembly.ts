@@ -214,7 +214,7 @@ function servicesOf(
     options,
   );
   metrics.blocks.watch(
-    () => blocks.own.usage(),
+    () => blocks.localStore.usage(),
     () => replica.state.epoch.current,
     services.waitingReaders,
     () => blocks.backfill.missing,

@@ -145,7 +145,7 @@ export class SimBlocks {
     const disk = this.disks[server];
     if (disk === undefined) throw new Error(`there is no server ${server}`);
     const holder = this.shared === undefined ? server : 0;
-    const own = new CollectedStore(
+    const localStore = new CollectedStore(
       new DiskOfProcess(disk, host, this.random, this.behaviour.diskMaxMs, {
         stored: (hash, block) => {
           if (block !== undefined && keyOf(block) !== hash) this.onMisnamed(hash, server);
@@ -164,14 +164,14 @@ export class SimBlocks {
     const peers = this.cluster.servers
       .filter(({ id }) => id !== server)
       .map(({ id }) => new SimPeer(id, (request) => this.askPeer(server, id, host, request)));
-    const blocks = new ClusterBlocks(server, own, peers, {
+    const blocks = new ClusterBlocks(server, localStore, peers, {
       stored: () => undefined,
       read: () => undefined,
       repaired: () => (this.counts.repaired += 1),
     });
     const listed = (from?: number): FileView => this.marked(state.files.viewWithHistory(from));
     const backfill = new Backfill({
-      ...{ own, blocks },
+      ...{ localStore, blocks },
       needed: async () => {
         await router.read(BACKFILL_MS).promise;
         return hashListsOf(listed());
@@ -181,7 +181,7 @@ export class SimBlocks {
     const look = (): void => {
       host.after(BACKFILL_MS * (1 + this.random.next()), () => void backfill.look().then(look, look));
     };
-    if (!own.isShared) look();
+    if (!localStore.isShared) look();
     return [
       new CollectionHttp(
         new GarbageCollectionService(
@@ -201,12 +201,12 @@ export class SimBlocks {
               epoch: state.epoch,
             },
           },
-          own,
+          localStore,
           backfill,
           () => undefined,
         ),
       ),
-      new BlocksHttp(new BlockService({ node, state }, blocks, own), node.cutLinks),
+      new BlocksHttp(new BlockService({ node, state }, blocks, localStore), node.cutLinks),
     ];
   }
 

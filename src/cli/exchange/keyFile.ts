@@ -13,7 +13,7 @@ import { nameOf, readLongInput } from '../shared/inputFile.js';
 import {
   END_LINE,
   isEtcdAnswer,
-  type Members,
+  type JsonObject,
   readConsulEntry,
   readEtcdEntry,
   readOwnEntry,
@@ -74,10 +74,10 @@ export class KeyFile {
     if (Array.isArray(json)) {
       const items = json.map(withConsulExportNames);
       this.addList(items, readConsulEntry, text, line);
-      warnOfConsul(items as Members[]);
+      warnOfConsul(items as JsonObject[]);
       return;
     }
-    const members = Object(json) as Members;
+    const members = Object(json) as JsonObject;
     if (isEtcdAnswer(members)) this.addEtcd(members, text, line);
     else if (members['end'] === END_LINE.end && Object.keys(members).length === 1) {
       this.lacksEnd = false;
@@ -109,11 +109,11 @@ export class KeyFile {
     );
   }
 
-  private addEtcd({ kvs = [], more, count }: Members, text: string, line: number): void {
+  private addEtcd({ kvs = [], more, count }: JsonObject, text: string, line: number): void {
     if (!Array.isArray(kvs)) throw this.refuseLine(line, 'kvs must be a list, as in etcdctl get -w json');
     this.addList(kvs, readEtcdEntry, text, line);
     this.hasMore ||= more === true || Number(count) > kvs.length;
-    if (kvs.length > 0 && !kvs.some((entry: Members) => 'value' in entry))
+    if (kvs.length > 0 && !kvs.some((entry: JsonObject) => 'value' in entry))
       warn(`warning: all values in ${this.title} are empty, as they are after etcdctl get --keys-only`);
   }
 
@@ -130,7 +130,7 @@ export class KeyFile {
   private add(entry: unknown, read: typeof readOwnEntry, line: number): void {
     try {
       if (typeof entry !== 'object' || entry === null) throw new InputError('a key must be a JSON object');
-      const record = read(entry as Members);
+      const record = read(entry as JsonObject);
       const { name } = record;
       const earlier = this.records.get(name);
       if (earlier !== undefined && contentOf(earlier) !== contentOf(record))
@@ -164,7 +164,7 @@ export class KeyFile {
   }
 }
 
-function warnOfConsul(entries: readonly Members[]): void {
+function warnOfConsul(entries: readonly JsonObject[]): void {
   for (const member of ['flags', 'namespace', 'partition']) {
     const having = entries.filter((entry) => Boolean(entry[member]) && entry[member] !== 'default');
     if (having[0] !== undefined)

@@ -12,7 +12,7 @@ export const END_LINE = { end: 'surfstore kv export' } as const;
 /** The last line of an export that has failed. Release 0.8 refuses it for its unknown member. */
 export const FAILURE_LINE = { error: 'surfstore kv export has failed' } as const;
 
-export type Members = Readonly<Record<string, unknown>>;
+export type JsonObject = Readonly<Record<string, unknown>>;
 
 const EXPORT_MEMBERS = ['key', 'binary_name', 'value', 'encoding'];
 const RECORD_MEMBERS = ['name', 'value', 'encoding', 'revision', 'created', 'version', 'ttl_ms', 'lease'];
@@ -28,7 +28,7 @@ export function toExportLine({ name, value, encoding }: KeyRecord): object {
 }
 
 /** Reads a line of `kv export` or of `kv get --prefix`. @throws InputError */
-export function readOwnEntry(entry: Members): KeyRecord {
+export function readOwnEntry(entry: JsonObject): KeyRecord {
   if ('end' in entry)
     throw new InputError(`the last line of an export must be exactly ${JSON.stringify(END_LINE)}`);
   if (entry['error'] === FAILURE_LINE.error)
@@ -56,7 +56,7 @@ export function readOwnEntry(entry: Members): KeyRecord {
 }
 
 /** The advice to remove the unknown members of such an item would store its Base64 as text. @throws InputError */
-function refuseLoneItem(entry: Members): void {
+function refuseLoneItem(entry: JsonObject): void {
   if ('mod_revision' in entry)
     throw new InputError('this key is from etcd, in Base64; give the whole output of etcdctl get -w json');
   if ('flags' in entry || 'Flags' in entry)
@@ -70,7 +70,7 @@ export function withConsulExportNames(item: unknown): unknown {
 }
 
 /** Reads an item of `consul kv export`. @throws InputError */
-export function readConsulEntry(entry: Members): KeyRecord {
+export function readConsulEntry(entry: JsonObject): KeyRecord {
   const { key, flags, value } = entry;
   // Without this test, the text values in a list of our own lines would be decoded as Base64.
   if (typeof flags !== 'number') {
@@ -84,7 +84,7 @@ export function readConsulEntry(entry: Members): KeyRecord {
 }
 
 /** An answer without keys has only its header, which must not be confused with a setting of that name. */
-export function isEtcdAnswer({ header, ...others }: Members): boolean {
+export function isEtcdAnswer({ header, ...others }: JsonObject): boolean {
   if (header === undefined || 'value' in others) return false;
   if ('kvs' in others) return true;
   const hasOnly = (members: unknown, known: readonly string[]): boolean =>
@@ -93,7 +93,7 @@ export function isEtcdAnswer({ header, ...others }: Members): boolean {
 }
 
 /** Reads an item of `etcdctl get -w json`, which omits empty values. @throws InputError */
-export function readEtcdEntry({ key, value = '', lease = 0 }: Members): KeyRecord {
+export function readEtcdEntry({ key, value = '', lease = 0 }: JsonObject): KeyRecord {
   const name = checkAnyKey(nameOfBytes(readBase64('key', key).toString('latin1')));
   return toRecord(name, valueOfBytes(readBase64('value', value)), Number(lease) !== 0);
 }

@@ -20,7 +20,7 @@ import { type Caller, deadlineOf, type RequestContext, runJob } from '../service
 import type { HistoryService } from '../service/historyService.js';
 import type { LeaseService } from '../service/leaseService.js';
 import {
-  type Members,
+  type JsonObject,
   requireMembers,
   checkNames,
   optional,
@@ -53,7 +53,7 @@ export interface JsonOperation {
   /** A valid argument, for error messages. */
   readonly example: string;
   readonly help: string;
-  readonly run: (given: Members, context: RequestContext) => Promise<object>;
+  readonly run: (given: JsonObject, context: RequestContext) => Promise<object>;
 }
 
 /**
@@ -63,7 +63,7 @@ export interface JsonOperation {
  */
 export function runOperation(
   { name, members, run }: JsonOperation,
-  given: Members,
+  given: JsonObject,
   principal: Principal,
   caller: Caller,
   header?: RequestId,
@@ -349,7 +349,7 @@ function leaseOperations(service: LeaseService): JsonOperation[] {
   ];
 }
 
-function numberIn(given: Members, name: string, most: number): number | undefined {
+function numberIn(given: JsonObject, name: string, most: number): number | undefined {
   const value = given[name] ?? undefined;
   return value === undefined ? value : checkRange(name, value, 0, most);
 }

@@ -37,7 +37,7 @@ type HashLists = Promise<Iterable<HashList>>;
 
 /** The parts of one server that its backfill uses. */
 interface BackfillParts {
-  readonly own: Pick<CollectedStore, 'list' | 'has'>;
+  readonly localStore: Pick<CollectedStore, 'list' | 'has'>;
   readonly blocks: Pick<ClusterBlocks, 'isHome' | 'copyHere'>;
   /** Brings the file map up to date before a pass; rejects if that is not possible. */
   readonly catchUp?: (isChecking: boolean) => Promise<void>;
@@ -187,7 +187,7 @@ export class Backfill {
 
   /** @returns whether it has made a full scan */
   private async findMissing(): Promise<boolean> {
-    const { own: localStore, blocks, changed } = this.parts;
+    const { localStore, blocks, changed } = this.parts;
     const { lacking } = this;
     const written = await changed?.();
     const assigned = new CompactSet();
@@ -210,7 +210,7 @@ export class Backfill {
   }
 
   private async scan(): Promise<void> {
-    const { own: localStore, blocks, needed, history } = this.parts;
+    const { localStore, blocks, needed, history } = this.parts;
     this.isScanRequired = false;
     const begunAt = performance.now();
     const { stored, lacking } = (this.scanning = { stored: new CompactSet(), lacking: new MissingBlocks() });

@@ -47,7 +47,7 @@ export class S3BlockStore implements BlockStore {
     location: S3Location,
     private readonly options: S3BlockStoreOptions = {},
   ) {
-    this.objects = new S3Objects(location, (path) => this.aside.mayBeDeletedYet(baseOf(path)), options);
+    this.objects = new S3Objects(location, (path) => this.aside.markEndangered(baseOf(path)), options);
     this.aside = new S3AsideBlocks(this.objects);
   }
 
@@ -172,7 +172,7 @@ class S3AsideBlocks implements AsideBlocks {
 
   constructor(private readonly objects: S3Objects) {}
 
-  mayBeDeletedYet(hash: string): void {
+  markEndangered(hash: string): void {
     if (isKey(hash)) this.endangered.add(hash);
   }
 

@@ -10,7 +10,7 @@ const ROUND_MS = 1_000;
 /** The parts of one server that its address selector uses. */
 interface SelectorParts {
   readonly members: Members;
-  readonly own: () => ServerClaim;
+  readonly localClaim: () => ServerClaim;
   /** Asks the server at an address who it is; undefined if none answers. Never rejects. */
   readonly ask: (address: LeaderAddress) => Promise<ServerClaim | undefined>;
   /** Called while this server leads, and another process runs at the address to which this server was moved. */
@@ -101,24 +101,24 @@ export class AddressSelector {
    * at the new address would wait for ever.
    */
   private async checkOwnAddress(): Promise<void> {
-    const { members, own, superseded } = this.parts;
+    const { members, localClaim, superseded } = this.parts;
     const [line, recorded] = members.addressesOf(members.self);
     if (line === undefined || recorded === undefined) return;
     const found = await this.memberAt(recorded);
     if (this.isClosed || members.recordedAddressOf(members.self) !== recorded) return;
     // A container may be unable to reach its own public address, and its line would be of no use to others.
     members.use(line, found !== undefined || (isLocalHost(line.host) && !isLocalHost(recorded.host)));
-    if (found !== undefined && found.name !== own().name && own().isLeader) superseded();
+    if (found !== undefined && found.name !== localClaim().name && localClaim().isLeader) superseded();
   }
 
   /** Another server id, another cluster or a retired directory counts as no answer. A new directory has no cluster. */
   private async memberAt(address: LeaderAddress): Promise<ServerClaim | undefined> {
-    const { members, own, ask } = this.parts;
+    const { members, localClaim, ask } = this.parts;
     const claim = await ask(address);
     const isMember =
       claim?.id === address.id &&
       !claim.isRetired &&
-      claim.nameHash === own().nameHash &&
+      claim.nameHash === localClaim().nameHash &&
       [null, members.configuration.cluster].includes(claim.cluster);
     return isMember ? claim : undefined;
   }

@@ -101,7 +101,7 @@ export class PeerNetwork {
     const { members, name, setup } = this;
     const { clusterName } = setup.options;
     const named = clusterName === undefined ? {} : { nameHash: nameHashOf(clusterName) };
-    const own = (): ServerClaim => {
+    const localClaim = (): ServerClaim => {
       const { core, lifecycle } = node.status;
       return {
         ...{ id: members.self, name, cluster: core.cluster, nameHash: named.nameHash ?? '' },
@@ -112,12 +112,12 @@ export class PeerNetwork {
         },
       };
     };
-    this.reached.claim = own;
+    this.reached.claim = localClaim;
     this.reached.isKnownById = (sender) =>
       haveSameClusterId({ cluster: node.status.core.cluster, ...named }, sender);
     this.selector = new AddressSelector({
       members,
-      own,
+      localClaim,
       ask: (address) => this.claims.ask(address),
       superseded: () => node.handOver(),
       switched: (to) =>

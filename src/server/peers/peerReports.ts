@@ -8,7 +8,7 @@ const REPORT_MS = 1_000;
 /** Produces this server's monitoring report and consumes the reports of its peers. */
 interface Reporter {
   /** Undefined when there is nothing to report. */
-  own(): PeerReport | undefined;
+  buildReport(): PeerReport | undefined;
   /** A value whose change must reach the peers with the next message. */
   urgent?(): unknown;
   heard(peer: NodeId, report: PeerReport): void;
@@ -70,7 +70,7 @@ export class PeerReports {
     if (type !== 'heartbeat' && type !== 'heartbeatResponse' && now < (this.dueAt.get(to) ?? 0))
       return message;
     this.dueAt.set(to, now + REPORT_MS);
-    const report = this.reporter.own();
+    const report = this.reporter.buildReport();
     return report === undefined ? message : { ...message, report };
   }
 

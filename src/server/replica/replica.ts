@@ -231,7 +231,7 @@ function peerReportsOf(
   memory: MemoryLimit,
 ): PeerReports {
   return new PeerReports({
-    own: () => {
+    buildReport: () => {
       const { slowWriteMs } = slowDisks;
       const timeMs = files.history.isKept || keys.history.isKept ? Date.now() : undefined;
       const checksum = results.sums.at(-1);

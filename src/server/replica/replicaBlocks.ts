@@ -38,10 +38,10 @@ export interface ReplicaBlocks {
   /** Reads and writes blocks on all servers that hold them. */
   readonly blocks: ClusterBlocks;
   /** The store of this server. */
-  readonly own: CollectedStore;
+  readonly localStore: CollectedStore;
   /** Fetches the blocks that this server has missed from its peers. */
   readonly backfill: Pick<Backfill, 'missing'>;
-  readonly contact: Pick<ClusterContact, 'earlyDeadline'>;
+  readonly clusterContact: Pick<ClusterContact, 'earlyDeadline'>;
   /** The conditions of the alerts about blocks. */
   concerns(): Pick<AlertConditions, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
   /**
@@ -94,9 +94,9 @@ export async function openReplicaBlocks(
 
   return {
     blocks,
-    own: localStore,
+    localStore,
     backfill,
-    contact: clusterContact,
+    clusterContact,
     concerns: () => ({
       isFetchingBlocks: needsBackfill && !backfill.isFilled && replica.state.files.size > 0,
       blocksMissing: backfill.missing ?? 0,
@@ -188,7 +188,7 @@ function buildBackfill(
   }
 
   const backfill: Backfill = new Backfill({
-    own: localStore,
+    localStore,
     blocks,
     catchUp,
     needed: () => Promise.resolve(scanHashLists(() => state.files.viewWithHistory())),

@@ -20,7 +20,7 @@ const KEYS_AT_ONCE = 10_000;
  */
 export class LeaseTimer extends ExpiryTimer {
   /** The term in which this server was last in contact with a working leader, and when. */
-  private contact: { readonly term: number; readonly atMs: number } | undefined;
+  private lastLeaderContact: { readonly term: number; readonly atMs: number } | undefined;
   private cancelCheck: (() => void) | undefined;
 
   constructor(
@@ -54,7 +54,7 @@ export class LeaseTimer extends ExpiryTimer {
     const { raft, clock, state } = this;
     const startedMs = clock.now();
     await raft.read().promise;
-    if (clock.now() - startedMs > OUTAGE_MS) this.contact = undefined;
+    if (clock.now() - startedMs > OUTAGE_MS) this.lastLeaderContact = undefined;
     this.checkContact(true);
     let keys = 0;
     const fits = ([id]: Due[number]): boolean => {
@@ -76,10 +76,10 @@ export class LeaseTimer extends ExpiryTimer {
   }
 
   private checkContact(hasContact: boolean): void {
-    const before = this.contact;
+    const before = this.lastLeaderContact;
     // An election counts from its first entry, because a new leader may first apply grants and renewals of earlier terms.
     const now = { term: this.state.revisions.appliedTerm, atMs: this.clock.now() };
-    this.contact = hasContact ? now : undefined;
+    this.lastLeaderContact = hasContact ? now : undefined;
     if (hasContact && (before?.term !== now.term || now.atMs - before.atMs > OUTAGE_MS))
       this.extend((ttlMs) => Math.max(GRACE_MS, ttlMs / 2));
   }

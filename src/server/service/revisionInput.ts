@@ -18,7 +18,7 @@ import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fi
 import { BinaryValue } from '../../util/bytes/binaryValue.js';
 import { receiveValue } from './receivedValue.js';
 
-export type Members = Readonly<Record<string, unknown>>;
+export type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Longer than the cursor of a listing that has stopped at the longest name. */
 const CURSOR_CHARS_MAX = 64 * 1024;
@@ -29,7 +29,7 @@ const ACTIONS = ['hashlist', 'value', 'delete', 'renew', 'restore'];
  * Rejects unknown members, because a misspelled condition or prefix must not be ignored.
  * @throws InputError
  */
-export function requireMembers(what: string, given: Members, known: readonly string[]): void {
+export function requireMembers(what: string, given: JsonObject, known: readonly string[]): void {
   const unknown = Object.keys(given).find((name) => !known.includes(name));
   if (unknown !== undefined)
     throw new InputError(
@@ -38,7 +38,7 @@ export function requireMembers(what: string, given: Members, known: readonly str
 }
 
 /** The names of `getrecords`; null counts as omitted. @throws InputError */
-export function checkNames({ files, keys }: Members): { files: string[]; keys: string[] } {
+export function checkNames({ files, keys }: JsonObject): { files: string[]; keys: string[] } {
   const [fileNames, keyNames] = [files ?? [], keys ?? []];
   if (!Array.isArray(fileNames) || !Array.isArray(keyNames))
     throw new InputError('files and keys must be lists of names, such as ["a.txt"]');
@@ -62,7 +62,7 @@ export function checkChangeQuery({
   every_change,
   binary_names,
   partial,
-}: Members): ChangeQuery {
+}: JsonObject): ChangeQuery {
   const cursor = given ?? undefined;
   if (cursor !== undefined && (typeof cursor !== 'string' || cursor.length > CURSOR_CHARS_MAX))
     throw new InputError('cursor must be the cursor of the previous page; omit it to begin a listing');
@@ -82,7 +82,7 @@ export function checkChangeQuery({
 }
 
 /** The query of `getactivity`; null counts as omitted. @throws InputError */
-export function checkActivityQuery(given: Members): ActivityQuery {
+export function checkActivityQuery(given: JsonObject): ActivityQuery {
   const { of, prefix, since, limit, by, by_kind, by_note } = given;
   return {
     of: checkSpace(of),
@@ -99,7 +99,7 @@ export function checkActivityQuery(given: Members): ActivityQuery {
 export function checkChangesPosition({
   after = null,
   timeline = null,
-}: Members): ChangesPosition | undefined {
+}: JsonObject): ChangesPosition | undefined {
   if (after === null && timeline === null) return undefined;
   const advice = 'give the revision and the timeline of the previous page as after and timeline, or neither';
   if (typeof timeline !== 'string') throw new InputError(advice);
@@ -143,7 +143,7 @@ export function* checkSteps(given: unknown, names: ServerOptions['names']): Slic
 
 /** Here null does not count as omitted, because a condition must never vanish. */
 function* checkStep(item: unknown, checkText: ((text: string) => void) | undefined): Sliced<Step> {
-  const step = (typeof item === 'object' && item !== null ? item : {}) as Members;
+  const step = (typeof item === 'object' && item !== null ? item : {}) as JsonObject;
   const { file, key, ifRevision, hashlist, version, value, ttl_ms: ttlMs, renew } = step;
   const isFile = file !== undefined;
   if (isFile === (key !== undefined)) throw new InputError('a step must have either "file" or "key"');
@@ -184,7 +184,7 @@ function* checkStep(item: unknown, checkText: ((text: string) => void) | undefin
 }
 
 /** Without `binary_name`, a string that was cut inside a surrogate pair could create a key that listings omit. */
-function checkKeyOfStep({ key, binary_name: isBinary }: Members): void {
+function checkKeyOfStep({ key, binary_name: isBinary }: JsonObject): void {
   if (isBinary !== undefined && isBinary !== true)
     throw new InputError('binary_name must be true, or be omitted');
   if (!isBinaryKey(key)) checkKey(key);
@@ -192,7 +192,7 @@ function checkKeyOfStep({ key, binary_name: isBinary }: Members): void {
     throw new InputError('the key is not UTF-8; if that is intended, set binary_name to true');
 }
 
-function withBytes({ encoding, value, ...others }: Members): Members {
+function withBytes({ encoding, value, ...others }: JsonObject): JsonObject {
   const bytes = encoding === 'base64' && typeof value === 'string' ? Buffer.from(value, 'base64') : undefined;
   if (bytes === undefined || bytes.toString('base64') !== value)
     throw new InputError(
@@ -231,7 +231,7 @@ export function checkMoment(at: unknown): Moment {
 }
 
 /** @throws InputError */
-export function checkVersionQuery({ of, name, before, limit }: Members): VersionQuery {
+export function checkVersionQuery({ of, name, before, limit }: JsonObject): VersionQuery {
   return {
     of: checkSpace(of),
     name: checkOneName(name),

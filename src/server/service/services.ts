@@ -49,7 +49,8 @@ export interface Services {
 }
 
 /** What the services need besides the replica. */
-interface ServiceParts extends MemberParts, Pick<ReplicaBlocks, 'blocks' | 'own' | 'backfill' | 'contact'> {
+interface ServiceParts
+  extends MemberParts, Pick<ReplicaBlocks, 'blocks' | 'own' | 'backfill' | 'clusterContact'> {
   readonly pingPeer: (server: NodeId) => Promise<boolean>;
   readonly onCollected: (blocks: number, bytes: number) => void;
   readonly budgets: Pick<ServerBudgets, 'entries' | 'touchedKeys' | 'scans' | 'caches' | 'watchers'>;
@@ -57,7 +58,7 @@ interface ServiceParts extends MemberParts, Pick<ReplicaBlocks, 'blocks' | 'own'
 
 export function buildServices(replica: Replica, parts: ServiceParts, options: ServerOptions): Services {
   const { node, router, state, levels, salt, status } = replica;
-  const { blocks, own, backfill, contact } = parts;
+  const { blocks, localStore, backfill, clusterContact } = parts;
   const { budgets } = parts;
   const log = new ReplicatedLog({
     node,
@@ -94,10 +95,10 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     log: {
       proposeIdempotent: log.proposeIdempotent.bind(log),
       linearizableRead: ({ caller }: WaitContext) =>
-        log.linearizableRead({ caller, deadline: contact.earlyDeadline() }),
+        log.linearizableRead({ caller, deadline: clusterContact.earlyDeadline() }),
     },
   };
-  const blockService = new BlockService(replica, blocks, own);
+  const blockService = new BlockService(replica, blocks, localStore);
   return {
     files: new FileService(replica, log, waiters),
     keys,
@@ -111,7 +112,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     contents: new ContentService(records, blockService, options),
     collection: new GarbageCollectionService(
       collecting,
-      own,
+      localStore,
       backfill,
       parts.onCollected,
       () => replica.wallClock.now().earliestMs,

@@ -79,7 +79,10 @@ export class Sessions implements StatePart<SessionRecord> {
   }
 
   /** Executes `run` and returns its result, or returns the stored result if the request is a retry. */
-  once({ request, print: own, printLike, index }: NumberedRequest, run: () => RequestResult): RequestResult {
+  once(
+    { request, print: sentPrint, printLike, index }: NumberedRequest,
+    run: () => RequestResult,
+  ): RequestResult {
     const { clientId, sequence } = request;
     const isSingle = sequence === SINGLE;
     const table = isSingle ? this.singles : this.opened;
@@ -87,8 +90,8 @@ export class Sessions implements StatePart<SessionRecord> {
     if (known === undefined && !isSingle && !this.mayOpen(request, index)) return 'sessionExpired';
     if (known !== undefined && sequence < known.sequence) return 'stale';
     const isRetry = known?.sequence === sequence;
-    const isOtherKind = isRetry && isChecksumPrint(known.print) !== isChecksumPrint(own);
-    const print = isOtherKind ? (printLike?.(known.print) ?? own) : own;
+    const isOtherKind = isRetry && isChecksumPrint(known.print) !== isChecksumPrint(sentPrint);
+    const print = isOtherKind ? (printLike?.(known.print) ?? sentPrint) : sentPrint;
     if (isRetry && known.print !== print) return 'reused';
     const result = isRetry ? known.result : run();
     table.use(clientId, { sequence, result, print, usedAt: index });

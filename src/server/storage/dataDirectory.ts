@@ -49,7 +49,7 @@ export function ownerOf(
     servers: cluster.servers.map(addressOf),
     ...(clusterName === undefined
       ? { areSame: areSameServers, isMove }
-      : { areSame: (stored, own) => stored.length === own.length }),
+      : { areSame: (stored, given) => stored.length === given.length }),
     fits: (stored, configuration) => clusterName !== undefined || describes(cluster, stored, configuration),
     isKnown: ({ kind, command }) => kind !== 'command' || !isNewerCommand(command),
     level: LEVEL,

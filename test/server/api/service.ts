@@ -201,14 +201,16 @@ export class Service {
     });
     const serverOptions = { ...defaultOptions, bodyBytesMax, chaosHooks, names, stateBytesMax };
     const replica = replicaOf(this.node, this.state, serverOptions, this.trace);
-    const own = new CollectedStore(new MemoryBlockStore({ bytesMax: blockStoreBytesMax, blockBytesMax }));
+    const localStore = new CollectedStore(
+      new MemoryBlockStore({ bytesMax: blockStoreBytesMax, blockBytesMax }),
+    );
     const services = buildServices(
       replica,
       {
-        own,
-        blocks: new ClusterBlocks(0, own, []),
+        localStore,
+        blocks: new ClusterBlocks(0, localStore, []),
         backfill: { missing: undefined },
-        contact: { earlyDeadline: () => undefined },
+        clusterContact: { earlyDeadline: () => undefined },
         hasAllBlocks: () => Promise.resolve(true),
         blockReportOf: () => Promise.resolve({ failure: 'out of reach' }),
         failureOf: () => undefined,

@@ -24,7 +24,7 @@ describe('a backfill that follows the changed files', () => {
     [catchUp, copy] = [() => Promise.resolve(), () => Promise.resolve(false)];
     const changes = new ChangedFiles(files);
     backfill = new Backfill({
-      own: new MemoryBlockStore(),
+      localStore: new MemoryBlockStore(),
       blocks: { isHome: () => true, copyHere: (hash) => (asked.push(hash), copy()) },
       catchUp: () => catchUp(),
       needed: () => ((scans += 1), Promise.resolve(hashListsOf(files.view()))),
@@ -90,7 +90,7 @@ describe('a backfill that cannot fetch a block of an old version', () => {
   beforeEach(() => {
     [isRetained, written] = [false, []];
     backfill = new Backfill({
-      own: new MemoryBlockStore(),
+      localStore: new MemoryBlockStore(),
       blocks: { isHome: () => true, copyHere: () => Promise.reject(new PeersSilentError([])) },
       needed: () => Promise.resolve(new Set([hash])),
       history: { current: () => Promise.resolve(new Set()), isRetained: () => isRetained },

@@ -221,7 +221,7 @@ describe('the backfill of a server', () => {
     world.down.delete(absent);
     const copied: number[] = [];
     const backfill = new Backfill({
-      own: world.store(absent),
+      localStore: world.store(absent),
       blocks: world.server(absent),
       needed: () => Promise.resolve(new Set(blocks.slice(10).map(keyOf))),
       copied: (count) => void copied.push(count),
@@ -247,7 +247,7 @@ describe('the backfill of a server', () => {
     let copy = (hash: string): Promise<boolean> => Promise.resolve(hash.endsWith('0'));
     const asked: string[] = [];
     const backfill = new Backfill({
-      own: new MemoryBlockStore(),
+      localStore: new MemoryBlockStore(),
       blocks: { isHome: () => true, copyHere: (hash) => (asked.push(hash), copy(hash)) },
       needed: () => Promise.resolve(files),
       copied: () => undefined,
@@ -263,25 +263,25 @@ describe('the backfill of a server', () => {
   });
 
   it('stops counting a lost block as soon as it is stored again', async () => {
-    const own = new World(3).store(0);
+    const localStore = new World(3).store(0);
     const block = Buffer.from('lost');
     const backfill = new Backfill({
-      own,
+      localStore,
       blocks: { isHome: () => true, copyHere: () => Promise.resolve(false) },
       needed: () => Promise.resolve(new Set([block, Buffer.from('still lost')].map(keyOf))),
       copied: () => undefined,
     });
-    own.onStored = (hash) => backfill.arrived(hash);
+    localStore.onStored = (hash) => backfill.arrived(hash);
     await backfill.look();
     expect(backfill.missing).to.equal(2);
-    await own.put(block, keyOf(block));
+    await localStore.put(block, keyOf(block));
     expect(backfill.missing).to.equal(1);
   });
 
   it('tries again soon after a pass that has waited long for servers that were restarting', async () => {
     let [nowMs, passes] = [0, 0];
     const backfill = new Backfill({
-      own: new World(3).store(0),
+      localStore: new World(3).store(0),
       blocks: { isHome: () => true, copyHere: () => Promise.reject(new Error('no holder answers')) },
       catchUp: () => Promise.resolve(void (nowMs += 9_000)),
       changed: () => Promise.resolve(new Set()),
@@ -311,7 +311,7 @@ describe('the backfill of a server', () => {
     const [needed, fetched] = [new Set([early]), new Set<string>()];
     let [nowMs, passes] = [0, 0];
     const backfill = new Backfill({
-      own: new World(3).store(0),
+      localStore: new World(3).store(0),
       blocks: {
         isHome: (hash) => !fetched.has(hash),
         copyHere: (hash) => Promise.resolve(fetched.add(hash).has(hash)),
@@ -359,7 +359,7 @@ describe('the backfill of a server', () => {
         isAbandoned: () => false,
       });
       await new Backfill({
-        own: store,
+        localStore: store,
         blocks: world.server(lost),
         needed: () => Promise.resolve(new Set(blocks.map(keyOf))),
         copied: () => undefined,
@@ -372,7 +372,7 @@ describe('the backfill of a server', () => {
     const hashes = Array.from({ length: 10 }, (_, at) => keyOf(Buffer.from(`${at}`)));
     let error: Error = new BlocksUnavailableError('EACCES');
     const backfill = new Backfill({
-      own: new MemoryBlockStore(),
+      localStore: new MemoryBlockStore(),
       blocks: {
         isHome: () => true,
         copyHere: (key) => (key === hashes[0] ? Promise.reject(error) : Promise.resolve(true)),
@@ -401,7 +401,7 @@ describe('the backfill of a server', () => {
   it('is done when all servers say that they lack the rest, too', async () => {
     const world = new World(3);
     const backfill = new Backfill({
-      own: world.store(0),
+      localStore: world.store(0),
       blocks: world.server(0),
       needed: () => Promise.resolve(new Set(blocks.map(keyOf))),
       copied: () => undefined,
@@ -431,7 +431,12 @@ describe('the blocks of a cluster whose members change', () => {
     id: number,
     needed = (): Promise<Set<string>> => Promise.resolve(new Set(keys)),
   ): Backfill {
-    return new Backfill({ own: world.store(id), blocks: world.server(id), needed, copied: () => undefined });
+    return new Backfill({
+      localStore: world.store(id),
+      blocks: world.server(id),
+      needed,
+      copied: () => undefined,
+    });
   }
 
   it('never waits for a learner that was added', async () => {

@@ -27,7 +27,7 @@ const silent = (): Promise<never> => Promise.reject(new Error('no answer'));
 const silentPeer: BlockPeer = { id: 1, put: silent, get: silent, has: silent };
 
 describe('dashboard: what is served under /ui/', () => {
-  const own = new CollectedStore(new MemoryBlockStore());
+  const localStore = new CollectedStore(new MemoryBlockStore());
   let at: string;
   let service: Service;
   let dashboard: Dashboard;
@@ -50,7 +50,7 @@ describe('dashboard: what is served under /ui/', () => {
       node: service.node,
       browser: new BrowseService({
         state: service.state,
-        blocks: new ClusterBlocks(0, own, [silentPeer]),
+        blocks: new ClusterBlocks(0, localStore, [silentPeer]),
         expiry: { leftMsOf: (key) => (key === 'lock' ? 500 : undefined) },
       }),
       metrics: { readings: () => Promise.resolve(serverSample(0).readings) },
@@ -214,7 +214,7 @@ describe('dashboard: what is served under /ui/', () => {
   it('tells where the blocks of a file lie', async () => {
     const block = Buffer.from('a block');
     const hash = keyOf(block);
-    await own.put(block, hash);
+    await localStore.put(block, hash);
     const lost = '0'.repeat(64);
     service.state.files.update({
       name: 'a & b',

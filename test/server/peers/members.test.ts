@@ -57,7 +57,7 @@ describe('the address of a member that was moved', () => {
       this.members.configurationChanged(configurationAfter(3, { kind: 'move', id: 1, address: 'new:1' }));
       this.selector = new AddressSelector({
         members: this.members,
-        own: () => claimOf('own', { id: self, isLeader: true }),
+        localClaim: () => claimOf('own', { id: self, isLeader: true }),
         ask: ({ host }) => {
           this.asked.push(host);
           return Promise.resolve(this.answers[host]);

@@ -40,7 +40,7 @@ class Server {
       error: (fields: unknown) => void this.errors.push(fields),
     });
     this.reports = new PeerReports({
-      own: () => ({ checksum: sums().at(-1), elections: [] }),
+      buildReport: () => ({ checksum: sums().at(-1), elections: [] }),
       heard: (peer, { checksum }) => checksum && this.checksums.compare(peer, checksum),
     });
   }
@@ -77,7 +77,7 @@ describe('reports in Raft messages', () => {
   it('tell of a full heap with the next message, without waiting for a heartbeat', () => {
     let memory: MemoryReport = { dataBytesMax: 2 ** 33 };
     const reports = new PeerReports({
-      own: () => ({ elections: [], memory }),
+      buildReport: () => ({ elections: [], memory }),
       urgent: () => memory.full,
       heard: () => undefined,
     });

@@ -11,7 +11,7 @@ import { type JsonOperation, runOperation } from '../jsonOperations.js';
 import { hashListFromXml } from './fileXml.js';
 import { method, type Method } from './method.js';
 import { recordsToXml, nameToXml } from './recordXml.js';
-import type { Members } from '../../service/revisionInput.js';
+import type { JsonObject } from '../../service/revisionInput.js';
 import { nameText, struct } from './validate.js';
 
 const COMMON = 'On any server; waits for a majority for timeout_ms (10000) at most.';
@@ -33,7 +33,7 @@ export function revisionMethods(operations: readonly JsonOperation[]): Method[] 
 }
 
 /** The JSON form of an argument or of a step. Whatever has the wrong type is left for the validation to reject. */
-function* membersOf(given: ReadonlyMap<string, ParsedValue>): Sliced<Members> {
+function* membersOf(given: ReadonlyMap<string, ParsedValue>): Sliced<JsonObject> {
   const members: [string, unknown][] = [];
   for (const [name, value] of given) members.push([name, yield* memberOf(name, value)]);
   return Object.fromEntries(members);
