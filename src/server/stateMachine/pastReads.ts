@@ -106,7 +106,7 @@ interface Table {
 }
 
 function tableOf(state: ServiceState, of: NameSpace): Table {
-  return state[of] as unknown as Table;
+  return state[of];
 }
 
 function versionOf(
