@@ -8,6 +8,7 @@ import {
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type { Prng } from '../kit/prng.js';
 import { plainTextOf } from '../../src/protocol/records.js';
+import { unwrapValue } from '../../src/server/stateMachine/longValues.js';
 
 /** The names under this prefix belong to the condition `revisions`, whose transactions have a checker of their own. */
 export const REVISION_PREFIX = 'rev/';
@@ -92,7 +93,7 @@ export function markOf(write: Write): string {
 export function answerTo(read: Read, { files, keys }: ServiceState): RequestOutcome {
   if (read.kind === 'readMap') return { kind: 'read', files: listing(files.list()) };
   const value = keys.get(read.key);
-  return value === undefined ? { kind: 'got' } : { kind: 'got', value };
+  return value === undefined ? { kind: 'got' } : { kind: 'got', value: unwrapValue(value) };
 }
 
 /** The result of a read of the whole map. */

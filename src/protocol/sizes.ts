@@ -22,7 +22,7 @@ const measuredChars = new WeakMap<object, number>();
  * The approximate memory size of a value in V8, in bytes. It depends only on the value, so that all servers compute the
  * same size however they received it.
  */
-export function bytesOfValue(value: JsonValue): number {
+export function bytesOfValue(value: JsonValue | BinaryValue): number {
   if (typeof value === 'string') return bytesOfText(value);
   if (typeof value !== 'object' || value === null) return SLOT_BYTES;
   if (value instanceof BinaryValue) return TEXT_BYTES + value.base64Length;

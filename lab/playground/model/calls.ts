@@ -12,6 +12,7 @@ import { encodeOpenSession, encodePut } from '../../../src/server/stateMachine/e
 import { type KeyOperation, checkKeyValues } from '../../kit/linearizability/index.js';
 import { CLIENTS, type OnClient } from './actions.js';
 import type { CallPicture, ClientView } from './view.js';
+import { type HeldValue, unwrapValue } from '../../../src/server/stateMachine/longValues.js';
 
 /** The one key that clients of a world use. */
 export const KEY = 'x';
@@ -33,7 +34,7 @@ interface Callee {
   readonly gate: { propose(command: string): PendingCall<CommandResult> };
   readonly node: { read(): PendingCall<void> };
   readonly host: { perform(run: () => void): void };
-  readonly state: { readonly keys: { get(key: string): JsonValue | undefined } };
+  readonly state: { readonly keys: { get(key: string): HeldValue | undefined } };
 }
 
 interface Client {
@@ -199,7 +200,7 @@ export class CallLog {
     if (found === undefined) return;
     const { call, asked } = found;
     if (call.kind === 'read') {
-      call.value = asked.state.keys.get(KEY);
+      call.value = unwrapValue(asked.state.keys.get(KEY));
       const value = call.value === undefined ? 'not there' : JSON.stringify(call.value);
       this.end(call, 'done', `${KEY} is ${value}`);
       return;

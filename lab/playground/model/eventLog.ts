@@ -7,6 +7,7 @@ import { KEY } from './calls.js';
 import { TICK_MS } from './setup.js';
 import { messageName } from './messageText.js';
 import type { RunEvent, ServerPicture, ServerState } from './view.js';
+import { unwrapValue } from '../../../src/server/stateMachine/longValues.js';
 
 /** The displayed state of the servers, and the event log, in which each line records what the event changed. */
 export class EventLog {
@@ -119,7 +120,7 @@ export class EventLog {
       log: this.logOf(server),
       firstIndex: isRunning && core !== undefined ? core.firstIndex : disk.firstIndex,
       snapshotIndex: disk.snapshotIndex,
-      value: process?.state.keys.get(KEY),
+      value: unwrapValue(process?.state.keys.get(KEY)),
       durable: durableLog.length,
       peers: core?.peers.map((peer) => ({ id: peer.id, match: peer.matchIndex, next: peer.nextIndex })) ?? [],
       waitingCalls: status?.waitingCalls ?? 0,

@@ -22,6 +22,7 @@ import {
 } from './calls.js';
 import { Links, Traffic } from './links.js';
 import { generateNetworkOf, type NetworkKind } from './setup.js';
+import { unwrapValue } from '../../../src/server/stateMachine/longValues.js';
 
 /** The random stream of a scenario is independent of the run's. */
 const WORLD_FORK = 8;
@@ -310,7 +311,7 @@ export class ScenarioWorld {
 
   /** The value that a server currently holds under a key, however stale. */
   held(id: NodeId, key: string): JsonValue | undefined {
-    return this.process(id).state.keys.get(key);
+    return unwrapValue(this.process(id).state.keys.get(key));
   }
 
   /**

@@ -17,6 +17,7 @@ import type { RequestContext } from './context.js';
 import { requireName, readablePrefixes, requireAnyPrefix, needsForSync } from './permissions.js';
 import { valueOf } from '../stateMachine/storedValue.js';
 import type { ReplicatedLog } from './replicatedLog.js';
+import { passAsJson } from '../stateMachine/longValues.js';
 
 /** Reads, writes and transactions on any server of the cluster, with a deadline. Callers validate the arguments. */
 export class KeyValueService {
@@ -153,7 +154,7 @@ export class KeyValueService {
     referToStored(caller, this.keys, () => [[key, stored]]);
     const value = valueOf(stored);
     if (Array.isArray(value)) referToCopy(caller, value);
-    return value;
+    return passAsJson(value);
   }
 
   /**

@@ -1,8 +1,9 @@
 import { isAscii, isUtf8 } from 'node:buffer';
 import type { KeyRecord } from '../../protocol/records.js';
 import { valueOfBytes } from '../../protocol/valueInput.js';
+import { BinaryValue } from '../../util/bytes/binaryValue.js';
 import { toByteString } from '../../util/bytes/byteStrings.js';
-import { LONG_VALUE_CHARS, wrapBytes } from '../stateMachine/longValues.js';
+import { LONG_VALUE_CHARS, passAsJson } from '../stateMachine/longValues.js';
 
 /** As {@link valueOfBytes}, but a long binary value never becomes Base64. */
 export function receiveValue(bytes: Buffer): Pick<KeyRecord, 'value' | 'encoding'> {
@@ -10,5 +11,5 @@ export function receiveValue(bytes: Buffer): Pick<KeyRecord, 'value' | 'encoding
   if (isAscii(bytes)) return { value: toByteString(bytes) };
   return isUtf8(bytes)
     ? { value: bytes.toString() }
-    : { value: wrapBytes(toByteString(bytes)), encoding: 'base64' };
+    : { value: passAsJson(new BinaryValue(toByteString(bytes))), encoding: 'base64' };
 }

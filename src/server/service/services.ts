@@ -50,7 +50,7 @@ export interface Services {
 
 /** What the services need besides the replica. */
 interface ServiceParts
-  extends MemberParts, Pick<ReplicaBlocks, 'blocks' | 'own' | 'backfill' | 'clusterContact'> {
+  extends MemberParts, Pick<ReplicaBlocks, 'blocks' | 'localStore' | 'backfill' | 'clusterContact'> {
   readonly pingPeer: (server: NodeId) => Promise<boolean>;
   readonly onCollected: (blocks: number, bytes: number) => void;
   readonly budgets: Pick<ServerBudgets, 'entries' | 'touchedKeys' | 'scans' | 'caches' | 'watchers'>;

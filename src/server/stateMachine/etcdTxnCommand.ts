@@ -12,7 +12,7 @@ import {
 import type { ReplicatedFigures } from './history.js';
 import { boundsOf, type KeyRange } from './keyRange.js';
 import type { ReplicatedKeys } from './keyValue.js';
-import { spellBytes } from './longValues.js';
+import { passAsJson, spellBytes } from './longValues.js';
 import { bytesOfRecord, bytesOfValue } from '../../protocol/sizes.js';
 import { valueOf, type StoredValue } from './storedValue.js';
 import {
@@ -135,7 +135,7 @@ function applyPut(keys: ReplicatedKeys, action: TxnPut): void {
   const { put: key, value, lease } = action;
   const kept = lease === 'keep' ? keys.recordOf(key) : undefined;
   const encoding = (value === undefined ? keys.recordOf(key) : action)?.encoding;
-  keys.put({ key, value: value ?? keys.get(key) ?? null }, kept?.expiry?.ttlMs, {
+  keys.put({ key, value: value ?? passAsJson(keys.get(key) ?? null) }, kept?.expiry?.ttlMs, {
     lease: (kept ?? action).lease,
     encoding,
   });

@@ -15,6 +15,7 @@ import {
   withMetadata,
   storedOf,
 } from './storedValue.js';
+import { passAsJson } from './longValues.js';
 
 /** A long list is split into snapshot records of about this JSON length. A longer item gets a record of its own. */
 const PART_CHARS = 8_192;
@@ -33,7 +34,7 @@ export type KeySnapshotRecord = FirstRecord | { readonly more: readonly JsonValu
 export function recordsOfKey(key: string, stored: StoredValue): Iterable<KeySnapshotRecord> {
   return 'list' in stored
     ? recordsOfList(key, stored.list, stored)
-    : [firstRecord(key, stored.value, stored)];
+    : [firstRecord(key, passAsJson(stored.value), stored)];
 }
 
 function firstRecord(k: string, v: JsonValue, metadata: KeyMetadata): FirstRecord {

@@ -3,6 +3,7 @@ import type { ChangeTracker } from './changeIndex.js';
 import { History, type HistorySummary, type Versioned } from './history.js';
 import type { Footprint } from './footprint.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
+import { type HeldValue, passAsJson } from './longValues.js';
 import type { Revisions } from './revisions.js';
 import { charsOf } from '../../protocol/sizes.js';
 import { SizedMap } from './sizedMap.js';
@@ -123,7 +124,7 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
   /** A current or past record as clients get it once it is written as JSON: see `BinaryValue`. */
   named(name: string, stored: StoredValue, revision: number): KeyRecord {
     const { expiry, created = revision, version = 1, lease, encoding } = stored;
-    const value = valueOf(stored, stored === this.keys.get(name));
+    const value = passAsJson(valueOf(stored, stored === this.keys.get(name)));
     const record =
       this.counting() === undefined ? { name, revision, value } : { name, revision, value, created, version };
     if ((expiry ?? lease ?? encoding) === undefined) return record;
@@ -158,7 +159,7 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
   }
 
   /** The value under a key, undefined when there is none. */
-  get(key: string): JsonValue | undefined {
+  get(key: string): HeldValue | undefined {
     const stored = this.keys.get(key);
     return stored === undefined ? undefined : valueOf(stored);
   }
@@ -178,7 +179,7 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
   }
 
   /** All keys with their values as they are at this moment. */
-  list(): (readonly [string, JsonValue])[] {
+  list(): (readonly [string, HeldValue])[] {
     return [...this.keys.entries()].map(([key, stored]) => [key, valueOf(stored)]);
   }
 

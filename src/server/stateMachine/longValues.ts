@@ -17,36 +17,44 @@ export const LONG_VALUE_CHARS = 1_024;
 
 const ITEMS_PER_STEP = 4_096;
 
+/** A value as a server holds it. Code that reads one uses {@link unwrapValue} or {@link spellBytes}. */
+export type HeldValue = JsonValue | BinaryValue;
+
 /** A command, or a part of one, that may store a value under a key. */
 export interface ValueHolder {
   value?: unknown;
   readonly encoding?: unknown;
 }
 
-/** The one place where a `BinaryValue` takes the type of the string that it stands for. */
-export function wrapBytes(bytes: ByteString): JsonValue {
-  return new BinaryValue(bytes) as unknown as JsonValue;
+/**
+ * For a step or a record of the protocol, whose types clients share, so that they know no `BinaryValue`. This is the only
+ * cast: the receiver must write the value as JSON, store it, or take it as a {@link HeldValue} again.
+ */
+export function passAsJson(value: HeldValue): JsonValue {
+  return value as JsonValue;
 }
 
 /** The value as a server holds it: long Base64 becomes its bytes. */
-export function holdValue(value: JsonValue, encoding: unknown): JsonValue {
+export function holdValue(value: HeldValue, encoding: unknown): HeldValue {
   const bytes =
     encoding !== undefined && typeof value === 'string' ? toAttachment(value, encoding) : undefined;
-  return bytes === undefined ? value : wrapBytes(bytes);
+  return bytes === undefined ? value : new BinaryValue(bytes);
 }
 
 /** The value for code that does more with it than write it as JSON. */
-export function unwrapValue(value: JsonValue): JsonValue {
+export function unwrapValue(value: HeldValue): JsonValue;
+export function unwrapValue(value: HeldValue | undefined): JsonValue | undefined;
+export function unwrapValue(value: HeldValue | undefined): JsonValue | undefined {
   return value instanceof BinaryValue ? value.toJSON() : value;
 }
 
 /** The bytes that clients read of any value, as the arguments of `Buffer.from` and `Buffer.byteLength`. */
-export function spellBytes(value: JsonValue, encoding?: 'base64'): [string, BufferEncoding] {
+export function spellBytes(value: HeldValue, encoding?: 'base64'): [string, BufferEncoding] {
   return value instanceof BinaryValue ? [value.bytes, 'latin1'] : [plainTextOf(value), encoding ?? 'utf8'];
 }
 
 /** The bytes of {@link spellBytes} in parts, of which only one is copied at a time. */
-export function* bytePartsOf(value: JsonValue, encoding?: 'base64'): Generator<Buffer, void, undefined> {
+export function* bytePartsOf(value: HeldValue, encoding?: 'base64'): Generator<Buffer, void, undefined> {
   if (value instanceof BinaryValue)
     for (const part of partsOfText(value.bytes)) yield Buffer.from(part, 'latin1');
   else if (encoding !== undefined) yield Buffer.from(...spellBytes(value, encoding));
@@ -90,6 +98,6 @@ export function toAttachment(value: unknown, encoding: unknown): ByteString | un
 }
 
 /** The value shares no memory with its entry or chunk. */
-export function fromAttachment(bytes: ByteString, encoding: unknown): JsonValue {
-  return encoding === undefined ? decodeUtf8(bytes) : wrapBytes(copyBytes(bytes));
+export function fromAttachment(bytes: ByteString, encoding: unknown): HeldValue {
+  return encoding === undefined ? decodeUtf8(bytes) : new BinaryValue(copyBytes(bytes));
 }

@@ -1,7 +1,7 @@
 // How the value of a key is held in memory.
 import type { JsonValue } from '../../protocol/command.js';
 import type { Revised } from './changeIndex.js';
-import { holdValue } from './longValues.js';
+import { type HeldValue, holdValue } from './longValues.js';
 import { bytesOfValue, charsOf, bytesOfRecord, bytesOfItems } from '../../protocol/sizes.js';
 
 /**
@@ -38,10 +38,10 @@ export interface KeyMetadata extends Revised {
 }
 
 export type StoredValue = KeyMetadata &
-  ({ readonly list: List } | { readonly value: JsonValue; readonly bytes: number });
+  ({ readonly list: List } | { readonly value: HeldValue; readonly bytes: number });
 
 /** @param isCurrent false for a version in the history, which must not retain a copy of its list */
-export function valueOf(stored: StoredValue, isCurrent = true): JsonValue {
+export function valueOf(stored: StoredValue, isCurrent = true): HeldValue {
   if (!('list' in stored)) return stored.value;
   const { list } = stored;
   if (list.chars < SHARED_CHARS || !isCurrent) return list.items.slice(0, list.length);
@@ -49,7 +49,7 @@ export function valueOf(stored: StoredValue, isCurrent = true): JsonValue {
   return list.view;
 }
 
-export function storedOf(value: JsonValue, encoding?: unknown): StoredValue {
+export function storedOf(value: HeldValue, encoding?: unknown): StoredValue {
   const bytes = bytesOfValue(value);
   return isArray(value)
     ? { list: { items: [...value], length: value.length, chars: charsOf(value), bytes } }
@@ -84,6 +84,6 @@ export function extended({ items, chars, bytes }: List, more: readonly JsonValue
   return { items, length: items.length, chars: chars + charsOf(more), bytes: bytes + bytesOfItems(more) };
 }
 
-function isArray(value: JsonValue): value is readonly JsonValue[] {
+function isArray(value: HeldValue): value is readonly JsonValue[] {
   return Array.isArray(value);
 }

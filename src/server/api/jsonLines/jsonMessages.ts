@@ -10,7 +10,7 @@ import { parseJson } from '../../../util/slices/parseJson.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import { type JsonValue, type KeyPage, type RequestId } from '../../../protocol/command.js';
 import type { KeyQuery } from '../../stateMachine/sortedKeys.js';
-import type { JsonObject } from '../../peers/members.js';
+import type { Members } from '../../peers/members.js';
 import { type Access, type Needs, refuse } from '../access.js';
 import { whenElsewhereOf } from '../forwarding.js';
 import { jsonLine, readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
@@ -51,7 +51,7 @@ type JsonReply =
 /** The parts of one server that its messages use. */
 interface JsonMessagesParts {
   readonly service: KeyValueService;
-  readonly members: Pick<JsonObject, 'addressOf'>;
+  readonly members: Pick<Members, 'addressOf'>;
   readonly bodyBytesMax: number;
   readonly access?: Access | undefined;
 }
