@@ -13,7 +13,22 @@ function onlyImports(patterns, message) {
   return { 'no-restricted-imports': ['error', { patterns: [{ regex, message }] }] };
 }
 
+const packedLists = [
+  {
+    selector:
+      "VariableDeclarator[id.type='ArrayPattern']:matches([init.type='ArrayExpression'], [init.expression.type='ArrayExpression'])",
+    message: 'Give each declaration its own line.',
+  },
+  {
+    // A selector cannot compare the two sides, so two variables or members on the right count as a swap.
+    selector:
+      "AssignmentExpression[left.type='ArrayPattern'] > ArrayExpression.right:not([elements.length=2][elements.0.type=/^(Identifier|MemberExpression)$/][elements.1.type=/^(Identifier|MemberExpression)$/])",
+    message: 'Give each assignment its own line, unless it is a swap.',
+  },
+];
+
 const unusedSyntax = [
+  ...packedLists,
   { selector: 'TSEnumDeclaration', message: 'Use a union of string literals.' },
   { selector: 'Decorator', message: 'Call a function.' },
   {

@@ -39,9 +39,12 @@ export function allowanceOf({ processorMs, contention, lateness }: MachineTrial)
 }
 
 async function tryMachine(): Promise<MachineTrial> {
-  let [processorMs, clockMs, least] = [0, 0, Infinity];
+  let processorMs = 0;
+  let clockMs = 0;
+  let least = Infinity;
   for (let round = 0; round < ROUNDS && clockMs < ROUNDS_MS; round += 1) {
-    const [since, before] = [performance.now(), process.cpuUsage()];
+    const since = performance.now();
+    const before = process.cpuUsage();
     work();
     const { user, system } = process.cpuUsage(before);
     const spentMs = Math.max(1, (user + system) / 1_000);
@@ -59,7 +62,8 @@ async function tryMachine(): Promise<MachineTrial> {
 
 /** The share of a processor that a busy loop gets here now, which is also what a server that never waits would get. */
 export function processorShare(): number {
-  const [since, before] = [performance.now(), process.cpuUsage()];
+  const since = performance.now();
+  const before = process.cpuUsage();
   let clockMs = 0;
   while (clockMs < SHARE_MS) clockMs = performance.now() - since;
   const { user, system } = process.cpuUsage(before);

@@ -17,7 +17,8 @@ if (folder === undefined || more.length > 0) {
 }
 
 const entry = createRequire(import.meta.url).resolve('classic-level');
-const [from, to] = [dirname(entry), resolve(folder, 'leveldb')];
+const from = dirname(entry);
+const to = resolve(folder, 'leveldb');
 const { metafile } = await build({
   entryPoints: [entry],
   outfile: join(to, 'index.cjs'),

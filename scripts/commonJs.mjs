@@ -14,7 +14,8 @@ if (folder === undefined || more.length > 0) {
   process.exit(2);
 }
 
-const [from, to] = [resolve(folder, 'src'), resolve(folder, 'cjs')];
+const from = resolve(folder, 'src');
+const to = resolve(folder, 'cjs');
 
 /** The files with this extension that the entry points of the package import, directly or not. */
 function reachable(extension) {

@@ -89,7 +89,8 @@ function withoutInherited(text) {
 /** TypeDoc's anchors count headings that this page lacks. So each link is resolved again, by its text and its class. */
 function relinked(text) {
   const parts = text.split(/^(?=#+ )/m);
-  const [anchors, counts] = [new Map(), new Map()];
+  const anchors = new Map();
+  const counts = new Map();
   let owner = '';
   const owners = parts.map((part) => {
     const [, level, title] = /^(#+) (.*)/.exec(part);

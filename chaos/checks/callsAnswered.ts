@@ -65,7 +65,8 @@ function isAtSettledLeader(
   if (endedAt === null) return false;
   const before = samples.findLast((sample) => sample.server === server && sample.at <= sentAt - SETTLED_MS);
   if (before === undefined || !leads(before)) return false;
-  const [from, to]: [RunMs, RunMs] = [before.at, endedAt + SETTLED_MS];
+  const from: RunMs = before.at;
+  const to: RunMs = endedAt + SETTLED_MS;
   const lostLeadership = samples.some(
     (sample) => sample.server === server && sample.at > from && sample.at < to && !leads(sample),
   );

@@ -173,7 +173,8 @@ interface BestRun {
 async function bestRun(options: GradingOptions, bestOf: number, listener: GradingListener): Promise<BestRun> {
   const since = performance.now();
   const runs: Omit<BestRun, 'seeds'>[] = [];
-  let [longestMs, extraMs] = [0, 0];
+  let longestMs = 0;
+  let extraMs = 0;
   for (let number = 0; number < bestOf; number += 1) {
     const budgetMs = options.budgetMs + extraMs - (performance.now() - since);
     if (number > 0 && budgetMs < longestMs) break;

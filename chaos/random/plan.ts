@@ -155,7 +155,8 @@ class StepGenerator {
   private flaky(): Step[] {
     const times = this.prng.between(3, 6);
     return Array.from({ length: times }, (): Step[] => {
-      const [one, other] = [this.anyServer(), this.anyServer()];
+      const one = this.anyServer();
+      const other = this.anyServer();
       const cut: Step =
         one === other || this.prng.chance(0.3) ? { isolate: one } : { oneWay: { deaf: one, from: other } };
       return [cut, this.pause(0.1, 0.7), heal, this.pause(0.1, 0.4)];

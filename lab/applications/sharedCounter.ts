@@ -6,7 +6,8 @@ import { promisify } from 'node:util';
 import { connect } from '../../src/client/index.js';
 import { PYTHON_ENV } from '../cluster/python.js';
 
-const [seconds = '', script] = [process.argv[2], join(import.meta.dirname, 'sharedCounter.py')];
+const seconds = process.argv[2] ?? '';
+const script = join(import.meta.dirname, 'sharedCounter.py');
 const client = connect(process.env['SURFSTORE_CLUSTER'] ?? '', { deadlineMs: 60_000 });
 
 async function countHere(): Promise<number> {
@@ -23,7 +24,8 @@ const [here, { stdout }] = await Promise.all([
   countHere(),
   promisify(execFile)('python3', [script, seconds], { env: { ...process.env, ...PYTHON_ENV } }),
 ]);
-const [there, stored] = [Number(stdout), Number(await client.keys.get('counter'))];
+const there = Number(stdout);
+const stored = Number(await client.keys.get('counter'));
 client.close();
 console.log(`counted ${here + there}, stored ${stored} (${there} in Python)`);
 process.exitCode = stored === here + there && here > 0 && there > 0 ? 0 : 1;

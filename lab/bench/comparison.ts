@@ -62,7 +62,8 @@ export async function comparePeers(settings: ComparisonSettings, load: LoadProce
   const syncs = new DiskSyncs();
   const results = await rounds.run(() => syncs.measure());
   if (settings.svg !== undefined) writeFileSync(settings.svg, pictureOf(own, peers, settings, results));
-  const [ours, etcd] = [own[0]?.system, peers.find(({ name }) => name === 'etcd')?.subjects[0]?.system];
+  const ours = own[0]?.system;
+  const etcd = peers.find(({ name }) => name === 'etcd')?.subjects[0]?.system;
   const feeds =
     ours === undefined || etcd === undefined ? [] : [await compareFeeds(ours, etcd, settings), ''];
   const columns = [operationColumn, systemColumn, ...latencyColumns(settings), ...costColumns];

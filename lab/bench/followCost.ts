@@ -12,8 +12,11 @@ import { type Program, surfstore } from '../cluster/program.js';
 import { cpuMicros, memoryMib } from '../cluster/usage.js';
 import { timed, until } from '../cluster/waiting.js';
 
-const [CLIENTS, KEYS, VALUE] = [64, 10_000, 'v'.repeat(32)];
-const [CHANGES_PER_PAGE, PAGES_PER_FILE] = [500, 200];
+const CLIENTS = 64;
+const KEYS = 10_000;
+const VALUE = 'v'.repeat(32);
+const CHANGES_PER_PAGE = 500;
+const PAGES_PER_FILE = 200;
 
 const { rate, seconds, rounds, changes } = new Command()
   .option('--rate <number>', 'writes per second', Number, 2_000)
@@ -32,7 +35,8 @@ async function startFollower(cluster: Cluster, directory: string): Promise<Progr
 /** Writes at the rate for one turn. Returns the number of writes, and the servers' CPU time. */
 async function turn(cluster: Cluster, client: KeyValueClient): Promise<{ writes: number; micros: number }> {
   const cpu = (): number => cluster.ids.reduce((sum, id) => sum + cpuMicros(cluster.process(id).pid), 0);
-  const [startedAt, before] = [performance.now(), cpu()];
+  const startedAt = performance.now();
+  const before = cpu();
   let writes = 0;
   const write = async (): Promise<void> => {
     while (performance.now() - startedAt < seconds * 1_000) {
@@ -46,7 +50,8 @@ async function turn(cluster: Cluster, client: KeyValueClient): Promise<{ writes:
 }
 
 async function measureLoad(cluster: Cluster): Promise<void> {
-  const [client, metadata] = [cluster.connect(KeyValueClient), cluster.connect(MetadataClient)];
+  const client = cluster.connect(KeyValueClient);
+  const metadata = cluster.connect(MetadataClient);
   await turn(cluster, client);
   for (let round = 1; round <= rounds; round += 1) {
     const alone = await turn(cluster, client);
@@ -79,14 +84,17 @@ async function measureRestore(cluster: Cluster, count: number): Promise<void> {
   await (await startFollower(cluster, directory)).kill();
   const [period] = readCatalog(directory).periods;
   if (period === undefined) throw new Error('the follower has recorded nothing');
-  const [{ headers, end }, [base]] = [period, period.bases];
+  const { headers, end } = period;
+  const [base] = period.bases;
   let { through } = end;
-  const [{ timeline }, author] = [end, { kind: 'token', name: 'app' }];
-  for (let [done, number] = [0, (headers.at(-1)?.number ?? 0) + 1]; done < count; number += 1) {
+  const { timeline } = end;
+  const author = { kind: 'token', name: 'app' };
+  for (let done = 0, number = (headers.at(-1)?.number ?? 0) + 1; done < count; number += 1) {
     const writer = await ChangeWriter.create(directory, { number, through, timeline, base, bytes: 0 });
     for (let page = 0; page < PAGES_PER_FILE && done < count; page += 1, done += CHANGES_PER_PAGE) {
       const records = Array.from({ length: CHANGES_PER_PAGE }, (_, at) => {
-        const [name, version] = [`new/key-${(done + at) % KEYS}`, Math.floor((done + at) / KEYS) + 1];
+        const name = `new/key-${(done + at) % KEYS}`;
+        const version = Math.floor((done + at) / KEYS) + 1;
         return {
           of: 'keys',
           name,

@@ -99,8 +99,10 @@ async function restart({ cluster, client }: BenchStore): Promise<void> {
 async function list({ cluster, client }: BenchStore, expected: number): Promise<void> {
   for (const which of ['first', 'second']) {
     await cluster.loopDelay(0);
-    const [startedAt, beforeMib] = [performance.now(), cluster.memoryMib(0)];
-    let [listed, peakMib] = [0, beforeMib];
+    const startedAt = performance.now();
+    const beforeMib = cluster.memoryMib(0);
+    let listed = 0;
+    let peakMib = beforeMib;
     for (let page = await client.getChanges({ of: 'files' }); ;) {
       listed += page.records.length;
       peakMib = Math.max(peakMib, cluster.memoryMib(0));
@@ -129,7 +131,8 @@ async function watchOneChange(store: BenchStore): Promise<void> {
   const idleWith = async (path: string): Promise<{ bytes: number; micros: number }> => {
     for (;;) {
       if (!watcher.isRunning) throw new Error(`sync --watch has ended: ${watcher.stderr}`);
-      const [was, isThere] = [{ bytes, micros: cpuMicros(watcher.pid) }, existsSync(join(folder, path))];
+      const was = { bytes, micros: cpuMicros(watcher.pid) };
+      const isThere = existsSync(join(folder, path));
       await sleep(IDLE_MS);
       if (isThere && bytes === was.bytes && cpuMicros(watcher.pid) - was.micros < IDLE_CPU_MICROS) return was;
     }
@@ -144,7 +147,8 @@ async function watchOneChange(store: BenchStore): Promise<void> {
 }
 
 async function syncPrefix({ cluster }: BenchStore): Promise<void> {
-  const [startedAt, folder] = [performance.now(), temporaryFolder()];
+  const startedAt = performance.now();
+  const folder = temporaryFolder();
   await startSync(cluster.port(0), folder, '--prefix', 'album7/').output();
   const isWhole = (name: string): boolean => statSync(join(folder, name)).size === LARGE.hashes * BLOCK_BYTES;
   const synced = readdirSync(folder).filter(isWhole).length;

@@ -99,7 +99,8 @@ class InProcessCommand {
     signal.throwIfAborted();
     const capture = (name: 'stdout' | 'stderr'): PassThrough =>
       new PassThrough({ encoding: 'utf8' }).on('data', (text: string) => (this[name] += text));
-    const [ownCwd, ownExitCode] = [process.cwd(), process.exitCode];
+    const ownCwd = process.cwd();
+    const ownExitCode = process.exitCode;
     process.chdir(cwd);
     process.exitCode = 0;
     const restore = replaceInProcess({

@@ -197,7 +197,8 @@ async function alarm(store: Store): Promise<void> {
 }
 
 async function moveLeader(store: Store): Promise<void> {
-  const [command, follower] = [store.etcdctlCommand(await store.leader()), await store.follower()];
+  const command = store.etcdctlCommand(await store.leader());
+  const follower = await store.follower();
   await assert.rejects(run(...command, 'move-leader', '1'), /bad leader transferee/);
   await run(...command, 'move-leader', rowsOf(await store.etcdctl('member', 'list'))[follower]?.[0] ?? '');
   assert.equal(await store.leader(), follower);

@@ -13,7 +13,8 @@ const REQUEST = Buffer.from('\0\0\0\0\x03\x0a\x01k');
 
 export async function checkHttp2Tools(): Promise<void> {
   for (const isSecure of [false, true]) {
-    const [store, folder] = [await Store.start(isSecure ? { tokens: [] } : {}), temporaryFolder()];
+    const store = await Store.start(isSecure ? { tokens: [] } : {});
+    const folder = temporaryFolder();
     const id = await store.follower();
     const value = 'v'.repeat(100_000);
     writeFileSync(join(folder, 'request'), REQUEST);

@@ -61,9 +61,11 @@ export class Digest {
     const { servers, sums } = this;
     const fingerprints = new Int32Array(2 * renamings.length);
     renamings.forEach((names, position) => {
-      let [high, low] = [0, 0];
+      let high = 0;
+      let low = 0;
       for (let cell = 0; 2 * cell < sums.length; cell += 1) {
-        const [sumHigh, sumLow] = [sums[2 * cell] ?? 0, sums[2 * cell + 1] ?? 0];
+        const sumHigh = sums[2 * cell] ?? 0;
+        const sumLow = sums[2 * cell + 1] ?? 0;
         if (sumHigh === 0 && sumLow === 0) continue;
         const owner = names[Math.floor(cell / (servers + 1)) - 1] ?? NO_SERVER;
         const named = names[(cell % (servers + 1)) - 1] ?? NO_SERVER;

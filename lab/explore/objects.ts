@@ -112,7 +112,8 @@ function withTokens(text: string): string {
 }
 
 function hashed(text: string, server: number): HashedText {
-  let [high, low] = [1, 1];
+  let high = 1;
+  let low = 1;
   for (let at = 0; at < text.length; at += 1) {
     high = mixHigh(high, text.charCodeAt(at));
     low = mixLow(low, text.charCodeAt(at));

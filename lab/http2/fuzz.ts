@@ -8,7 +8,8 @@ import { randomBytes, splitAtRandom, validTraffic } from './traffic.js';
 export const CONNECTIONS_PER_SEED = 50;
 
 function mutated(prng: Prng, original: Buffer): Buffer {
-  const [bytes, choice] = [Buffer.from(original), prng.between(0, 4)];
+  const bytes = Buffer.from(original);
+  const choice = prng.between(0, 4);
   const payload = bytes.subarray(HEAD_BYTES);
   if (choice === 0)
     return frame(
@@ -45,7 +46,9 @@ export async function fuzz(seed: number): Promise<number> {
   const decoder = new HpackDecoder();
   let survivors = 0;
   for (let round = 0; round < CONNECTIONS_PER_SEED; round += 1) {
-    const [frames, peer, probe] = [[...valid], new EchoPeer(), randomBytes(prng, 8)];
+    const frames = [...valid];
+    const peer = new EchoPeer();
+    const probe = randomBytes(prng, 8);
     for (let edits = prng.between(1, 3); edits > 0; edits -= 1) {
       const at = prng.between(0, frames.length - 1);
       frames.splice(

@@ -13,7 +13,8 @@ const { seed: first, seconds } = new Command('http2')
   .parse()
   .opts<{ seed: number; seconds: number }>();
 
-let [seed, survivors] = [first, 0];
+let seed = first;
+let survivors = 0;
 const peakMib = (): number => process.resourceUsage().maxRSS >> 10;
 console.log(`first seed ${first}`);
 process.once('exit', () =>

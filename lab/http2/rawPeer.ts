@@ -87,7 +87,8 @@ export function echoOf(headers: object, body: readonly Buffer[]): Buffer {
   return Buffer.concat([Buffer.from(JSON.stringify(headers)), ...body]);
 }
 
-const [HEAD, TRAILERS] = [encodeFields({ ':status': '200' }), encodeFields({ end: '1' })];
+const HEAD = encodeFields({ ':status': '200' });
+const TRAILERS = encodeFields({ end: '1' });
 
 /** A peer of our server, which answers each complete request with its headers and its body. */
 export class EchoPeer extends RawPeer {

@@ -40,7 +40,9 @@ async function recordHeaders(prng: Prng, count: number): Promise<Frame[]> {
 /** The frames that follow the opening, and the ids of the requests that they complete. */
 export async function validTraffic(prng: Prng): Promise<{ frames: Buffer[]; completed: number[] }> {
   const unopened = await recordHeaders(prng, prng.between(1, 12));
-  const [frames, open, completed] = [[] as Buffer[], new Set<number>(), [] as number[]];
+  const frames = [] as Buffer[];
+  const open = new Set<number>();
+  const completed = [] as number[];
   const padded = (type: number, flags: number, id: number, ...parts: readonly Buffer[]): void => {
     const padding = prng.pick([-1, -1, 0, 7, 255]);
     frames.push(
@@ -60,7 +62,8 @@ export async function validTraffic(prng: Prng): Promise<{ frames: Buffer[]; comp
   };
   while (unopened.length + open.size > 0) {
     if (open.size === 0 || prng.chance(0.3)) unopened.splice(0, 1).forEach(begin);
-    const [id, choice] = [prng.pick([...open]), prng.between(0, 12)];
+    const id = prng.pick([...open]);
+    const choice = prng.between(0, 12);
     if (choice <= 3) open.delete(id);
     if (choice <= 2) completed.push(id);
     if (choice <= 1) padded(FRAME.data, FLAG.endStream, id, randomBytes(prng, prng.between(0, 20)));

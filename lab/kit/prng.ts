@@ -34,7 +34,9 @@ export class Prng {
     const shuffled = [...items];
     for (let last = shuffled.length - 1; last > 0; last -= 1) {
       const chosen = this.between(0, last);
-      [shuffled[last], shuffled[chosen]] = [shuffled[chosen] as T, shuffled[last] as T];
+      const item = shuffled[chosen] as T;
+      shuffled[chosen] = shuffled[last] as T;
+      shuffled[last] = item;
     }
     return shuffled;
   }

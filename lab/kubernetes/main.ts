@@ -8,7 +8,8 @@ import { runProcedures } from './procedures.js';
 
 new Command('kubernetes').description('checks the Kubernetes manifests; needs Linux and root').parse();
 
-const [UNSHARE, OUTER] = [['--net', '--mount'], 'SURFSTORE_OUTER_NAMESPACE'];
+const UNSHARE = ['--net', '--mount'];
+const OUTER = 'SURFSTORE_OUTER_NAMESPACE';
 const outer = process.env[OUTER];
 
 if (outer !== undefined && outer !== readlinkSync('/proc/self/ns/net')) {

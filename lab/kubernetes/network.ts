@@ -5,7 +5,9 @@ import { temporaryFile } from '../cluster/cluster.js';
 
 const GATEWAY = '10.77.0.1';
 const DOMAIN = 'cluster.local';
-const [HEADER_BYTES, TYPE_A, NXDOMAIN] = [12, 1, 3];
+const HEADER_BYTES = 12;
+const TYPE_A = 1;
+const NXDOMAIN = 3;
 
 /** A bridge with one network namespace for each IP address, and a DNS server. Only for a process in private namespaces. */
 export class PodNetwork {
@@ -39,7 +41,8 @@ export class PodNetwork {
   /** Creates a network namespace that is named after its address. */
   newAddress(): string {
     this.hosts += 1;
-    const [address, link] = [GATEWAY.replace(/\d+$/, String(this.hosts)), `pod${this.hosts}`];
+    const address = GATEWAY.replace(/\d+$/, String(this.hosts));
+    const link = `pod${this.hosts}`;
     ip(
       `netns add ${address}`,
       `link add name ${link} type veth peer name eth0 netns ${address}`,

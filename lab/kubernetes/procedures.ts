@@ -40,10 +40,8 @@ class Load {
   }
 
   private newClient(): KeyValueClient {
-    const [{ operate: token = '' }, { 'ca.crt': ca = '' }] = [
-      this.site.dataOf('Secret', 'surfstore-tokens'),
-      this.site.dataOf('Secret', 'surfstore-tls'),
-    ];
+    const { operate: token = '' } = this.site.dataOf('Secret', 'surfstore-tokens');
+    const { 'ca.crt': ca = '' } = this.site.dataOf('Secret', 'surfstore-tls');
     const client = new KeyValueClient('surfstore.surfstore.svc:9001', { token, ca, deadlineMs: STEP_MS });
     atEnd(() => client.close());
     return client;
@@ -158,7 +156,8 @@ async function upgrade(site: Installation): Promise<void> {
 /** The names lead to the wrong pods for the first seconds. */
 async function swappedAddresses(site: Installation): Promise<void> {
   const { network } = site;
-  const [{ resolve }, before] = [network, ALL.map((index) => site.pod(index))];
+  const { resolve } = network;
+  const before = ALL.map((index) => site.pod(index));
   network.resolve = (name) =>
     before.filter((pod) => name.startsWith(`${pod.name}.`)).map(({ address }) => address);
   await site.stop(...ALL);

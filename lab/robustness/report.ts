@@ -18,7 +18,8 @@ export async function runAndExit(...plans: readonly Partial<Plan>[]): Promise<ne
     const { lines, series } = measurements;
     if (lines.length > 0) console.log(`${lines.join('\n')}\n${JSON.stringify({ series, problems: [] })}`);
   }).catch((error: unknown) => {
-    const [isSkipped, message] = [error instanceof NotApplicable, messageOf(error)];
+    const isSkipped = error instanceof NotApplicable;
+    const message = messageOf(error);
     console.log(
       isSkipped
         ? `skipped: ${message}`

@@ -179,7 +179,8 @@ const UPLOADS_PER_ATTEMPT = 4;
 /** Clients that write large values, over slow links. */
 function withLargeValues(plan: Plan, random: Prng): Plan {
   if (random.chance(0.9)) return plan;
-  const [isAlone, hasNoTimeout] = [random.chance(0.6), random.chance(0.7)];
+  const isAlone = random.chance(0.6);
+  const hasNoTimeout = random.chance(0.7);
   const bytesPerSecond = random.pick([1_250_000, 6_250_000, 12_500_000]);
   const itemChars = Math.min(random.pick([200_000, 1_000_000, 4_000_000, 8_000_000]), bytesPerSecond);
   const uploadMs = (itemChars / bytesPerSecond) * 1000;

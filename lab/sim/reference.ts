@@ -118,7 +118,9 @@ export class Reference {
   /** A file or a key as clients get it. */
   recordOf(of: NameSpace, name: string): NamedRecord | undefined {
     const revision = this.revisions.get(`${of === 'files' ? 'file' : 'key'} ${name}`) ?? 0;
-    const [file, value, expiry] = [this.files.get(name), this.keys.get(name), this.expiries.get(name)];
+    const file = this.files.get(name);
+    const value = this.keys.get(name);
+    const expiry = this.expiries.get(name);
     if (of === 'files') return file && { name, revision, version: file.version, hashlist: file.hashList };
     if (value === undefined) return undefined;
     const attributes = this.level < 3 ? {} : (this.attributes.get(name) ?? { created: revision, version: 1 });

@@ -41,7 +41,8 @@ export class ReferenceHistory {
       this.compact(revision);
       this.horizon = revision;
     }
-    [this.budget, this.forMs] = [budget, forMs];
+    this.budget = budget;
+    this.forMs = forMs;
   }
 
   compact(revision: number): void {

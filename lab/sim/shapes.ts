@@ -43,7 +43,8 @@ function passesBetween(shape: Shape, from: number, to: number): boolean {
     case 'star':
       return from === 0 || to === 0;
     case 'bridges': {
-      const [low, high] = [Math.min(from, to), Math.max(from, to)];
+      const low = Math.min(from, to);
+      const high = Math.max(from, to);
       return low >= shape.group || high < shape.group + shape.over;
     }
     case 'oneWay':

@@ -105,7 +105,8 @@ export class BackupRun {
     const keys = this.old.connect(KeyValueClient, PATIENT);
     const stored = new Map<string, string>();
     for (let number = 0; number < 4 * this.options.megabytes; number += 1) {
-      const [key, value] = [`key ${number}`, String(number).padEnd(MEGABYTE / 4, 'v')];
+      const key = `key ${number}`;
+      const value = String(number).padEnd(MEGABYTE / 4, 'v');
       await keys.put(key, value);
       stored.set(key, value);
     }
@@ -120,7 +121,8 @@ export class BackupRun {
     const config = join(temporaryFolder(), 'leader-first.txt');
     const lines = [leader, ...old.others(leader)].map((id, at) => `metadata${at}: ${old.addresses[id]}\n`);
     writeFileSync(config, `M: 3\n${lines.join('')}`);
-    const [term, before] = [await old.term(leader), [...load.acknowledged]];
+    const term = await old.term(leader);
+    const before = [...load.acknowledged];
     const { value, tookMs } = await timed(() => this.must('backup', 'save', config, temporaryFolder()));
     const { sent } = load;
     const file = value.slice(0, value.indexOf('.jsonl') + '.jsonl'.length);
@@ -203,7 +205,8 @@ export class BackupRun {
     assert.ok(await files.updateFile('.gone', 1, ['0']), 'three of five accept a write');
     const copy = temporaryFolder();
     await this.must('sync', restored.addresses[2] ?? '', copy, '--tree');
-    const [original, synced] = [contentOf(folder), contentOf(copy)];
+    const original = contentOf(folder);
+    const synced = contentOf(copy);
     assert.deepEqual(original, synced, 'the synced folder comes back byte for byte');
     this.figures.syncedFiles = synced.size;
   }

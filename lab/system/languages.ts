@@ -76,7 +76,9 @@ export async function runLanguages(
   main: string | undefined,
 ): Promise<Record<'ran' | 'skipped' | 'problems', string[]>> {
   const cluster = await Cluster.prepare(1, [], { main, startMs: LONG_TIMEOUT_MS });
-  const [secrets, unrelated, token] = [new ClusterSecrets(cluster), new ClusterSecrets(cluster), newToken()];
+  const secrets = new ClusterSecrets(cluster);
+  const unrelated = new ClusterSecrets(cluster);
+  const token = newToken();
   await unrelated.certs();
   for (const flags of [[], ['--new-ca'], ['--renew']]) await secrets.certs(...flags);
   secrets.copyTo(0, [`peer ${newToken()}`, `write ${token}`]);

@@ -41,7 +41,8 @@ export class RandomTree {
       .filter((each) => !isOutside(each, 'tree') && each !== IGNORE_FILE)
       .map((each) => join(this.root, each));
     if (paths.length === 0) return 'nothing';
-    const [path, other] = [prng.pick(paths), prng.pick(paths)];
+    const path = prng.pick(paths);
+    const other = prng.pick(paths);
     const [kind, change] = prng.pick(Object.entries(this.changesOf(path, other)));
     change();
     return `${kind} ${path.slice(this.root.length)} (${other.slice(this.root.length)})`;

@@ -130,8 +130,10 @@ class Trial {
 
   private async revert(to: number, deletesNewer: boolean): Promise<keyof Counts> {
     const { folders, events, prefix } = this;
-    const [before, rulesBefore] = [await this.storedNames(), await ignoreRules(folders[0])];
-    const [failed, warnings] = [new Set<string>(), new Array<string>()];
+    const before = await this.storedNames();
+    const rulesBefore = await ignoreRules(folders[0]);
+    const failed = new Set<string>();
+    const warnings = new Array<string>();
     const request = { of: 'files', name: prefix, isPrefix: true, deletesNewer, isDryRun: false } as const;
     await new Reverter(this.store, request, {
       planned: () => events.push(`revert${deletesNewer ? ' --delete-newer' : ''}`),
@@ -186,7 +188,9 @@ class Trial {
   /** As `sync --tree` does, without the time that a process takes to start. */
   private async sync(...folders: readonly string[]): Promise<void> {
     const { prefix } = this;
-    const [ignore, nowMs, newId] = [(): void => undefined, Date.now, randomUUID];
+    const ignore = (): void => undefined;
+    const nowMs = Date.now;
+    const newId = randomUUID;
     for (const folder of folders) {
       const files = new NodeFileSystem(folder);
       const cache = new MapCache(files, prefix);

@@ -67,7 +67,9 @@ function entriesOf(periods: readonly Period[], backups: readonly ListedBackup[])
   };
   const entries: CatalogEntry[] = [];
   for (const period of periods) {
-    const [first, previous, base] = [period.headers[0], entries.at(-1), identifyingBase(period, backups)];
+    const first = period.headers[0];
+    const previous = entries.at(-1);
+    const base = identifyingBase(period, backups);
     const isAhead = (first?.through.revision ?? 0) >= (previous?.revision ?? Infinity);
     const goesOn = isAhead && first?.gap !== 'start' && first?.gap !== 'cluster';
     const cluster = base === undefined && goesOn ? previous?.cluster : base?.cluster;
@@ -119,7 +121,8 @@ function oldestFirst(entries: readonly CatalogEntry[]): CatalogEntry[] {
     (a, b) => a.revision - b.revision || rank(a) - rank(b) || Date.parse(a.time) - Date.parse(b.time),
   );
   // An entry counts as no newer than the entries of its lineage that follow it, whatever its clock said.
-  const [earliest, times] = [new Map<Lineage, number>(), new Map<CatalogEntry, number>()];
+  const earliest = new Map<Lineage, number>();
+  const times = new Map<CatalogEntry, number>();
   for (const entry of byRevision.toReversed()) {
     const timeMs = Math.min(Date.parse(entry.time), earliest.get(entry.lineage) ?? Infinity);
     earliest.set(entry.lineage, timeMs);

@@ -15,7 +15,8 @@ export interface LastBackup {
 
 /** For each cluster, the latest backup or base: by revision, by time, and among those that have all their blocks. */
 export async function lastBackups(catalog: Catalog): Promise<LastBackup[]> {
-  const [found, lasts] = [[] as LastBackup[], lastOfEachCluster(catalog)];
+  const found = [] as LastBackup[];
+  const lasts = lastOfEachCluster(catalog);
   const latest = lasts.at(-1)?.cluster;
   for (const { cluster } of lasts) {
     const usableOfCluster = catalog.entries.filter((entry) => entry.cluster === cluster && isUsable(entry));

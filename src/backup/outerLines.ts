@@ -16,7 +16,8 @@ export function readOuterLines(path: string): readonly [first: string, last: str
     return bytes.subarray(0, readSync(file, bytes, 0, PIECE_BYTES, position));
   };
   try {
-    const [start, { size }] = [read(0), fstatSync(file)];
+    const start = read(0);
+    const { size } = fstatSync(file);
     const lines = linesIn(decodeText(start));
     if (size <= PIECE_BYTES) return [lines[0] ?? '', lines.at(-1) ?? ''];
     const end = read(size - PIECE_BYTES);

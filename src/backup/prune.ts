@@ -59,7 +59,8 @@ export async function pruneBackups(directory: string, options: PruneOptions): Pr
     );
   const { backups: expired, changes: numbers, spared } = await findExpired(catalog, options);
   const files = expired.map((name) => join(directory, name));
-  const [changes, deleted] = [numbers.map((number) => changePathIn(directory, number)), new Set(numbers)];
+  const changes = numbers.map((number) => changePathIn(directory, number));
+  const deleted = new Set(numbers);
   const result = { files, changes: changes.length, kept: count - files.length, spared };
   if (options.dryRun !== true) await removeAbandoned(directory);
   const damage = catalog.problems.find(({ number }) => !deleted.has(number));

@@ -42,7 +42,8 @@ export async function recoveryOf(
   const term = Math.max(1, stored.hardState.term);
   beginTimeline(state, { term, firstRevision });
   reviseAfter(state, committed);
-  const [cluster, directory] = [generateId(), generateId()];
+  const cluster = generateId();
+  const directory = generateId();
   return {
     snapshot: firstSnapshot(state, term, recoveredConfiguration(cluster, servers, server, directory)),
     identity: boundIdentity(directory, cluster),

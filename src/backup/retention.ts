@@ -100,7 +100,8 @@ function basesToKeep(
   const last = chain.findLast(({ header }) => header !== undefined);
   if (isLast && last !== undefined) wanted.push(last);
   const byMoment = wanted.flatMap(({ header, period }) => {
-    const [bases, start] = [period?.bases ?? [], header?.through.revision ?? 0];
+    const bases = period?.bases ?? [];
+    const start = header?.through.revision ?? 0;
     const existing = bases.findLast(({ revision }) => revision <= start) ?? bases[0];
     return [header?.base ?? named[0], existing].filter((base) => base !== undefined);
   });

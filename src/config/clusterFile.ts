@@ -246,7 +246,8 @@ function labelledLines(text: string, name: string): Line[] {
     if (colon < 1) {
       throw new ConfigError(`${where}: expected "M: N" or "metadataI: host:port", found ${shown(content)}`);
     }
-    const [label, value] = [content.slice(0, colon).trim(), content.slice(colon + 1).trim()];
+    const label = content.slice(0, colon).trim();
+    const value = content.slice(colon + 1).trim();
     return [{ where, number: index + 1, label, value, isCutInNumber: /^[^#]*\d#\d/.test(raw) }];
   });
 }

@@ -11,7 +11,8 @@ export function isLocalHost(host: string): boolean {
  * move, yet it must exchange `localhost` for its real host before other machines can join it.
  */
 function isRenamed(before: string, after: string): boolean {
-  const [a, b] = [parseAddress(before), parseAddress(after)];
+  const a = parseAddress(before);
+  const b = parseAddress(after);
   return a.port === b.port && (isLocalHost(a.host) || isLocalHost(b.host));
 }
 

@@ -197,7 +197,8 @@ function repairs(cluster: ClusterSummary): string[] {
   const gone = cluster.gone.filter(({ sample, isDenied }) => !isFull(sample) && isDenied !== true);
   const inState = (lifecycle: Sample['lifecycle']): ServerView[] =>
     gone.filter(({ sample, failure }) => failure === null && sample?.lifecycle === lifecycle);
-  const [failed, replaced] = [inState('failed'), inState('replaced')];
+  const failed = inState('failed');
+  const replaced = inState('replaced');
   const ended = gone.filter(hasEnded);
   const silent = gone.filter((view) => ![...failed, ...replaced, ...ended].includes(view));
   for (const { id, failure } of deniedOf(cluster)) steps.push(`get access to server ${id}: ${failure ?? ''}`);

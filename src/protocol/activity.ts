@@ -48,10 +48,8 @@ export interface Activity {
 
 /** Such as `4,812 files overwritten under photos/`. */
 export function burstText(of: NameSpace, { kind, changes, folder, names }: Burst): string {
-  const [count, place] = [
-    changes.toLocaleString('en-US'),
-    folder === '' ? '' : ` under ${escapedName(folder)}`,
-  ];
+  const count = changes.toLocaleString('en-US');
+  const place = folder === '' ? '' : ` under ${escapedName(folder)}`;
   const only = names.length === 1 ? escapedName(names.join()) : undefined;
   const times = changes === 1 ? '1 change' : `${count} changes`;
   if (kind === 'attributes') return `permissions or times recorded${place}`;
@@ -78,11 +76,9 @@ export class SiblingCheck {
   get warning(): string | undefined {
     const { prefix, hasFolder, sibling } = this;
     if (!hasFolder || sibling === undefined || prefix === '' || prefix.endsWith('/')) return undefined;
-    const [given, other, folder] = [
-      JSON.stringify(prefix),
-      JSON.stringify(sibling),
-      JSON.stringify(`${prefix}/`),
-    ];
+    const given = JSON.stringify(prefix);
+    const other = JSON.stringify(sibling);
+    const folder = JSON.stringify(`${prefix}/`);
     return `the prefix ${given} also covers ${other}; for the folder alone, write ${folder}`;
   }
 }

@@ -62,7 +62,8 @@ export function isFiltering({ by, byKind, byNote }: AuthorFilter): boolean {
 export function matcherOf(filter: AuthorFilter): (change: Attribution) => boolean {
   if (!isFiltering(filter)) return () => true;
   // The tokens file normalizes its names.
-  const [name, note] = [filter.by?.normalize(), filter.byNote && cleanNote(filter.byNote)];
+  const name = filter.by?.normalize();
+  const note = filter.byNote && cleanNote(filter.byNote);
   return ({ author, note: changeNote = '' }) =>
     author !== undefined &&
     (name === undefined || name === author.name.normalize()) &&

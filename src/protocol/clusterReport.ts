@@ -23,7 +23,9 @@ export interface ClusterReport {
 /** Reads an answer to `surfstore.status`; undefined for that of another implementation. */
 export function clusterReportIn(status: ParsedValue): ClusterReport | undefined {
   if (!(status instanceof Map)) return undefined;
-  const [id, cluster, members] = [status.get('id'), status.get('cluster'), status.get('members')];
+  const id = status.get('id');
+  const cluster = status.get('cluster');
+  const members = status.get('members');
   if (typeof id !== 'number' || typeof cluster !== 'string') return undefined;
   const isConfigured = Number(status.get('configurationIndex')) > 0;
   return {

@@ -173,7 +173,9 @@ function isId(value: unknown, size: number): value is number {
 
 /** The URL fragment that opens the Raft page in this state, with the default rules. */
 export async function linkToStart(start: Start, seed: number): Promise<string> {
-  const [mode, position, actions] = [0, 0, []];
+  const mode = 0;
+  const position = 0;
+  const actions: unknown[] = [];
   return (
     PREFIX + (await pack([seed, start.servers.length, mode, position, actions, { start: packStart(start) }]))
   );

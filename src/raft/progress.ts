@@ -217,7 +217,10 @@ export class Progress {
   /** Records whether the follower counts towards a quorum. */
   setVoter(isVoter: boolean): void {
     this.isVoter = isVoter;
-    if (isVoter) [this.isCaughtUp, this.catchUpRound] = [false, null];
+    if (isVoter) {
+      this.isCaughtUp = false;
+      this.catchUpRound = null;
+    }
   }
 
   /** At a heartbeat a follower that could not be reached is tried again. */

@@ -164,7 +164,8 @@ export class AttributeRevert {
     const matches = selectorOf(this.comparison);
     const isByAuthor = (version: Version): boolean => version.revision > past.revision && matches(version);
     const versions: Version[] = [];
-    const [name, newest] = [attributesEntryOf(directory), current?.revision ?? 0];
+    const name = attributesEntryOf(directory);
+    const newest = current?.revision ?? 0;
     const recorded = past.backup?.later?.versionsOfEntry(name);
     if (current !== undefined && newest > (recorded?.[0]?.revision ?? Infinity)) recorded?.unshift(current);
     for await (const version of recorded ?? versionsOf(this.store.client, 'files', name)) {
@@ -219,7 +220,8 @@ export class AttributeRevert {
         (unknown === undefined && (authored === undefined || path.endsWith('/')));
       return comparison.deletesNewer && isKnown ? noAttributes : now;
     }
-    const [pastVersion, version] = [versionOf(comparison.past.records.get(path)), this.versionAfter(path)];
+    const pastVersion = versionOf(comparison.past.records.get(path));
+    const version = this.versionAfter(path);
     const mode = then?.mode ?? now.mode;
     if (then?.time?.version === pastVersion) return { mode, time: { ms: then.time.ms, version } };
     // The past line is of an earlier content.

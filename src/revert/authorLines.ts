@@ -12,7 +12,8 @@ export class AuthorLines {
   /** Takes the next version of the entry, beginning with the version at the target. */
   add(next: AttributeLines, isByAuthor: boolean): void {
     for (const path of new Set([...this.previous.keys(), ...next.keys()])) {
-      const [before = noAttributes, after = noAttributes] = [this.previous.get(path), next.get(path)];
+      const before = this.previous.get(path) ?? noAttributes;
+      const after = next.get(path) ?? noAttributes;
       if (!path.endsWith('/')) this.addFile(path, before, after, isByAuthor);
       else if (isByAuthor || before.mode === after.mode) continue;
       else if (after.mode === undefined) this.lines.delete(path);

@@ -83,7 +83,8 @@ export function* recordedPages(
     yield page;
   }
   yield [...new Set([...latest.keys(), ...present.records.keys()])].flatMap((name): Version[] => {
-    const [recorded, current] = [latest.get(name), present.records.get(name)];
+    const recorded = latest.get(name);
+    const current = present.records.get(name);
     // A name without a record may have a tombstone that was purged.
     const isRewritten = recorded && current && recorded.revision !== current.revision;
     if (!isRewritten && contentOf(liveRecord(recorded)) === contentOf(liveRecord(current))) return [];

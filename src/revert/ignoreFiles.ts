@@ -16,7 +16,8 @@ export async function respectIgnoreRules(store: RevertStore, scope: Comparison, 
   const remedy = isSuggested ? 'give its name to surfstore revert' : 'give its name';
   const above = [IGNORE_FILE, ...foldersOf(`${prefix}x`).map((folder) => `${folder}/${IGNORE_FILE}`)];
   for (const file of new Set([...above, ...names.filter(isIgnoreFile)])) {
-    const [isListed, shown] = [covers(scope, file), JSON.stringify(file)];
+    const isListed = covers(scope, file);
+    const shown = JSON.stringify(file);
     const record = isListed ? present.records.get(file) : await fileIfPermitted(store, file);
     if (!isListed && record === undefined && names.some(returns))
       plan.warnings.push(`the token cannot read ${shown}, which may ignore the deleted files that return`);
@@ -25,14 +26,17 @@ export async function respectIgnoreRules(store: RevertStore, scope: Comparison, 
       isListed && (past.authored === undefined || plan.steps.has(file))
         ? past.records.get(file)
         : await past.file(file);
-    const [now, then] = [await readText(store, store, record), await readText(store, past, old)];
+    const now = await readText(store, store, record);
+    const then = await readText(store, past, old);
     if (now === undefined && old?.revision === record?.revision && past.backup === undefined) continue;
     if (plan.steps.has(file) && (isSuggested || file !== prefix)) keepRules(plan, file, remedy, now, then);
     // Rules that cannot be read may ignore anything.
     const rules = plan.steps.has(file) ? (plan.texts.get(file) ?? then ?? '') : now;
-    const [ruleNow, ruleThen] = [await matcher(file, rules ?? '*'), await matcher(file, then ?? '')];
+    const ruleNow = await matcher(file, rules ?? '*');
+    const ruleThen = await matcher(file, then ?? '');
     for (const name of names) {
-      const [rule, isOldRule] = [ruleNow(name), rules !== undefined && ruleThen(name) !== undefined];
+      const rule = ruleNow(name);
+      const isOldRule = rules !== undefined && ruleThen(name) !== undefined;
       if (rule === undefined || plan.steps.get(name)?.delete === true) continue;
       const reason = `the rule ${JSON.stringify(rule)} in ${shown} ignores it now`;
       const cause = rules === undefined ? `${shown} cannot be read, and may ignore it` : reason;
@@ -48,7 +52,8 @@ export async function respectIgnoreRules(store: RevertStore, scope: Comparison, 
 
 /** Changes the step of an ignore file that would lose a rule. A text is undefined if it cannot be read. */
 function keepRules(plan: Plan, file: string, remedy: string, now?: string, then?: string): void {
-  const [lost, isDeleted] = [lostRules(now, then), plan.steps.get(file)?.delete === true];
+  const lost = lostRules(now, then);
+  const isDeleted = plan.steps.get(file)?.delete === true;
   if (lost.length === 0 && !(isDeleted && now === undefined)) return;
   const text = [...(then ? [then.replace(/\r?\n$/, '')] : []), ...lost, ''].join('\n');
   const advice = `to revert it exactly, ${remedy}`;
@@ -68,7 +73,8 @@ function keepRules(plan: Plan, file: string, remedy: string, now?: string, then?
  * line decides, so a rule is lost if it is missing, or if a new exception follows it.
  */
 export function lostRules(now = '', then = ''): string[] {
-  const [before, after] = [positionsOfRules(now), positionsOfRules(then)];
+  const before = positionsOfRules(now);
+  const after = positionsOfRules(then);
   const exceptions = [...after].filter(([line]) => line.startsWith('!'));
   const isLost = (rule: string, at: number, thenAt = after.get(rule)): boolean =>
     thenAt === undefined ||
@@ -85,7 +91,8 @@ function positionsOfRules(text: string): Map<string, number> {
 async function matcher(file: string, text: string): Promise<(name: string) => string | undefined> {
   // The client library needs no other package, so this one is loaded on first use.
   const { default: ignore } = await import('ignore');
-  const [folder, rules] = [folderOf(file), ignore().add(text.split(/[\r\n]/))];
+  const folder = folderOf(file);
+  const rules = ignore().add(text.split(/[\r\n]/));
   return (name) => {
     const path = name.slice(folder.length).normalize();
     const result = name.startsWith(folder) && ignore.isPathValid(path) ? rules.test(path) : undefined;

@@ -26,7 +26,8 @@ export async function collectRevert(
 ): Promise<{ result: RevertResult; report: Report; isPlanned: boolean; error: unknown }> {
   const names: RevertResult['names'][number][] = [];
   const warnings: string[] = [];
-  let [written, steps] = [0, 0];
+  let written = 0;
+  let steps = 0;
   let from: number | undefined;
   const reverter = new Reverter(store, request, {
     planned: (plan) => void ({ from, steps } = plan),

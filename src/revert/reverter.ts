@@ -70,7 +70,8 @@ export class Reverter {
     const scope = { ...this.request, present: await this.history.list(undefined) };
     const later = isFiltering(scope) ? past.backup?.later : undefined;
     if (later === undefined) return this.apply({ ...scope, past });
-    const [pages, at] = [recordedPages(past, later, scope.present), later.revision];
+    const pages = recordedPages(past, later, scope.present);
+    const at = later.revision;
     const authored = await authorPast(pages, scope, { to: at, from: at }, this.report.listener);
     await this.apply({ ...scope, past: { ...past, ...authored } });
   }
@@ -198,7 +199,8 @@ export class Reverter {
           : `${past.title}, only the changes of ${selectionText(comparison)}`,
       steps: plan.steps.size,
     });
-    [report.nowExpiring, report.isPartial] = [plan.nowExpiring, past.unknown !== undefined];
+    report.nowExpiring = plan.nowExpiring;
+    report.isPartial = past.unknown !== undefined;
     for (const name of plan.newer) report.add('keep', name);
     for (const [name, reason] of plan.skipped) report.add('skip', name, reason);
     for (const [name, reason] of plan.refused) report.fail(name, reason);

@@ -64,7 +64,8 @@ export class StepWriter {
       const [sent, size] = shorten(step);
       if (batch.length === this.stepsMax || bytes + size > BATCH_BYTES) {
         await this.writeBatch(batch);
-        [batch, bytes] = [[], 0];
+        batch = [];
+        bytes = 0;
       }
       batch.push(sent);
       bytes += size;

@@ -55,7 +55,8 @@ export class BlockSource {
     try {
       const head = await file.read(0, likelySize);
       const blockSize = (keyOf(head) === first ? head : await this.find(first))?.length ?? 0;
-      let [blocks, bytes] = [0, 0];
+      let blocks = 0;
+      let bytes = 0;
       for (const hash of content) {
         const block = await file.read(bytes, blockSize);
         if (keyOf(block) !== hash) break;

@@ -254,9 +254,11 @@ export class Downloads {
 
   private async haveSameBytes(a: string, b: string): Promise<boolean> {
     const { files } = this.round;
-    const [first, second] = [await files.stat(a), await files.stat(b)];
+    const first = await files.stat(a);
+    const second = await files.stat(b);
     if (first === undefined || second?.kind !== 'file' || first.size !== second.size) return false;
-    const [one, other] = [await files.open(a), await files.open(b)];
+    const one = await files.open(a);
+    const other = await files.open(b);
     try {
       for (let offset = 0; offset < first.size; offset += PIECE_BYTES) {
         const pieces = [await one.read(offset, PIECE_BYTES), await other.read(offset, PIECE_BYTES)];

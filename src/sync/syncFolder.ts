@@ -114,7 +114,8 @@ class Sync {
     } catch (error) {
       if (!(error instanceof NeedsFullRound)) throw error;
       await this.end();
-      [this.scope, this.state] = [undefined, undefined];
+      this.scope = undefined;
+      this.state = undefined;
       return undefined;
     }
   }

@@ -35,7 +35,8 @@ export class Uploads {
       for (const hash of hashListOf(operation.content)) hashes.add(hash);
       if (hashes.size < HASHES_PER_QUESTION) continue;
       yield [group, await storedAmong(this.round.store, hashes)];
-      [group, hashes] = [[], new Set()];
+      group = [];
+      hashes = new Set();
     }
     if (group.length > 0) yield [group, await storedAmong(this.round.store, hashes)];
   }

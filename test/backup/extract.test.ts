@@ -84,7 +84,8 @@ describe('extracting a backup', () => {
       (await readBackupAt(path, undefined, { needsBlocks: true, warn: (text) => expect.fail(text) })).file;
     writeFileSync(join(root, 'notes.jsonl'), '');
     expect(await rejection(backupFileAt(root))).to.include({ kind: 'usage' });
-    const [older, newer] = [await server.save(root), await server.save(root)];
+    const older = await server.save(root);
+    const newer = await server.save(root);
     expect(await backupFileAt(root)).to.equal(newer.file);
     expect(await backupFileAt(older.file)).to.equal(older.file);
   });

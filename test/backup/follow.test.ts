@@ -36,7 +36,8 @@ describe('a continuous backup', function () {
     const first = store.revision;
     for (let round = 0; round < 200; round += 1) {
       const [key = '', other = ''] = prng.shuffle(names);
-      const [id, file] = [String(prng.between(1, 3)), prng.pick(['x', 'y'])];
+      const id = String(prng.between(1, 3));
+      const file = prng.pick(['x', 'y']);
       await prng.pick([
         () => store.write(file, `block ${round}`),
         () => store.apply({ type: 'kvAppend', key, items: [round] }),
@@ -94,7 +95,8 @@ describe('a continuous backup', function () {
   it('warns of a time within an outage, during which a change has had no timestamp', async () => {
     await store.follow();
     await store.stop();
-    const [seen, time] = [store.revision, new Date().toISOString()];
+    const seen = store.revision;
+    const time = new Date().toISOString();
     const revision = store.put('k', 'just before the outage');
     store.apply({
       type: 'dateChanges',
@@ -227,7 +229,8 @@ describe('a continuous backup', function () {
     it(`records the gap "${gap}", warns, and refuses its moments with their neighbors`, async () => {
       await store.follow();
       await store.stop();
-      const [before, lost] = [store.revision, store.put('k', 'lost')];
+      const before = store.revision;
+      const lost = store.put('k', 'lost');
       cause();
       await store.follow();
       expect([gaps(), store.warnings.length]).to.deep.equal([['start', gap], 1]);

@@ -112,7 +112,8 @@ describe('saving a backup', () => {
     const hashes = await server.write('a', 'one', 'two');
     const calls: string[] = [];
     const { store } = server;
-    const [has, get] = [store.has.bind(store), store.get.bind(store)];
+    const has = store.has.bind(store);
+    const get = store.get.bind(store);
     store.has = (asked) => has(asked).finally(() => calls.push(`has ${asked.join()}`));
     store.get = (hash) => get(hash).finally(() => calls.push('get'));
     await server.save(folder);
@@ -178,7 +179,9 @@ describe('saving a backup', () => {
     });
 
   it('removes what a killed save left long ago, and nothing else', async () => {
-    const [old, recent, other] = ['unfinished-0123456789ab', 'unfinished-ba9876543210', 'unfinished-notes'];
+    const old = 'unfinished-0123456789ab';
+    const recent = 'unfinished-ba9876543210';
+    const other = 'unfinished-notes';
     for (const name of [old, recent, other]) writeFileSync(join(folder, name), '');
     for (const name of [old, other]) utimesSync(join(folder, name), 1, 1);
     const { file } = await server.save(folder);

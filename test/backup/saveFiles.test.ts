@@ -70,7 +70,8 @@ describe('saving a backup, and the file system', () => {
 
   it('leaves the temporary block of a concurrent save alone, and removes an old one', async () => {
     await server.save(folder);
-    const [recent, old] = [`${block}.0123456789ab.1.new`, `${block}.ba9876543210.1.new`];
+    const recent = `${block}.0123456789ab.1.new`;
+    const old = `${block}.ba9876543210.1.new`;
     for (const path of [recent, old]) writeFileSync(path, '');
     utimesSync(old, 1, 1);
     await (await DirectoryBlockStore.open(join(folder, 'blocks'), { isShared: true })).usage();

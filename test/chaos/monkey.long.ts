@@ -100,7 +100,8 @@ describe('chaos: the monkey', () => {
   });
 
   it('still reports its results when a server dies unexpectedly', async () => {
-    const [dataDir, out] = [temporaryFolder(), join(temporaryFolder(), 'results')];
+    const dataDir = temporaryFolder();
+    const out = join(temporaryFolder(), 'results');
     const program = startMonkey(
       out,
       ...['--managed', '--servers', '3', '--duration', '3', '--clients', '2', '--seed', '1'],
@@ -131,7 +132,8 @@ describe('chaos: the monkey', () => {
         ...['--managed', '--servers', servers, '--duration', '1', '--clients', '0'],
         ...['--data-dir', dataDir, '--faults', 'kill'],
       );
-    const [first, second] = [await run('3'), await run('3')];
+    const first = await run('3');
+    const second = await run('3');
     expect(first.status, first.stdout + first.stderr).to.equal(0);
     expect(second.status, second.stdout + second.stderr).to.equal(0);
     expect(resultOf(second).servers).to.deep.equal(resultOf(first).servers);

@@ -63,10 +63,8 @@ describe('command line: the leader of a cluster', () => {
   });
 
   it('is the one with the highest term among several that claim it, in any order', () => {
-    const [old, recent] = [
-      { role: 'leader', term: 3 },
-      { role: 'leader', term: 10 },
-    ] as const;
+    const old = { role: 'leader', term: 3 } as const;
+    const recent = { role: 'leader', term: 10 } as const;
     expect(leaderOf(viewOf(old, recent, {}))?.id).to.equal(1);
     expect(leaderOf(viewOf(recent, old, {}))?.id).to.equal(0);
     expect(leaderOf(viewOf({ role: 'leader', term: 9 }, old, recent))?.id).to.equal(2);

@@ -25,7 +25,8 @@ describe('the progress bar of a sync', () => {
 
   it('ends full, also when an operation was planned a second time', () => {
     const report = textReport(false, false);
-    const [a, b] = [upload('a'), upload('b')];
+    const a = upload('a');
+    const b = upload('b');
     report.event({ kind: 'planned', operations: [a, b], bytes: 0 });
     report.event({ kind: 'done', operation: a });
     report.event({ kind: 'planned', operations: [b], bytes: 0 });

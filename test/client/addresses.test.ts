@@ -21,10 +21,8 @@ describe('client: an address', () => {
 });
 
 describe('client: the arguments of a constructor', () => {
-  const [a, b] = [
-    { host: 'a', port: 1 },
-    { host: 'b', port: 2 },
-  ];
+  const a = { host: 'a', port: 1 };
+  const b = { host: 'b', port: 2 };
 
   it('give addresses in any form', () => {
     const forms = ['a:1, b:2', ['a:1', 'b:2'], [a, b], [new URL('http://a:1'), b]];

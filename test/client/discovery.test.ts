@@ -52,7 +52,10 @@ async function found(...ports: readonly number[]): Promise<Record<number, number
 describe('client: discovery', () => {
   let a: Stub, b: Stub, proxy: Stub;
   /** The ports of servers that are down. */
-  let [gone0, gone1, gone2, gone3] = [0, 0, 0, 0];
+  let gone0 = 0;
+  let gone1 = 0;
+  let gone2 = 0;
+  let gone3 = 0;
   const clients: { close(): void }[] = [];
   const closed = <Client extends { close(): void }>(client: Client): Client => {
     clients.push(client);
@@ -132,7 +135,8 @@ describe('client: discovery', () => {
     expect(late).to.include({ code: 'noLeader', outcome: 'notDone' });
     expect(isNothingListening(late)).to.equal(false);
     const controller = new AbortController();
-    const [aborted, open] = [client.get('k', { signal: controller.signal }), client.get('k')];
+    const aborted = client.get('k', { signal: controller.signal });
+    const open = client.get('k');
     controller.abort();
     expect(await clientErrorOf(aborted)).to.include({ code: 'aborted' });
     client.close();

@@ -327,7 +327,8 @@ describe('client of keys: pages instead of replies', () => {
       { page: 400, text: 'The body is not UTF-8.' },
     ];
     const client = (await clusterOf(refusals)).client();
-    const [first, second] = [await clientErrorOf(client.get('k')), await clientErrorOf(client.get('k'))];
+    const first = await clientErrorOf(client.get('k'));
+    const second = await clientErrorOf(client.get('k'));
     expect(first).to.include({ code: 'refused', message: 'no message' });
     expect(second).to.include({ code: 'refused', message: 'HTTP status 400: The body is not UTF-8.' });
   });
@@ -388,7 +389,8 @@ describe('client of keys: limits', () => {
 
   it('close ends the calls in flight and later ones', async () => {
     const client = (await clusterOf('silence')).client();
-    const [put, get] = [clientErrorOf(client.put('k', 1)), clientErrorOf(client.get('k'))];
+    const put = clientErrorOf(client.put('k', 1));
+    const get = clientErrorOf(client.get('k'));
     await until(() => cluster.asked.length === 2);
     client.close();
     expect(await put).to.include({ code: 'aborted', outcome: 'unknown' });

@@ -14,7 +14,8 @@ describe('client: an answer beyond the size limit', () => {
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const { port } = server.address() as AddressInfo;
     const options = { servers: [{ id: 0, host: '127.0.0.1', port }], deadlineMs: 5_000 };
-    const [files, keys] = [new SurfStoreClient(options), new KeyValueClient(options)];
+    const files = new SurfStoreClient(options);
+    const keys = new KeyValueClient(options);
     const errors = await Promise.all(
       [files.getFileInfoMap(), keys.get('k')].map((call) => call.catch((error: unknown) => error)),
     );

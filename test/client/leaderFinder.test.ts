@@ -90,7 +90,8 @@ describe('client: the search for the leader', () => {
   });
 
   it('forgets a leader that turned out not to lead, but not another one', () => {
-    const [kept, forgotten] = [new LeaderFinder(serversOf(3)), new LeaderFinder(serversOf(3))];
+    const kept = new LeaderFinder(serversOf(3));
+    const forgotten = new LeaderFinder(serversOf(3));
     for (const finder of [kept, forgotten]) finder.prefer(2);
     kept.forgetLeader(1);
     expect(roundOf(kept)).to.deep.equal([2, 0, 1]);

@@ -13,7 +13,9 @@ function says(kind: ErrorKind, explanation = 'so it is'): Failure {
 
 const lost = (code: string): Failure =>
   lostCall(Object.assign(new Error(code), { code, sent: code !== 'ECONNREFUSED' }));
-const [refused, reset, silent] = [lost('ECONNREFUSED'), lost('ECONNRESET'), lost('ETIMEDOUT')];
+const refused = lost('ECONNREFUSED');
+const reset = lost('ECONNRESET');
+const silent = lost('ETIMEDOUT');
 const names = (leader: number): Failure => ({ ...says('notLeader'), leader });
 
 /** The error of a read that has had these failures at servers 0, 1, 2, 0 ... when its deadline is over. */

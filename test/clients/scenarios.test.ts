@@ -356,7 +356,8 @@ const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surrou
   },
 
   async 'waiters beyond 32 wait in the client, where their deadlines and close apply'(a, p, { open }) {
-    const [lock, crowd] = [await a.open('lock', [p]), await open()];
+    const lock = await a.open('lock', [p]);
+    const crowd = await open();
     const waiters = Array.from({ length: 40 }, () => crowd.failure('lock', [p]));
     await queued(a, p, 33);
     for (const deadlineMs of [0, 100])
@@ -450,7 +451,8 @@ describe('the clients in TypeScript and Python', function () {
   for (const [first, driverOfA] of Object.entries({ ...languages, ...asyncio }))
     for (const [second, driverOfB] of Object.entries(first in asyncio ? asyncio : languages))
       describe(`${first}, then ${second}`, () => {
-        let [a, b] = [] as unknown as [Remote, Remote];
+        let a: Remote;
+        let b: Remote;
         before(async () => {
           const [one, other] = cluster.addresses;
           a = await new Remote(driverOfA(), null).open('connect', [one], {

@@ -34,7 +34,9 @@ for (const release of releasesWithData('backup.tar.gz'))
     after(stopEverything);
 
     it('restore to the same files, leases and binary keys, and sync only what changes afterwards', async () => {
-      const [saved, synced, fresh] = [temporaryFolder(), temporaryFolder(), temporaryFolder()];
+      const saved = temporaryFolder();
+      const synced = temporaryFolder();
+      const fresh = temporaryFolder();
       unpackData(release, saved, 'backup.tar.gz');
       unpackData(release, synced, 'folder.tar.gz');
       const backup = join(saved, readdirSync(saved).find((name) => name.endsWith('.jsonl')) ?? '');
@@ -97,7 +99,8 @@ for (const release of releasesWithData('export.tar.gz'))
     after(stopEverything);
 
     it('is imported, and is written again byte for byte, from a cluster and from the backup', async () => {
-      const [folder, saved] = [temporaryFolder(), temporaryFolder()];
+      const folder = temporaryFolder();
+      const saved = temporaryFolder();
       unpackData(release, folder, 'export.tar.gz');
       unpackData(release, saved, 'backup.tar.gz');
       const file = join(folder, 'keys.jsonl');

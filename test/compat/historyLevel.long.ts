@@ -72,7 +72,8 @@ describe('release 0.4 with a cluster at level 3 that keeps history', function ()
   });
 
   it('syncs a file, its deletion, and the version that is then restored', async () => {
-    const [here, away] = [temporaryFolder(), temporaryFolder()];
+    const here = temporaryFolder();
+    const away = temporaryFolder();
     const syncBoth = async (): Promise<void> => {
       for (const folder of [here, away])
         expect(await run(older, 'sync', cluster.configFile, folder)).to.match(/^0 /);

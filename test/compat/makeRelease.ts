@@ -183,8 +183,11 @@ class Story {
   async useLeases(prefix: string): Promise<void> {
     const grant = async (): Promise<string> =>
       ((await this.post('/leases/grant', { ttl_ms: DAY_MS })) as { readonly id: string }).id;
-    const [lease, revoked] = [await grant(), await grant()];
-    const [leased, gone, bytes] = [`${prefix}/leased`, `${prefix}/revoked`, `${prefix}/bytes`];
+    const lease = await grant();
+    const revoked = await grant();
+    const leased = `${prefix}/leased`;
+    const gone = `${prefix}/revoked`;
+    const bytes = `${prefix}/bytes`;
     const binaryName = `${prefix}/\udcff\udc80`;
     await this.commit(
       { key: leased, value: 3, lease },
@@ -435,7 +438,8 @@ async function keepRaisedLevel(
   // The made-up hash lists of the story are no files that a folder could hold.
   for (const [name, version] of await filesOn(cluster, leader))
     if (name !== 'with a block' && !name.endsWith(', deleted')) await story.update(name, version + 1, ['0']);
-  const [synced, saved] = [temporaryFolder(), temporaryFolder()];
+  const synced = temporaryFolder();
+  const saved = temporaryFolder();
   for (const name of ['report.txt', 'naïve.md']) {
     writeFileSync(join(synced, name), `the content of ${name}\n`);
     await story.block(`the content of ${name}\n`);

@@ -271,7 +271,8 @@ describe('cluster file', () => {
     it('is read as Windows saves it', () => {
       const path = join(folder, 'cluster.txt');
       const text = 'M: 1\r\nmetadata0: bücher:9001\r\n';
-      const [marked, plain] = [Buffer.from(`\uFEFF${text}`, 'utf16le'), Buffer.from(text, 'utf16le')];
+      const marked = Buffer.from(`\uFEFF${text}`, 'utf16le');
+      const plain = Buffer.from(text, 'utf16le');
       const swapped = [marked, plain].map((bytes) => Buffer.from(bytes).swap16());
       for (const bytes of [marked, plain, ...swapped, Buffer.from(text, 'latin1')]) {
         writeFileSync(path, bytes);

@@ -6,11 +6,14 @@ import { join } from 'node:path';
 import { root } from '../../lab/cluster/program.js';
 
 describe('a path that begins with ~/', () => {
-  let [folder, home, here] = ['', '', ''];
+  let folder = '';
+  let home = '';
+  let here = '';
 
   beforeEach(() => {
     folder = realpathSync(mkdtempSync(join(tmpdir(), 'surfstore-home-')));
-    [home, here] = [join(folder, 'home'), join(folder, 'here')];
+    home = join(folder, 'home');
+    here = join(folder, 'here');
     for (const path of [home, here]) mkdirSync(path);
     writeFileSync(join(home, 'cluster.txt'), 'M: 1\nmetadata0: localhost:1\n');
   });

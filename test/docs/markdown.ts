@@ -65,7 +65,8 @@ export function blocksOf({ path, text }: Page): Block[] {
         text: `${first}${inside.join('\n')}\n`,
         notRun: remark,
       });
-    [remark, first] = [undefined, ''];
+    remark = undefined;
+    first = '';
     index = end;
   }
   return blocks;

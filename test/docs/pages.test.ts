@@ -171,7 +171,8 @@ describe('documents: their form', () => {
     });
 
     it('finds the output that is shown directly after a block', () => {
-      const [commands, output] = ['```sh\na\n```\n\n', '```text\nb\n```\n'];
+      const commands = '```sh\na\n```\n\n';
+      const output = '```text\nb\n```\n';
       expect(blocksOf(page(commands + output)).map((block) => block.output)).to.deep.equal(['b']);
       const apart = blocksOf(page(`${commands}Prose.\n\n${output}`));
       expect(apart.map(({ language }) => language)).to.deep.equal(['sh', 'text']);

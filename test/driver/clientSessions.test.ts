@@ -38,7 +38,9 @@ describe('sessions of a client', () => {
 
   it('use a session again as soon as its request has ended, the one used last before the others', () => {
     const sessions = new SessionOpener();
-    const [one, two, three] = [sessions.begin(), sessions.begin(), sessions.begin()];
+    const one = sessions.begin();
+    const two = sessions.begin();
+    const three = sessions.begin();
     three.end('used');
     one.end('used');
     expect([sessions.begin(), sessions.begin(), sessions.begin()].map(shown)).to.deep.equal([

@@ -52,7 +52,8 @@ describe('a server that is about to stop', () => {
   });
 
   it('does not wait without a leader, or as a leader without a majority', async () => {
-    const [leaderless, outvoted] = [new RouterBench(), RouterBench.knowing('here')];
+    const leaderless = new RouterBench();
+    const outvoted = RouterBench.knowing('here');
     for (const bench of [leaderless, outvoted]) bench.write();
     expect(await leaving(leaderless)()).to.equal(true);
     expect(await leaving(outvoted, 'noMajority')()).to.equal(true);

@@ -10,10 +10,8 @@ describe('leader router: the time of a write is over', () => {
     await turn();
     bench.clock.pass(30);
     await turn();
-    const [late, last] = [
-      'no majority has confirmed it within 30 ms',
-      'the last answer was: steppedDown: because',
-    ];
+    const late = 'no majority has confirmed it within 30 ms';
+    const last = 'the last answer was: steppedDown: because';
     expect(call.outcome).to.include({
       message: `timedOut: ${late}; it may still take effect; ${last}`,
       reason: `${late}; ${last}`,

@@ -95,18 +95,17 @@ describe('a transfer of the leadership', () => {
 
   it('tells a second caller, who asked for another server, what has happened', async () => {
     const cluster = await ledByZero();
-    const [first, second] = [transferAt(cluster, 0, 1), transferAt(cluster, 0, 2)];
+    const first = transferAt(cluster, 0, 1);
+    const second = transferAt(cluster, 0, 2);
     expect(await endOf(cluster, first)).to.equal(1);
     expect(await endOf(cluster, second)).to.equal('notHandedOver: server 1 was elected meanwhile');
   });
 
   it('is refused by a follower, changes nothing for the leader itself, and ends with a crash', async () => {
     const cluster = await ledByZero();
-    const [atFollower, toItself, crashed] = [
-      transferAt(cluster, 1),
-      transferAt(cluster, 0, 0),
-      transferAt(cluster, 0),
-    ];
+    const atFollower = transferAt(cluster, 1);
+    const toItself = transferAt(cluster, 0, 0);
+    const crashed = transferAt(cluster, 0);
     cluster.crash(0);
     await cluster.settle();
     expect(atFollower.outcome).to.include({ kind: 'notLeader', leader: 0 });

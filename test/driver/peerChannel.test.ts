@@ -150,7 +150,8 @@ describe('channel to a peer', () => {
 
   it('tells the core of a failed append or vote request, but not of a heartbeat, which is repeated anyway', () => {
     const reportsOf = (message: RequestMessage): number[] => {
-      const [transport, reported] = [new TestTransport(), [] as number[]];
+      const transport = new TestTransport();
+      const reported = [] as number[];
       const events = { answered: () => undefined, unreachable: (peer: number) => void reported.push(peer) };
       const peers = new Peers(transport, new CutLinks(), events, {});
       peers.follow([1]);

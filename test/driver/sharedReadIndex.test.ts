@@ -56,7 +56,9 @@ describe('shared read index', () => {
 
   it('a read that arrives while a call is in flight is not answered by it: the confirmed index may be stale', async () => {
     const bench = new Bench();
-    const [first, second, third] = [bench.read(), bench.read(), bench.read()];
+    const first = bench.read();
+    const second = bench.read();
+    const third = bench.read();
     expect(bench.asked).to.have.lengthOf(1);
     await bench.answer(0, 7);
     expect([first.outcome, second.outcome, third.outcome]).to.deep.equal([7, 'waits', 'waits']);
@@ -68,7 +70,8 @@ describe('shared read index', () => {
 
   it('an error is told to all who are in the call, and the next call is made', async () => {
     const bench = new Bench();
-    const [first, second] = [bench.read(), bench.read()];
+    const first = bench.read();
+    const second = bench.read();
     const error = new Error('the leader is gone');
     bench.asked[0]?.reject(error);
     await settled();
@@ -91,7 +94,8 @@ describe('shared read index', () => {
 
   it('a call that is not answered holds up the next one for a moment only', async () => {
     const bench = new Bench();
-    const [first, second] = [bench.read(), bench.read()];
+    const first = bench.read();
+    const second = bench.read();
     bench.clock.pass(49);
     expect(bench.asked).to.have.lengthOf(1);
     bench.clock.pass(1);
@@ -107,7 +111,8 @@ describe('shared read index', () => {
 
   it('a call with no readers left is cancelled, so that the next can start', async () => {
     const bench = new Bench();
-    const [first, second] = [bench.read(), bench.read()];
+    const first = bench.read();
+    const second = bench.read();
     first.cancel();
     expect(bench.asked.map(({ cancelled }) => cancelled)).to.deep.equal([true, false]);
     await bench.answer(1, 2);
@@ -117,7 +122,8 @@ describe('shared read index', () => {
   it('a call for which somebody still waits goes on', async () => {
     const bench = new Bench();
     bench.read();
-    const [second, third] = [bench.read(), bench.read()];
+    const second = bench.read();
+    const third = bench.read();
     second.cancel();
     await bench.answer(0, 1);
     await bench.answer(1, 2);

@@ -212,7 +212,9 @@ describe('snapshot taker', () => {
 
   it('pauses while it streams short packed records, and so does their reader', async () => {
     const records = Array.from({ length: 1_000 }, () => '\0'.repeat(1_024));
-    let [read, readAtPause, readPerTurnMax] = [0, 0, 0];
+    let read = 0;
+    let readAtPause = 0;
+    let readPerTurnMax = 0;
     const source = { next: () => ({ done: read >= records.length, value: records[read++] }) };
     const chunks: string[] = [];
     const defer = (work: () => void) => {

@@ -149,7 +149,8 @@ describe('the monitoring of a cluster', function () {
   afterEach(stopEverything);
 
   it('needs no access to names or values', async () => {
-    const [peer, monitor] = [newToken(), newToken()];
+    const peer = newToken();
+    const monitor = newToken();
     const flags = ['--etcd', '--tokens', temporaryFile('tokens', `peer ${peer}\nmonitor ${monitor}\n`)];
     const cluster = await Cluster.start(1, { flags, inProcess: true });
     const origin = `http://localhost:${cluster.port(0)}`;

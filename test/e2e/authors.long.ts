@@ -136,7 +136,9 @@ describe('authors and notes', function () {
 
   it('come from connect(), whose revert names its target, and --by never matches a note', async () => {
     const open = (token: string, note?: string) => connect(cluster.addresses, { token, note });
-    const [ann, ci, silent] = [open(tokens.ann, 'ci'), open(tokens.ci), open(tokens.ci, '')];
+    const ann = open(tokens.ann, 'ci');
+    const ci = open(tokens.ci);
+    const silent = open(tokens.ci, '');
     await ann.keys.set('lib', 'good');
     const to = await revision();
     await ann.keys.set('lib', 'bad');

@@ -96,7 +96,8 @@ describe('surfstore backup', function () {
   });
 
   it('prunes beside an archive, and warns that the blocks are kept', async () => {
-    const [older, archive] = [join(folder, '2020-01-01T00-00-00Z.jsonl'), join(folder, 'config.tar.gz')];
+    const older = join(folder, '2020-01-01T00-00-00Z.jsonl');
+    const archive = join(folder, 'config.tar.gz');
     copyFileSync(file, older);
     writeFileSync(archive, gzipSync('M: 1'));
     const { status, stdout, stderr } = await backup('prune', folder, '--keep-last', '1');

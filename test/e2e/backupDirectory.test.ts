@@ -141,7 +141,9 @@ describe('a directory of backups', function () {
   });
 
   it('follows a rollback of the data directory, and warns of single backups that seem to be later', async () => {
-    const [{ cluster, config }, copy, single] = [store, temporaryFolder(), temporaryFolder()];
+    const { cluster, config } = store;
+    const copy = temporaryFolder();
+    const single = temporaryFolder();
     const replace = async (from: string, to: string): Promise<void> => {
       await store.stop();
       await cluster.takeDown(0);

@@ -8,7 +8,8 @@ describe('several surfstore certs at once', () => {
   after(stopEverything);
 
   it('create one authority, and lose none that they add', async () => {
-    const [config, folder] = [writeClusterFile([1]), join(temporaryFolder(), 'tls')];
+    const config = writeClusterFile([1]);
+    const folder = join(temporaryFolder(), 'tls');
     const fourTimes = (...flags: string[]): Promise<ExitStatus[]> =>
       Promise.all(Array.from({ length: 4 }, () => surfstore(['certs', config, folder, ...flags]).closed));
     expect((await fourTimes()).sort()).to.deep.equal([0, 2, 2, 2]);

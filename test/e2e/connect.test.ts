@@ -126,7 +126,9 @@ describe('the client of connect(), with a limited token', function () {
         code: 'ENOENT',
       });
       for (const end of ['fail', 'abort', 'close']) {
-        const [source, controller, own] = [new PassThrough(), new AbortController(), open()];
+        const source = new PassThrough();
+        const controller = new AbortController();
+        const own = open();
         const failure = failureOf(own.files.write('app/kept', source, { signal: controller.signal }));
         for (const chunk of [content, content]) await new Promise((resolve) => source.write(chunk, resolve));
         if (end === 'fail') source.destroy(new Error('broken'));

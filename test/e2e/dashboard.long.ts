@@ -30,7 +30,8 @@ describe('the dashboard in a browser', () => {
     (await page.locator(selector).textContent()) ?? '';
   /** The headline, once it is like this and the same verdict has these words. */
   const reads = async (pattern: RegExp, words: string | RegExp = ''): Promise<string> => {
-    let [headline, whole] = ['', ''];
+    let headline = '';
+    let whole = '';
     const isRead = async (): Promise<boolean> => {
       [whole = '', headline = ''] = await page.locator('.verdict, #verdict').allTextContents();
       return (

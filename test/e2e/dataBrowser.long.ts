@@ -258,11 +258,9 @@ describe('the data browser of the dashboard', function () {
   });
 
   it('shows HTML and the characters of URLs in names and values as text', async () => {
-    const [folder, name, value] = [
-      '<i>a & b+%20?#/',
-      '<img src=x onerror=alert(1)>',
-      '<script>alert(2)</script><b>x</b>',
-    ];
+    const folder = '<i>a & b+%20?#/';
+    const name = '<img src=x onerror=alert(1)>';
+    const value = '<script>alert(2)</script><b>x</b>';
     await write({ key: `html/${folder}${name}`, value });
     await open('keys?folder=html/');
     await link(folder).click();
@@ -547,7 +545,8 @@ describe('the data browser of the dashboard', function () {
   it('shows the holder and the waiters of each lock, but not to a token for other prefixes', async () => {
     const grant = async () =>
       (JSON.parse(await send('POST', '/leases/grant', { ttl_ms: 600_000 })) as { id: string }).id;
-    const [waiter, holder] = [await grant(), await grant()];
+    const waiter = await grant();
+    const holder = await grant();
     for (const lease of [holder, waiter])
       await write({ key: `queue/${BigInt(lease).toString(16)}`, value: '', lease });
     await write({ key: 'app-a/lock', value: [MARKUP], ttl_ms: 600_000 });

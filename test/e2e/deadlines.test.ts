@@ -148,7 +148,8 @@ library(MetadataClient, (client, options) => client.revokeLease(LEASE, options))
 
 /** The servers share this event loop. The clock leaves out the time in which they get no CPU, but not a blocked loop. */
 function startClock(): () => number {
-  let [clockMs, usage] = [0, process.cpuUsage()];
+  let clockMs = 0;
+  let usage = process.cpuUsage();
   const computedMs = () => process.cpuUsage(usage).user / 1_000;
   const ticking = setInterval(() => {
     clockMs += Math.max(TICK_MS, computedMs());

@@ -8,8 +8,13 @@ import { ignore } from '../../src/wire/net/connections.js';
 import { frameOf } from '../../lab/cluster/rawGrpc.js';
 import { below, countOf, put } from './etcdCalls.js';
 
-const [DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY] = [0, 1, 3, 4, 7];
-const [END_STREAM, END_HEADERS] = [1, 4];
+const DATA = 0;
+const HEADERS = 1;
+const RST_STREAM = 3;
+const SETTINGS = 4;
+const GOAWAY = 7;
+const END_STREAM = 1;
+const END_HEADERS = 4;
 const CANCEL = Buffer.of(0, 0, 0, 8);
 
 /** In HPACK: POST, http, and literals for the path, the authority and the content type. */
@@ -35,7 +40,8 @@ describe('a call of the etcd API', function () {
     const canceled = Array.from({ length: 1_100 }, (_, at) => 2 * at + 1);
     const puts = Array.from({ length: 20 }, (_, at) => 2 * (canceled.length + at) + 1);
     const answered = new Set<number>();
-    let [received, lastStream] = [Buffer.alloc(0), Infinity];
+    let received = Buffer.alloc(0);
+    let lastStream = Infinity;
     const socket = createConnection(cluster.port(0), '127.0.0.1').on('error', ignore);
     atEnd(() => socket.destroy());
     socket.on('data', (chunk: Buffer) => {

@@ -107,11 +107,10 @@ describe('the etcd API of three servers', function () {
   });
 
   it('lets a slow watcher catch up, and cancels it without a gap once compaction has passed it', async () => {
-    const [slow, slower] = [
-      await watch(clientOf(leader), { key: 'large' }),
-      await watch(clientOf(leader), { key: 'large' }),
-    ];
-    const [resumeSlow, resumeSlower] = [slow.pause(), slower.pause()];
+    const slow = await watch(clientOf(leader), { key: 'large' });
+    const slower = await watch(clientOf(leader), { key: 'large' });
+    const resumeSlow = slow.pause();
+    const resumeSlower = slower.pause();
     const revisions: number[] = [];
     // More than a server retains after a compaction.
     while (revisions.length < 100) revisions.push(await put(client, 'large', 'x'.repeat(256 * 1024)));

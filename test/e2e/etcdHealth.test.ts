@@ -15,8 +15,12 @@ import { put } from './etcdCalls.js';
 describe('the state of a server, in the etcd API', function () {
   this.timeout(LONG_TIMEOUT_MS);
   const STATE_BYTES_MAX = 1024 * 1024;
-  const [SERVING, NOT_SERVING, SERVICE_UNKNOWN] = [1, 2, 3];
-  const [peer, token, revoked] = [newToken(), newToken(), newToken()];
+  const SERVING = 1;
+  const NOT_SERVING = 2;
+  const SERVICE_UNKNOWN = 3;
+  const peer = newToken();
+  const token = newToken();
+  const revoked = newToken();
   let cluster: Cluster;
   let leader: number;
   let tokens: string;

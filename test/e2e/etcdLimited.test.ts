@@ -141,10 +141,8 @@ describe('a token that is limited to app-a/, in the etcd API', function () {
     for (const transport of ['gRPC', 'the gateway'])
       describe(`on the ${role}, over ${transport}`, () => {
         function clientOf(holder: string): RawClient {
-          const [port, token] = [
-            cluster.port(role === 'leader' ? leader : (leader + 1) % 3),
-            tokenOf(holder),
-          ];
+          const port = cluster.port(role === 'leader' ? leader : (leader + 1) % 3);
+          const token = tokenOf(holder);
           return transport === 'gRPC'
             ? new GrpcClient(port, { token })
             : new GatewayClient(port, { authorization: token });

@@ -74,7 +74,8 @@ describe('the etcd API of one server', () => {
 
   it('refuses compacted revisions, ends such a watch in the gateway, and spares a quiet watcher', async () => {
     const quiet = await watch(client, { key: 'quiet' });
-    const [old, revision] = [await put(client, 'old'), await put(client, 'old')];
+    const old = await put(client, 'old');
+    const revision = await put(client, 'old');
     await compact(revision);
     expect(await gateway.call('KV/Range', { key: 'old', revision: old })).to.include({
       status: 400,

@@ -250,9 +250,11 @@ describe('the transports of the etcd API', function () {
   });
 
   describe('with tokens and TLS', () => {
-    const [peer, token] = [newToken(), newToken()];
+    const peer = newToken();
+    const token = newToken();
     const NO_USER = { message: 'etcdserver: user name is empty' };
-    let [tls, tokens] = ['', ''];
+    let tls = '';
+    let tokens = '';
     let grpcPort = 0;
     const secure = (options: SecureClientSessionOptions): RawGrpc =>
       new RawGrpc(cluster.port(0), { ca: readFileSync(join(tls, 'ca.crt')), ...options });

@@ -71,7 +71,8 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
               JSON.stringify(keys.map(([name, value]) => ({ ...stepOnKey(name), ...value }))),
             ) as Step[],
           );
-          const [text, values] = [await exported(), await read(names)];
+          const text = await exported();
+          const values = await read(names);
           await clear();
           expect(await imported(text)).to.include({ status: 0, stderr: '' });
           expect([await exported(), await read(names)]).to.deep.equal([text, values]);
@@ -267,7 +268,8 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
       { key: 'bytes', ...valueOfBytes(Buffer.alloc(2_000, 0xff)) },
       { key: 'text', value: 'a\n' },
     ]);
-    const [before, backups] = [await exported(), temporaryFolder()];
+    const before = await exported();
+    const backups = temporaryFolder();
     await run('backup', 'save', backups);
     expect(await run('diff', '--keys', '--from-backup', backups)).to.include({ status: 0 });
     await put('one\n2\n');
@@ -331,7 +333,8 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
 
   it('mark the output of a failed export, so that no import takes the rest for all keys', async () => {
     await imported(lines({ key: 'app/a', value: '1' }, { key: 'app/b', value: '2' }) + END);
-    const [before, good] = [await exported(), await exported('app/a')];
+    const before = await exported();
+    const good = await exported('app/a');
     const { configFile } = await Cluster.prepare(1);
     for (const args of [
       [configFile, 'app/b', '--timeout', '100ms'],

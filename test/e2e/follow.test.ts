@@ -21,8 +21,11 @@ import { runScriptInProcess } from './shell.js';
 describe('backup follow', function () {
   this.timeout(3 * LONG_TIMEOUT_MS);
   const tokens = { admin: newToken(), ci: newToken(), ann: newToken() };
-  let [cluster, admin, follower] = [] as unknown as [Cluster, MetadataClient, Program];
-  let [folder, backups] = ['', ''];
+  let cluster: Cluster;
+  let admin: MetadataClient;
+  let follower: Program;
+  let folder = '';
+  let backups = '';
   let env: Record<string, string>;
 
   beforeEach(async () => {

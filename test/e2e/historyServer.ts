@@ -13,7 +13,8 @@ export class HistoryServer {
 
   constructor() {
     before(async () => {
-      const [peer, limited] = [newToken(), newToken()];
+      const peer = newToken();
+      const limited = newToken();
       const tokens = temporaryFile('tokens', `peer ${peer}\nwrite:files=app/,write:keys=app/ ${limited}\n`);
       const cluster = await Cluster.start(1, { flags: ['--tokens', tokens], inProcess: true });
       this.port = cluster.port(0);

@@ -106,7 +106,8 @@ describe('three durable servers with the heap of the Kubernetes manifests', func
 
   /** 80 watchers that read, and 10 that do not. Most are on the leader, whose pauses would cause an election. */
   async function liveWatchers(count: number): Promise<Watcher[]> {
-    const [shared, stalled] = [connect(), connect()];
+    const shared = connect();
+    const stalled = connect();
     await Promise.all([
       ...times(8, (at) => stalled.watch({ ...rangeOf(at, count), prev_kv: true })),
       ...times(2, () => watchJson(count)),

@@ -18,7 +18,8 @@ describe('the largest writes', function () {
     const texts = Array.from({ length: 698_000 }, (_, at) => String(at).padStart(7, 't'));
     const page = '<p class="a">Gr\u00fc\u00dfe \u{1f600}\uffff</p>\n'.repeat(100_000);
     const options = { servers: readClusterFile(cluster.configFile).servers, deadlineMs: 120_000 };
-    const [files, keys] = [new SurfStoreClient(options), new KeyValueClient(options)];
+    const files = new SurfStoreClient(options);
+    const keys = new KeyValueClient(options);
     const path = (key: string): string => `/keys/${key}?timeout_ms=120000`;
     const put = (value: readonly string[]): ReturnType<typeof ask> =>
       ask(cluster.port(follower), 'POST', path('texts'), { body: { type: 'PUT', value } });

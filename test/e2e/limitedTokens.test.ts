@@ -15,7 +15,10 @@ import { runScriptInProcess } from './shell.js';
 
 describe('commands with a token that is limited to a prefix', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
-  const [peer, laptop, desktop, reader] = [newToken(), newToken(), newToken(), newToken()];
+  const peer = newToken();
+  const laptop = newToken();
+  const desktop = newToken();
+  const reader = newToken();
   let tokens: string;
   let cluster: Cluster;
   const as = (token: string) => ({

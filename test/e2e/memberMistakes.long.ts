@@ -63,8 +63,10 @@ describe('an operator who follows the advice about members', function () {
   }
 
   beforeEach(async () => {
-    [folder, ports] = [temporaryFolder(), await freePorts(6)];
-    [one, three] = [fileOf(0), fileOf(0, 1, 2)];
+    folder = temporaryFolder();
+    ports = await freePorts(6);
+    one = fileOf(0);
+    three = fileOf(0, 1, 2);
     servers.clear();
     await start(one, [0]);
     await run('kv', 'put', one, 'k', 'kept');
@@ -104,7 +106,8 @@ describe('an operator who follows the advice about members', function () {
 
   it('corrects a mistyped move while another server is down', async () => {
     await grow();
-    const [moved, mistyped] = [fileOf(0, 3, 2), fileOf(0, 4, 2)];
+    const moved = fileOf(0, 3, 2);
+    const mistyped = fileOf(0, 4, 2);
     await start(moved, [1]);
     await run('member', 'move', moved, '1');
     await run('transfer', moved, '0');
@@ -115,7 +118,8 @@ describe('an operator who follows the advice about members', function () {
   });
 
   it('moves the leader of two servers before it changes its address', async () => {
-    const [two, moved] = [fileOf(0, 1), fileOf(0, 3)];
+    const two = fileOf(0, 1);
+    const moved = fileOf(0, 3);
     await stop(0);
     rmSync(directoryOf(0), { recursive: true });
     await start(two, [0, 1]);

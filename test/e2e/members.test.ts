@@ -62,13 +62,15 @@ describe('surfstore member, while clients that know only server 0 are running', 
 
   before(async () => {
     ports = await freePorts(4);
-    [first, config] = [writeClusterFile(ports.slice(0, 1)), writeClusterFile(ports.slice(0, 3))];
+    first = writeClusterFile(ports.slice(0, 1));
+    config = writeClusterFile(ports.slice(0, 3));
     original = await start(0, first);
     folder = temporaryFolder();
     writeFileSync(join(folder, 'before.txt'), 'before');
     sync = surfstore(['sync', first, folder, '--watch']);
     const { servers } = readClusterFile(first);
-    [client, metadata] = [new SurfStoreClient({ servers }), new MetadataClient({ servers })];
+    client = new SurfStoreClient({ servers });
+    metadata = new MetadataClient({ servers });
     atEnd(() => [client, metadata].forEach((each) => each.close()));
     await isStored('before.txt');
     // Nothing that this watch or the sync waits for happens until server 0 is gone.

@@ -12,7 +12,8 @@ describe('a server is replaced by one at another address', function () {
     const cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS });
     await untilReady(cluster, cluster.ids);
     const options = { servers: readClusterFile(cluster.configFile).servers, deadlineMs: LONG_TIMEOUT_MS };
-    const [files, keys] = [new SurfStoreClient(options), new KeyValueClient(options)];
+    const files = new SurfStoreClient(options);
+    const keys = new KeyValueClient(options);
     atEnd(() => [files, keys].forEach((client) => client.close()));
     await cluster.kill(2);
     cluster.wipe(2);

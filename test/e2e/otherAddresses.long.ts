@@ -52,7 +52,8 @@ describe('servers that know each other by other addresses', () => {
 
   it('do not mix with another cluster that shares two of them because of a mistake in a cluster file', async () => {
     const [a = 0, b = 0, c = 0, d = 0] = await freePorts(4);
-    const [ours, theirs] = [writeClusterFile([a, b, c]), writeClusterFile([a, b, d])];
+    const ours = writeClusterFile([a, b, c]);
+    const theirs = writeClusterFile([a, b, d]);
     const programs = [
       surfstore(['server', ours, '0', ...quickElections]),
       surfstore(['server', theirs, '1', ...quickElections]),

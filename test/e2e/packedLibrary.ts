@@ -44,7 +44,8 @@ export function itWorksAsLibrary(unpackInto: (folder: string) => void): void {
     for (const id of cluster.ids) secrets.copyTo(id, tokens);
     await Promise.all(cluster.ids.map((id) => cluster.startServer(id, secrets.flagsOf(id))));
     const urlOf = (id: number): string => `https://localhost:${cluster.port(id)}`;
-    [ca, urls] = [secrets.ca, [urlOf(0), urlOf(1), urlOf(2)]];
+    ca = secrets.ca;
+    urls = [urlOf(0), urlOf(1), urlOf(2)];
     const client = new SurfStoreClient(urls, { token, ca, deadlineMs: LONG_TIMEOUT_MS });
     atEnd(() => client.close());
     // Until all servers are voters, the cluster may not survive a crash.
@@ -132,7 +133,8 @@ print(client.call("records", keys=["py"])["keys"][0]["value"])`;
   });
 
   it('is what lets sync use an https URL', async () => {
-    const [one, other] = [temporaryFolder(), temporaryFolder()];
+    const one = temporaryFolder();
+    const other = temporaryFolder();
     writeFileSync(join(one, 'a.txt'), 'kelp');
     for (const folder of [one, other]) await run([...surfstoreCommand, 'sync', urls[0], folder]);
     expect(readFileSync(join(other, 'a.txt'), 'utf8')).to.equal('kelp');

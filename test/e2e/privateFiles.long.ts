@@ -120,7 +120,8 @@ describe('what is private', function () {
 
   describe('a file that is moved in the store', () => {
     it('keeps its permissions and its time in every folder', async () => {
-      const [a, b] = [syncOf('moved', 'a'), syncOf('moved', 'b')];
+      const a = syncOf('moved', 'a');
+      const b = syncOf('moved', 'b');
       await server.output(
         `mkdir a b a/bin; echo 1 >a/old.key; echo 2 >a/run; chmod 600 a/old.key; chmod 755 a/run; touch -d 2020-01-01 a/old.key a/run; ${a}`,
       );

@@ -31,7 +31,8 @@ describe('a cluster behind a TCP load balancer with round robin', function () {
   async function useNewClients(name: string): Promise<void> {
     const options = { servers: [{ id: 0, host: '127.0.0.1', port: balancer.port }], deadlineMs: 20_000 };
     for (let version = 1; version <= 3; version += 1) {
-      const [keys, files] = [new KeyValueClient(options), new SurfStoreClient(options)];
+      const keys = new KeyValueClient(options);
+      const files = new SurfStoreClient(options);
       atEnd(() => [keys, files].forEach((client) => client.close()));
       await Promise.all([1, 2, 3, 4].map((item) => keys.append(`${name} ${version}`, item)));
       expect(await keys.get(`${name} ${version}`)).to.have.members([1, 2, 3, 4]);
@@ -42,7 +43,8 @@ describe('a cluster behind a TCP load balancer with round robin', function () {
   it('serves clients that know only the address of the balancer', () => useNewClients('all up'));
 
   it('syncs folders', async () => {
-    const [one, other] = [temporaryFolder(), temporaryFolder()];
+    const one = temporaryFolder();
+    const other = temporaryFolder();
     writeFileSync(join(one, 'a.txt'), 'kelp');
     for (const folder of [one, other]) {
       const sync = surfstore(['sync', writeClusterFile([balancer.port]), folder, '--deadline', '30s']);

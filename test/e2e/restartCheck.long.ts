@@ -88,7 +88,8 @@ describe('the restart check of surfstore health', function () {
     });
 
     it('finds tokens, TLS files and a cluster file that a start would refuse', async () => {
-      const [file, text] = [cluster.configFile, readFileSync(cluster.configFile, 'utf8')];
+      const file = cluster.configFile;
+      const text = readFileSync(cluster.configFile, 'utf8');
       const own = join(secrets.folder, 'cluster.txt');
       writeFileSync(own, text);
       secrets.copyTo(0, [...lines, `wirte ${newToken()}`]);

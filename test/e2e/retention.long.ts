@@ -62,7 +62,8 @@ describe('a retention time', function () {
   it('keeps the versions of keys that a client of etcd compacts, until they are old enough', async () => {
     await start();
     expect((await run('surfstore history keep --for 30d')).stdout).to.include('retention time of keys: 30d');
-    const [good, bad] = [await write('good'), await write('bad')];
+    const good = await write('good');
+    const bad = await write('bad');
     expect(await etcd('kv/compaction', { revision: bad })).not.to.include('error');
     await restartWithClock(0);
     const read = { key: btoa('k'), revision: good };

@@ -36,7 +36,8 @@ describe('revert and undelete', function () {
   it('restore a tree with its modes, times and empty folders, and can be repeated and undone', async () => {
     const sync = syncOf('tree');
     await server.output(`mkdir -m 700 d d/empty; echo 1 | tee a b d/c; chmod 600 a d/c; ${sync}`);
-    const [original, revision] = [tree(), await server.revision()];
+    const original = tree();
+    const revision = await server.revision();
     await server.output(`rm -r d; mkdir new; echo 22 | tee a new/e; chmod 755 a b; ${sync}`);
     const damaged = tree();
     const revert = `admin revert app/ --prefix --to ${revision}`;
@@ -57,7 +58,8 @@ describe('revert and undelete', function () {
   it('restore the attributes of files that an interrupted revert has already written', async () => {
     const sync = syncOf('resumed');
     await server.output(`echo 1 >a; chmod 700 a; ${sync}`);
-    const [original, revision] = [tree(), await server.revision()];
+    const original = tree();
+    const revision = await server.revision();
     await server.output(`echo 22 >a; chmod 644 a; ${sync}`);
     await server.write({ file: 'app/resumed/a', restore: revision });
     await server.output(`surfstore revert app/resumed/ --prefix --to ${revision}; ${sync}`);
@@ -97,7 +99,8 @@ describe('revert and undelete', function () {
   it('report concurrent changes of contents and modes, and revert the other files', async () => {
     const sync = syncOf('race');
     await server.output(`echo 1 | tee a b c; chmod 600 a b c; ${sync}`);
-    const [[, , c], revision] = [tree(), await server.revision()];
+    const [, , c] = tree();
+    const revision = await server.revision();
     await server.output(`echo 22 | tee a c; chmod 644 a b c; ${sync}`);
     const { status, stderr } = await raced(
       `surfstore revert app/race/ --prefix --to ${revision}`,

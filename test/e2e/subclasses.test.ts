@@ -202,10 +202,8 @@ for (const [build, folder, load] of [
             return { ...page, records };
           }
         }
-        [plain, tenant] = [
-          closedAtEnd(new library.MetadataClient(addresses)),
-          closedAtEnd(new Tenant(addresses)),
-        ];
+        plain = closedAtEnd(new library.MetadataClient(addresses));
+        tenant = closedAtEnd(new Tenant(addresses));
       });
 
       it('acquires, awaits, renews and releases a lock under that prefix', async () => {

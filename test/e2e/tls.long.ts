@@ -53,7 +53,8 @@ describe('a cluster with tokens and TLS', function () {
   });
 
   it('syncs folders, with their blocks', async () => {
-    const [here, there] = [temporaryFolder(), temporaryFolder()];
+    const here = temporaryFolder();
+    const there = temporaryFolder();
     writeFileSync(join(here, 'notes.txt'), 'secret notes');
     for (const [server, folder] of [
       [cluster.configFile, here],

@@ -26,8 +26,11 @@ describe('a value, through each pair of interfaces', function () {
   let address: string, cwd: string, client: Client, messages: KeyValueClient, etcd: Etcd3, rpc: XmlRpcClient;
   before(async () => {
     const port = (await Cluster.start(1, { flags: ['--etcd'], inProcess: true })).port(0);
-    [address, cwd] = [`127.0.0.1:${port}`, temporaryFolder()];
-    [client, messages, etcd] = [connect(address), new KeyValueClient(address), new Etcd3({ hosts: address })];
+    address = `127.0.0.1:${port}`;
+    cwd = temporaryFolder();
+    client = connect(address);
+    messages = new KeyValueClient(address);
+    etcd = new Etcd3({ hosts: address });
     rpc = new XmlRpcClient({ host: '127.0.0.1', port });
   });
   after(async () => {

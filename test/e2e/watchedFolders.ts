@@ -12,7 +12,9 @@ import { systemCodeOf } from '../../src/sync/folder/fileSystem.js';
 /** A server, a folder with enough files for deletions in incremental rounds, and an empty folder. */
 export async function twoFolders() {
   const { cluster } = await Cluster.startWithLeader(1, { durable: true, inProcess: true });
-  const [a, b, env] = [temporaryFolder(), temporaryFolder(), { XDG_STATE_HOME: temporaryFolder() }];
+  const a = temporaryFolder();
+  const b = temporaryFolder();
+  const env = { XDG_STATE_HOME: temporaryFolder() };
   const write = (name: string, text = name) => {
     mkdirSync(dirname(join(a, name)), { recursive: true });
     writeFileSync(join(a, name), text);

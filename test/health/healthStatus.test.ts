@@ -106,7 +106,8 @@ describe('the health status', () => {
   });
 
   it('does not wait for an election that new directories cannot decide', () => {
-    const [learner, joining] = [viewOf(1, { isLearner: true }), viewOf(2, { isJoining: true })];
+    const learner = viewOf(1, { isLearner: true });
+    const joining = viewOf(2, { isJoining: true });
     const told = verdict([viewOf(0), learner, joining]);
     expect(told.next).to.match(/^a majority of the directories is lost .*; if that is done, wait; /);
     expect(told.notes).to.include('server 2 waits for its cluster (--join)');

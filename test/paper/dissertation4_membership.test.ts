@@ -119,7 +119,8 @@ describe('dissertation, chapter 4: membership changes', () => {
       const cluster = MembershipCluster.running(3);
       cluster.start('2b');
       cluster.run('0 2b');
-      const [isCommitted, read] = [cluster.write('0'), cluster.read('0')];
+      const isCommitted = cluster.write('0');
+      const read = cluster.read('0');
       cluster.run('0 2b');
       expect([isCommitted(), read()]).to.deep.equal([false, undefined]);
       expect(cluster.at('2b').status).to.include({ lastIndex: 2, commitIndex: 1 });
@@ -294,7 +295,8 @@ describe('dissertation, chapter 4: membership changes', () => {
 
     it('a promotion raises the quorum at once, for writes and for reads', () => {
       const cluster = promoting();
-      const [isCommitted, read] = [cluster.write('0'), cluster.read('0')];
+      const isCommitted = cluster.write('0');
+      const read = cluster.read('0');
       cluster.run('0 1');
       expect([isCommitted(), read()]).to.deep.equal([false, undefined]);
       cluster.run('0 1 3');
@@ -388,7 +390,8 @@ describe('dissertation, chapter 4: membership changes', () => {
 
     it('waits until the new directory fetches a round of entries within an election timeout', () => {
       const cluster = MembershipCluster.running(3);
-      const [leader, newcomer] = [cluster.at('0'), cluster.start('2b')];
+      const leader = cluster.at('0');
+      const newcomer = cluster.start('2b');
       // The newcomer answers heartbeats, but takes longer than an election timeout to store its entries.
       newcomer.isDiskHeld = true;
       const heartbeats = Math.ceil(defaultRaftConfig.electionMaxTicks / defaultRaftConfig.heartbeatTicks);

@@ -14,7 +14,8 @@ import { admit, agree, from, leader, member, Server } from '../support/directori
 const admission = (index: number, command: string) => ({ term: 1, index, kind: 'admit', command }) as const;
 
 /** Server 2 runs twice: with the directory `new2`, which the cluster has promoted, and still with `old2`. */
-const [fresh, old] = [{ directory: 'new2' }, { directory: 'old2' }];
+const fresh = { directory: 'new2' };
+const old = { directory: 'old2' };
 const inPlaceOfOld2 = { entries: [admission(1, '2 new2')] };
 
 /** A follower with the entry that promotes `new2` in its log. */

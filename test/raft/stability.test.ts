@@ -18,10 +18,8 @@ describe('t48 late write completions (etcd append ABA race)', () => {
 
   it('nothing is applied that was truncated and came back, until the write that brought it back is done', () => {
     const h = new CoreHarness({ term: 1, isDiskFast: false });
-    const [first, second] = [
-      append(h.status, 1, { entries: entriesOf([1, 1, 1]) }),
-      { prevLogIndex: 1, prevLogTerm: 1 },
-    ];
+    const first = append(h.status, 1, { entries: entriesOf([1, 1, 1]) });
+    const second = { prevLogIndex: 1, prevLogTerm: 1 };
     h.receive(first);
     h.receive(append(h.status, 2, { term: 2, ...second, entries: entriesOf([2], 2) }));
     h.receive(append(h.status, 1, { term: 3, ...second, entries: entriesOf([1, 1, 1], 2) }));

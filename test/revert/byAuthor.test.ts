@@ -24,7 +24,8 @@ function model(versions: readonly Version[], to: number, by: string, deleteNewer
   if (last < 0) return {};
   let first = last;
   while (isBy(versions[first - 1])) first -= 1;
-  const [target, now] = [versions[first - 1], versions.at(-1)];
+  const target = versions[first - 1];
+  const now = versions.at(-1);
   const isEnded = last < versions.length - 1;
   const isLeft = isEnded && target?.content !== now?.content;
   if (now?.lease !== undefined || (!isEnded && target?.lease !== undefined)) return { action: 'skip' };
@@ -72,7 +73,9 @@ describe(`revert --by, against a model (SEED=${SEED})`, function () {
       const leases = existing().flatMap((name) => current(name)?.lease ?? []);
       const free = [...history.keys()].filter((name) => !existing().includes(name));
       if (turn > 3 && prng.chance(0.25)) {
-        const [to, by, deleteNewer] = [prng.pick(moments), prng.pick(AUTHORS), prng.chance(0.5)];
+        const to = prng.pick(moments);
+        const by = prng.pick(AUTHORS);
+        const deleteNewer = prng.chance(0.5);
         const wanted = [...history].map(([name, versions]) => ({
           name,
           ...model(versions, to, by, deleteNewer),
@@ -96,7 +99,8 @@ describe(`revert --by, against a model (SEED=${SEED})`, function () {
           if (action === 'restore' || action === 'delete') changes.set(name, { content });
         }
       } else if (of === 'files' && existing().length > 0 && free.length > 0 && prng.chance(0.2)) {
-        const [from, to] = [prng.pick(existing()), prng.pick(free)];
+        const from = prng.pick(existing());
+        const to = prng.pick(free);
         await client.files.move(from, to);
         changes.set(to, { content: current(from)?.content }).set(from, {});
       } else if (leases.length > 0 && prng.chance(0.3)) {

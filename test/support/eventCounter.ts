@@ -2,7 +2,9 @@
 import type { Readable } from 'node:stream';
 
 const PREFIX_BYTES = 5;
-const [CREATED, CANCELED, EVENTS] = [3, 4, 11];
+const CREATED = 3;
+const CANCELED = 4;
+const EVENTS = 11;
 const LENGTH_DELIMITED = 2;
 
 /** What a watcher has received so far. */
@@ -19,13 +21,14 @@ export interface Received {
 export function countEvents(stream: Readable): Received {
   const received = receivedFrom(stream);
   let chunk: Buffer = Buffer.alloc(0);
-  let [at, before] = [0, 0];
+  let at = 0;
+  let before = 0;
   function* byte(): Generator<undefined, number> {
     while (at >= chunk.length) yield;
     return chunk.readUInt8(at++);
   }
   function* varint(): Generator<undefined, number> {
-    for (let [value, weight] = [0, 1]; ; weight *= 128) {
+    for (let value = 0, weight = 1; ; weight *= 128) {
       const next = yield* byte();
       value += (next % 128) * weight;
       if (next < 128) return value;
@@ -33,11 +36,13 @@ export function countEvents(stream: Readable): Received {
   }
   function* messages(): Generator<undefined> {
     for (;;) {
-      let [length, events] = [0, 0];
+      let length = 0;
+      let events = 0;
       for (let count = 0; count < PREFIX_BYTES; count += 1) length = 256 * length + (yield* byte());
       const end = before + at + length;
       while (before + at < end) {
-        const [tag, value] = [yield* varint(), yield* varint()];
+        const tag = yield* varint();
+        const value = yield* varint();
         if (tag % 8 === LENGTH_DELIMITED) at += value;
         if (tag >> 3 === CREATED) received.created += 1;
         if (tag >> 3 === EVENTS) events += 1;
@@ -62,13 +67,15 @@ export function countEvents(stream: Readable): Received {
 /** Reads the lines of the gateway, for a watcher whose events all have a previous value. */
 export function countJsonEvents(stream: Readable): Received {
   const received = receivedFrom(stream);
-  let [tail, events] = ['', 0];
+  let tail = '';
+  let events = 0;
   stream.on('data', (chunk: Buffer) => {
     for (const [at, part] of chunk.toString('latin1').split('\n').entries()) {
       if (at > 0) {
         received.events += events;
         if (events > 0) received.messages += 1;
-        [tail, events] = ['', 0];
+        tail = '';
+        events = 0;
       }
       const text = tail + part;
       events += text.split('"prev_kv"').length - 1;

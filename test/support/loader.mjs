@@ -39,7 +39,8 @@ export async function load(url, _context, next) {
 }
 
 async function compile(sourcefile) {
-  const [source, options] = [readFileSync(sourcefile), { ...OPTIONS, sourcefile }];
+  const source = readFileSync(sourcefile);
+  const options = { ...OPTIONS, sourcefile };
   const cached = new URL(
     createHash('sha256').update(JSON.stringify(options)).update(source).digest('hex'),
     CACHE,

@@ -97,7 +97,8 @@ describe('the merge of attributes', () => {
 
   it('keeps what one side alone has changed, be it the permissions or the time', () => {
     const run = fc.property(folder, folder, modes, times, (one, other, mode, ms) => {
-      const [a, b] = [new Holder(one.mode, one.ms, 1, 0o777), new Holder(other.mode, other.ms, 1, 0o777)];
+      const a = new Holder(one.mode, one.ms, 1, 0o777);
+      const b = new Holder(other.mode, other.ms, 1, 0o777);
       let line = b.sync(a.sync(noAttributes));
       line = a.sync(line);
       a.change({ mode });
@@ -146,7 +147,8 @@ describe('the merge of attributes', () => {
   });
 
   it('of a folder: a removal counts against what it has seen, and a change wins over it', () => {
-    const [old, other] = [0o755, 0o700];
+    const old = 0o755;
+    const other = 0o700;
     expect(mergeFolder(old, undefined, old)).to.equal(undefined);
     expect(mergeFolder(old, old, undefined)).to.equal(undefined);
     expect(mergeFolder(old, undefined, other)).to.equal(other);

@@ -30,7 +30,8 @@ describe('the watcher of a folder', () => {
 
   beforeEach(() => {
     root = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'watched-')));
-    [names, notes] = [[], []];
+    names = [];
+    notes = [];
     for (const folder of ['sub/deeper', 'ignored', '.surfstore'])
       fs.mkdirSync(at(folder), { recursive: true });
     for (const name of ['a', 'b', 'sub/deeper/song']) fs.writeFileSync(at(name), 'old');
@@ -65,7 +66,8 @@ describe('the watcher of a folder', () => {
       ] as const)
         it(`follows ${what} that is replaced by its copy`, async () => {
           await start({ platform, locateMs: 10 });
-          const [original, aside] = [join(root, path), fs.mkdtempSync(`${root}-aside`)];
+          const original = join(root, path);
+          const aside = fs.mkdtempSync(`${root}-aside`);
           fs.cpSync(original, join(aside, 'copy'), { recursive: true });
           fs.renameSync(original, join(aside, 'original'));
           fs.renameSync(join(aside, 'copy'), original);

@@ -281,7 +281,8 @@ describe('the ignore file of a folder', () => {
   });
 
   it('is refused when two shells have written it in two encodings', async () => {
-    const [narrow, wide] = [Buffer.from('secret1\n'), Buffer.from('\ufeffsecret2\r\n', 'utf16le')];
+    const narrow = Buffer.from('secret1\n');
+    const wide = Buffer.from('\ufeffsecret2\r\n', 'utf16le');
     for (const parts of [
       [narrow, wide],
       [wide, narrow],

@@ -58,7 +58,8 @@ export async function twoMachines(
   traits?: DriveTraits,
 ): Promise<{ readonly store: MemoryStore; readonly a: Machine; readonly b: Machine }> {
   const store = new MemoryStore();
-  const [a, b] = [new Machine(store, 'a', profile), new Machine(store, 'b', profile, traits)];
+  const a = new Machine(store, 'a', profile);
+  const b = new Machine(store, 'b', profile, traits);
   a.write(texts);
   await a.sync();
   await b.sync();

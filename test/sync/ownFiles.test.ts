@@ -121,7 +121,8 @@ describe('what belongs to the user of a synced folder', () => {
     await a.sync({ blockSize });
     store.calls.length = 0;
     await b.sync({ blockSize });
-    const [original, copy] = [join(a.path, 'disk.img'), join(b.path, 'disk.img')];
+    const original = join(a.path, 'disk.img');
+    const copy = join(b.path, 'disk.img');
     expect((await readFile(copy)).equals(await readFile(original))).to.equal(true);
     expect((await stat(copy)).blocks).to.be.at.most(2 * (await stat(original)).blocks);
     expect(store.calls.filter((call) => call.startsWith('get '))).to.have.length(2);

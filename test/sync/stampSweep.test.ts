@@ -8,7 +8,8 @@ describe('the sweep of a watched folder', () => {
     const { a } = await twoMachines('tree', manyFiles(250, 'file-'));
     a.kept = new IncrementalState();
     await a.sync();
-    const [sweep, state] = [new StampSweep(a.files), a.kept.state ?? expect.fail('no state')];
+    const sweep = new StampSweep(a.files);
+    const state = a.kept.state ?? expect.fail('no state');
     const pass = async () => [...(await sweep.step(state)), ...(await sweep.step(state))];
     expect(await pass()).to.deep.equal([]);
     const edits = manyFiles(250, 'file-', 'a longer text');

@@ -19,7 +19,8 @@ describe('the budget for bodies', () => {
 
   it('lets a body wait for one that is complete', async () => {
     const budget = new BodyBudget(32_000);
-    const [nearlyDone, other] = [budget.open(), budget.open()];
+    const nearlyDone = budget.open();
+    const other = budget.open();
     expect([nearlyDone.tryAdd(15_000, 4_000), other.tryAdd(13_000, 9_000)]).to.deep.equal([true, true]);
     expect(nearlyDone.tryAdd(4_000, 0)).to.equal(true);
     const wait = other.add(1_000, 8_000);

@@ -19,7 +19,8 @@ function* pausing(goesOn: () => boolean): Sliced<string> {
 describe('the ticket of a call', () => {
   it('admits a request when an earlier one has ended, and counts it while it waits', async () => {
     const budgets = createBudgets({ work: new Budget(100_000, false) });
-    const [first, second] = [ticketOf(budgets), ticketOf(budgets)];
+    const first = ticketOf(budgets);
+    const second = ticketOf(budgets);
     expect(first.admit(REQUEST, 'value')).to.equal(undefined);
     const wait = second.admit(REQUEST, 'value');
     expect([budgets.work.waiting, budgets.queued.used]).to.deep.equal([1, REQUEST.length]);
@@ -32,7 +33,8 @@ describe('the ticket of a call', () => {
 
   it('keeps the memory of work that outlives its client, and frees it for a call that goes on', async () => {
     const budgets = createBudgets();
-    const [abandoned, waiting] = [ticketOf(budgets), ticketOf(budgets)];
+    const abandoned = ticketOf(budgets);
+    const waiting = ticketOf(budgets);
     for (const ticket of [abandoned, waiting]) void ticket.admit(REQUEST, 'value');
     const ends = [abandoned, waiting].map((ticket) => ticket.endWorkAfter(nextTurn()));
     abandoned.release();

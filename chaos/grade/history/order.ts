@@ -51,7 +51,8 @@ export function findDisorder(calls: readonly Call[]): Disorder | undefined {
 function filesIn(map: Call, updates: readonly Update[]): Record<string, FileState> | undefined {
   const files: Record<string, FileState> = {};
   for (const { file } of updates) {
-    const [version = 0, content] = [versionIn(map, file), contentIn(map, file)];
+    const version = versionIn(map, file) ?? 0;
+    const content = contentIn(map, file);
     if (version === 0 || content === undefined) continue;
     if (!updates.some((update) => update.file === file && update.content === content)) return undefined;
     files[file] = { version, content };

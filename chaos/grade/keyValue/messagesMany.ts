@@ -114,7 +114,8 @@ class ManyClients {
 
   /** How long it took until a PUT succeeded at another server; undefined: the time was up. */
   async successAfter(withinMs: number): Promise<number | undefined> {
-    const [since, before] = [performance.now(), this.successes];
+    const since = performance.now();
+    const before = this.successes;
     const found = await until(withinMs, () => Promise.resolve(this.successes > before ? true : undefined));
     return found === true ? performance.now() - since : undefined;
   }

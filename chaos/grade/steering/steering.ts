@@ -129,7 +129,8 @@ export class Steering {
 
   /** Waits for a leader. The only eligible server may be behind by a term, and then needs two timeouts. */
   async elect(): Promise<Subject> {
-    const [since, { up, areTimersFresh }] = [performance.now(), this];
+    const since = performance.now();
+    const { up, areTimersFresh } = this;
     this.areTimersFresh = false;
     const leader = await this.awaitLeader(up, 2 * ELECTION_MS * this.harness.allowance);
     if (leader === undefined)

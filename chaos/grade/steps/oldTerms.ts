@@ -32,7 +32,8 @@ export const oldTerms: Step = {
     const first = await harness.settle();
     const [second, ...others] = harness.followersOf(first);
     if (second === undefined || others.length !== 3) throw new StepEnded('Figure 8 needs five servers.');
-    const [fileA, fileB] = [harness.newFile(), harness.newFile()];
+    const fileA = harness.newFile();
+    const fileB = harness.newFile();
 
     // 1. The first leader reaches one other server only.
     await crash(others);

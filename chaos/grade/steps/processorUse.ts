@@ -40,7 +40,8 @@ export function processorUse(before: ProcessorSample, after: ProcessorSample): U
   const uses = after.servers.map((now, server) => {
     const then = before.servers[server];
     if (now === undefined || then === undefined) return undefined;
-    let [compilerMs, busiestMs] = [0, 0];
+    let compilerMs = 0;
+    let busiestMs = 0;
     for (const [id, { name, ms }] of now.threads) {
       const spentMs = ms - (then.threads.get(id)?.ms ?? 0);
       if (COMPILER_THREAD.test(name)) compilerMs += spentMs;

@@ -83,11 +83,8 @@ export function confinedCommand(line: string, confinement: Confinement): [string
           // This limit counts a user's processes on the whole machine.
           ...(user === undefined ? [] : [`--nproc=${PROCESSES_MAX}`]),
         ];
-  const [program = '/bin/sh', ...words] = [
-    ...limits,
-    ...(user === undefined ? [] : asUser(user)),
-    ...['/bin/sh', '-c', line],
-  ];
+  const command = [...limits, ...(user === undefined ? [] : asUser(user)), ...['/bin/sh', '-c', line]];
+  const [program = '/bin/sh', ...words] = command;
   return [program, ...words];
 }
 

@@ -32,7 +32,8 @@ export class SubjectProcess extends ProcessGroup {
   private endedBecause: string | undefined;
 
   static start(line: string, { cwd, home, confinement, logFile }: ProcessOptions): SubjectProcess {
-    const [log, env] = [{ logFile }, confinedEnvironment(confinement, home)];
+    const log = { logFile };
+    const env = confinedEnvironment(confinement, home);
     return new SubjectProcess(confinedCommand(line, confinement), {
       cwd,
       env,
@@ -57,7 +58,8 @@ export class SubjectProcess extends ProcessGroup {
    * @returns what went wrong instead
    */
   async listens(port: number, withinMs: number): Promise<string | undefined> {
-    let [waitedMs, lookedAt] = [0, performance.now()];
+    let waitedMs = 0;
+    let lookedAt = performance.now();
     for (;;) {
       if (await accepts(port)) return undefined;
       if (this.child.exitCode === 0)

@@ -42,7 +42,9 @@ export async function startEtcdCluster(size: number): Promise<System> {
  */
 export function etcdCommand(directory: string, ports: readonly number[], id: number): string[] {
   const urlAt = (at: number): string => `http://${HOST}:${ports[at] ?? 0}`;
-  const [name, client, peer] = [`etcd${id}`, urlAt(2 * id), urlAt(2 * id + 1)];
+  const name = `etcd${id}`;
+  const client = urlAt(2 * id);
+  const peer = urlAt(2 * id + 1);
   const members = Array.from({ length: ports.length / 2 }, (_, at) => `etcd${at}=${urlAt(2 * at + 1)}`);
   return [
     BINARY,

@@ -133,7 +133,8 @@ function fieldsOf(message: Buffer | number | undefined): (readonly [number, Buff
     }
   };
   while (at < message.length) {
-    const [tag, value] = [next(), next()];
+    const tag = next();
+    const value = next();
     fields.push([tag >> 3, (tag & 7) === 0 ? value : message.subarray(at, (at += value))]);
   }
   return fields;

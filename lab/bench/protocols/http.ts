@@ -149,7 +149,8 @@ function feed(
   return new HttpConversation(
     () => postJson('/feed', { of: 'keys', ...query, cursor }),
     (body) => {
-      const [page, isFirst] = [JSON.parse(body) as ChangePage<KeyRecord>, cursor === undefined];
+      const page = JSON.parse(body) as ChangePage<KeyRecord>;
+      const isFirst = cursor === undefined;
       ({ cursor } = page);
       return accepts(page, isFirst);
     },

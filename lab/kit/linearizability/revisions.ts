@@ -109,10 +109,8 @@ function withoutCounts(record: NamedRecord): NamedRecord {
 
 function checkRead(read: Read, store: ReplayedStore): Result | undefined {
   const compare = (of: NameSpace, seen: NamedRecord): Result | undefined => {
-    const [text, wanted] = [
-      textOf(withoutCounts(seen)),
-      textOf(store.recordAt(of, seen.name, read.revision)),
-    ];
+    const text = textOf(withoutCounts(seen));
+    const wanted = textOf(store.recordAt(of, seen.name, read.revision));
     if (text === wanted) return undefined;
     return violation(
       `${labelOf(read)} has ${text} at revision ${read.revision}, but the transactions up to that revision give ${wanted}`,
@@ -265,7 +263,8 @@ function nameIn(step: Step): [NameSpace, string] {
 
 /** How many of the items, which are sorted by revision, have at most this revision. */
 function countUpTo(items: readonly { readonly revision: number }[], revision: number): number {
-  let [low, high] = [0, items.length];
+  let low = 0;
+  let high = items.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((items[middle]?.revision ?? Infinity) <= revision) low = middle + 1;

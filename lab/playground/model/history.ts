@@ -131,7 +131,9 @@ export class History {
   /** Like {@link until}, but a search in vain leaves no trace: the run stays where it was, and is no longer. */
   reach(holds: (world: World) => boolean, eventsMax: number): boolean {
     const { future } = this;
-    const [{ position }, { end }, { length }] = [this.run, future, future.marks];
+    const { position } = this.run;
+    const { end } = future;
+    const { length } = future.marks;
     if (this.until(holds, eventsMax)) return true;
     this.seek(position);
     future.end = end;

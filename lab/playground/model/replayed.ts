@@ -52,7 +52,10 @@ function framesOf(replay: Replay, events: readonly RunEvent[], calls: readonly C
   // Until a server was looked at, it is taken to be as it was then.
   const latest = replay.servers.map((_name, id) => inOrder.find(({ server }) => server === id));
   const frames: Frame[] = [];
-  let [sampled, happened, begun, firstCall] = [0, 0, 0, 0];
+  let sampled = 0;
+  let happened = 0;
+  let begun = 0;
+  let firstCall = 0;
   for (let atMs = 0; atMs < durationMs + stepMs; atMs += stepMs) {
     const last = frames.at(-1);
     const before = happened;

@@ -241,7 +241,8 @@ function Server(props: {
   const voted = tally ?? (votedFor === null ? '' : `voted for S${votedFor}`);
   // Of a real server nobody knows its vote; its log is not drawn, so this is how far it is committed.
   const below = model.replay === undefined ? voted : `committed: ${view.commitIndex}`;
-  const [nameAt, voteAt] = [labelPlaceOf(view.id, count, 0), labelPlaceOf(view.id, count, 1)];
+  const nameAt = labelPlaceOf(view.id, count, 0);
+  const voteAt = labelPlaceOf(view.id, count, 1);
   const aside = nameAt.isAside ? 'aside' : '';
   const select = (): void => {
     model.selection.value = isSelected ? null : { kind: 'server', id: view.id };

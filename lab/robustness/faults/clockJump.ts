@@ -6,7 +6,8 @@ const HOUR_MS = 3_600_000;
 export const clockJump: Fault = {
   isTransient: true,
   async inject(context) {
-    const [id, hours] = [await victimOf(context), variantOf(context, [1, -1, 90 * 24, -90 * 24])];
+    const id = await victimOf(context);
+    const hours = variantOf(context, [1, -1, 90 * 24, -90 * 24]);
     context.say(`${hours} hours on server ${id}`);
     context.bed.host.set({ clockOffsetsMs: { [id]: hours * HOUR_MS } });
     await endure(context, 0);

@@ -38,7 +38,9 @@ class Upgrade {
 
   constructor(private readonly context: FaultContext) {
     const { cluster, plan } = context.bed;
-    [this.cluster, this.older, this.newer] = [cluster, olderRelease(plan), plan.main];
+    this.cluster = cluster;
+    this.older = olderRelease(plan);
+    this.newer = plan.main;
   }
 
   async play(): Promise<void> {

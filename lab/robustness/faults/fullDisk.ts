@@ -25,8 +25,10 @@ export const fullDisk: Fault = {
     context.bed.exclusively(async () => {
       const { bed, say } = context;
       const id = await victimOf(context);
-      const [server, directory] = [bed.cluster.process(id), bed.cluster.dataDir(id)];
-      const [{ blocks, bfree, bsize }, filler] = [statfsSync(directory), join(directory, 'filler')];
+      const server = bed.cluster.process(id);
+      const directory = bed.cluster.dataDir(id);
+      const { blocks, bfree, bsize } = statfsSync(directory);
+      const filler = join(directory, 'filler');
       say(`server ${id}`);
       bed.mayExit.add(server);
       resizeDisk(directory, Math.ceil(((blocks - bfree) * bsize) / MIB) + SLACK_MIB);

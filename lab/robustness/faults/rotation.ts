@@ -15,7 +15,9 @@ export const rotation: Fault = {
   async inject(context) {
     const { bed, operator, loads } = context;
     const { access } = bed;
-    const [old, next, oldCa] = [access.tokens, newTokens(), readFileSync(access.ca, 'utf8')];
+    const old = access.tokens;
+    const next = newTokens();
+    const oldCa = readFileSync(access.ca, 'utf8');
     await publish(context, '--new-ca', [...linesOf(old), ...linesOf(next)]);
     access.giveClients(next);
     await loads.drain();

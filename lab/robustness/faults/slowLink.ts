@@ -7,7 +7,8 @@ export const slowLink: Fault = {
   async inject(context) {
     const { bed, prng } = context;
     const slow = prng.chance(0.5) ? bed.members : [await victimOf(context)];
-    const [delayMs, mbit] = [prng.between(20, slow.length > 1 ? 200 : 700), prng.pick([10, 50])];
+    const delayMs = prng.between(20, slow.length > 1 ? 200 : 700);
+    const mbit = prng.pick([10, 50]);
     const ports = slow.flatMap((to) => bed.others(to).flatMap((from) => bed.portsOf([from, to])));
     context.say(`${delayMs} ms and ${mbit} Mbit/s to servers ${slow.join(', ')}`);
     bed.host.set({ slowPorts: { ports, delayMs, bytesPerMs: (mbit * 1_000) / 8 } });

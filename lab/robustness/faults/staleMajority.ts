@@ -19,10 +19,8 @@ export const staleMajority: Fault = {
   async inject(context) {
     const { bed, operator, prng } = context;
     const current = prng.shuffle(bed.members);
-    const [lagging, damaged] = [
-      current.splice(0, bed.minority),
-      current.splice(0, prng.between(1, bed.minority)),
-    ];
+    const lagging = current.splice(0, bed.minority);
+    const damaged = current.splice(0, prng.between(1, bed.minority));
     const copies = new Map<number, string>();
     for (const id of damaged) if (prng.chance(0.4)) copies.set(id, await copyDisk(context, id));
     // After this the copies are outdated: all other servers have seen a later incarnation.

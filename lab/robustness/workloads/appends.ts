@@ -81,7 +81,8 @@ class Appends implements Load {
   }
 
   private async append(item: string, prng: Prng, client: KeyValueClient | undefined): Promise<void> {
-    const [list, invokedAt] = [this.current, performance.now()];
+    const list = this.current;
+    const invokedAt = performance.now();
     const outcome = await this.send(list.key, item, prng, client);
     this.counts[outcome] += 1;
     if (outcome === 'notDone') return;
@@ -110,7 +111,8 @@ class Appends implements Load {
   }
 
   private async read(prng: Prng): Promise<void> {
-    const [list, invokedAt] = [this.current, performance.now()];
+    const list = this.current;
+    const invokedAt = performance.now();
     const items = await this.itemsAt(prng.pick(this.bed.cluster.ids), list.key, prng.pick(TIMEOUTS_MS));
     if (items === undefined) return;
     list.reads.push({ items, invokedAt, returnedAt: performance.now() });

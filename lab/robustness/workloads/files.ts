@@ -19,9 +19,11 @@ export const files: Workload = {
     const acknowledged = (): number => history.figures.acknowledged;
     const runner = new LoadRunner({ clients, prng, pauseMsMax: 30 * slowdown(bed), acknowledged });
     runner.start((number, own) => {
-      const [name, client] = [`client ${number}`, clientOf(bed, SurfStoreClient, number)];
+      const name = `client ${number}`;
+      const client = clientOf(bed, SurfStoreClient, number);
       return async () => {
-        const [file, padding] = [own.between(0, clients), own.chance(LARGE_SHARE) ? LARGE_PADDING : ''];
+        const file = own.between(0, clients);
+        const padding = own.chance(LARGE_SHARE) ? LARGE_PADDING : '';
         if (own.chance(0.2))
           await history.read(name, () => mayCancel(own, (options) => readMap(client(), options)));
         else

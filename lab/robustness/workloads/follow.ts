@@ -74,7 +74,8 @@ function writerOf(
   number: number,
   prng: Prng,
 ): (round: number) => Promise<void> {
-  const [metadata, contents] = [clientOf(bed, MetadataClient, number), clientOf(bed, FileClient, number)];
+  const metadata = clientOf(bed, MetadataClient, number);
+  const contents = clientOf(bed, FileClient, number);
   let lease: string | undefined;
   return async (round) => {
     const content = `${number} ${round}`;
@@ -127,7 +128,8 @@ class Backup {
       this.startFollower();
     } else if (this.restorable().length > 0) {
       await this.run('prune', '--keep-within', `${KEEP_MS / 1_000}s`);
-      [this.prunedAtMs, this.counts.prunes] = [Date.now(), this.counts.prunes + 1];
+      this.prunedAtMs = Date.now();
+      this.counts.prunes = this.counts.prunes + 1;
       for (const read of prng.shuffle(this.restorable()).slice(0, 1)) await this.restore(read);
     }
   }

@@ -16,7 +16,8 @@ import { slowdown, type Counts, type Load, type Workload } from './workload.js';
 
 const PREFIX = 'revisions/accounts/';
 const ACCOUNTS = Array.from({ length: 6 }, (_none, at) => `${PREFIX}${at}`);
-const [LOCK, COUNTER] = ['revisions/lock', 'revisions/counter'];
+const LOCK = 'revisions/lock';
+const COUNTER = 'revisions/counter';
 const LOCK_TTL_MS = 2_000;
 /** Held from the start of a run to its end, by a client that must find later members by itself. */
 const HELD_LOCK = 'revisions/held';
@@ -103,7 +104,8 @@ class Revisions implements Load {
     });
     if (prng.chance(0.005))
       for (let at = 0; at < BULK_KEYS; at += 1) steps.push({ key: `revisions/bulk/${at}`, value: at });
-    const [request, invokedAt] = [randomUUID(), performance.now()];
+    const request = randomUUID();
+    const invokedAt = performance.now();
     const outcome = await mayCancel(prng, (options) => client.transact(steps, { ...options, request })).catch(
       (error: unknown) => {
         if (error instanceof ClientError) return client.transact(steps, { request });
@@ -119,7 +121,8 @@ class Revisions implements Load {
     const copy = new Map<string, NamedRecord>();
     let cursor: string | undefined;
     return async () => {
-      const [isSlow, invokedAt] = [prng.chance(0.3), performance.now()];
+      const isSlow = prng.chance(0.3);
+      const invokedAt = performance.now();
       const query = { of: 'keys', prefix: PREFIX } as const;
       const signal = AbortSignal.timeout(prng.between(10, 4_000));
       for await (const batch of client().watch({ ...query, cursor, signal, limit: isSlow ? 2 : 1_000 })) {

@@ -23,7 +23,8 @@ import { ModelCluster } from './modelCluster.js';
 import { VirtualTime } from './virtualTime.js';
 
 const STEPS = 14;
-const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000];
+const HOUR_MS = 3_600_000;
+const DAY_MS = 86_400_000;
 /** Longer than the pause between two attempts at a block. */
 const TURN_MS = 31_000;
 /** A follower needs a turn each to notice a gap, to begin a base, to name it, and to confirm its blocks. */
@@ -165,10 +166,8 @@ class BackupWorld {
   private async write(cluster = this.followed): Promise<void> {
     const { prng } = this;
     for (let count = prng.between(1, 3); count > 0; count -= 1) {
-      const [name, text] = [
-        prng.pick(['a', 'b']),
-        prng.chance(0.2) ? 'shared' : `version ${(this.written += 1)}`,
-      ];
+      const name = prng.pick(['a', 'b']);
+      const text = prng.chance(0.2) ? 'shared' : `version ${(this.written += 1)}`;
       if (prng.chance(0.5)) cluster.writeFile(name, text);
       else
         cluster.apply({
@@ -198,18 +197,17 @@ class BackupWorld {
       ? { keepWithin: prng.pick([HOUR_MS, 2 * DAY_MS, 30 * DAY_MS]) }
       : { keepLast: prng.between(1, 3) };
     this.note(JSON.stringify(rules));
-    const [before, backups, { skewMs }] = [
-      await check(directory),
-      await restorableBackups(directory, clusters),
-      time,
-    ];
+    const before = await check(directory);
+    const backups = await restorableBackups(directory, clusters);
+    const { skewMs } = time;
     // No prune can keep the last days if its own clock is wrong.
     time.skewMs = 0;
     await pruneBackups(directory, rules).catch((error: unknown) => {
       if (!(error instanceof BackupError) || (error.kind !== 'usage' && !this.isDamaged)) throw error;
     });
     time.skewMs = skewMs;
-    const [after, left] = [await check(directory), await restorableBackups(directory, clusters)];
+    const after = await check(directory);
+    const left = await restorableBackups(directory, clusters);
     const oldestMs = Math.max(this.behindAtMs, time.nowMs - ('keepWithin' in rules ? rules.keepWithin : -1));
     for (const revision of before.revisions)
       if ((ownerOf(revision, clusters)?.past.get(revision)?.writtenAtMs ?? 0) >= oldestMs)
@@ -221,10 +219,8 @@ class BackupWorld {
     for (const cluster of this.hasCorruptBlock ? [] : clusters) {
       const latest = (revisions: readonly number[]): number =>
         Math.max(...revisions.filter((each) => cluster.past.has(each)));
-      const [had, has] = [
-        latest([...before.revisions, ...backups.values()]),
-        latest([...after.revisions, ...left.values()]),
-      ];
+      const had = latest([...before.revisions, ...backups.values()]);
+      const has = latest([...after.revisions, ...left.values()]);
       assert.ok(has >= had, `prune has removed revision ${had}, the last of ${cluster.id}`);
     }
   }

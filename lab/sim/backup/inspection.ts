@@ -20,7 +20,8 @@ export interface Offer {
 }
 
 export async function check(directory: string): Promise<Offer> {
-  let [output, isWhole] = ['', true];
+  let output = '';
+  let isWhole = true;
   const streams = [process.stdout, process.stderr].map(
     (stream) => [stream, Object.getOwnPropertyDescriptor(stream, 'write')] as const,
   );
@@ -29,7 +30,8 @@ export async function check(directory: string): Promise<Offer> {
     if (hasRecordedChanges(directory)) await checkDirectory(directory);
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    [output, isWhole] = [output + error.message, false];
+    output = output + error.message;
+    isWhole = false;
   } finally {
     for (const [stream, own] of streams)
       if (own === undefined) Reflect.deleteProperty(stream, 'write');

@@ -15,7 +15,8 @@ export class VirtualTime {
 
   /** Returns the function that puts the real clocks back. */
   install(): () => void {
-    const [RealDate, { setTimeout }] = [Date, timers];
+    const RealDate = Date;
+    const { setTimeout } = timers;
     const wallMs = (): number => this.nowMs + this.skewMs;
     globalThis.Date = new Proxy(RealDate, {
       construct: (_target, [time = wallMs()]: number[]) => new RealDate(time),

@@ -41,7 +41,8 @@ export function checkEvents(
     );
   for (const [at, event] of events.entries())
     for (const side of ['written', 'previous'] as const) {
-      const [got, expected] = [textOf(event[side]), textOf(wanted[at]?.[side])];
+      const got = textOf(event[side]);
+      const expected = textOf(wanted[at]?.[side]);
       if (got !== expected)
         throw new SafetyViolation(
           'an event has the key as it was before and after',
@@ -53,12 +54,15 @@ export function checkEvents(
 function eventsIn(history: StoreHistory, { range, from, until }: Span): ExpectedEvent[] {
   const events: ExpectedEvent[] = [];
   for (let { index } = history.latest; ; index -= 1) {
-    const [earlier, state] = [history.atIndex(index - 1), history.atIndex(index)];
+    const earlier = history.atIndex(index - 1);
+    const state = history.atIndex(index);
     if (earlier === undefined || state === undefined || state.revision < from) return events;
     if (state.revision > until) continue;
-    const [before, after] = [keysIn(earlier, range), keysIn(state, range)];
+    const before = keysIn(earlier, range);
+    const after = keysIn(state, range);
     for (const name of new Set([...before.keys(), ...after.keys()])) {
-      const [previous, written] = [before.get(name), after.get(name)];
+      const previous = before.get(name);
+      const written = after.get(name);
       if (previous?.revision !== written?.revision)
         events.push({ name, revision: state.revision, written, previous });
     }

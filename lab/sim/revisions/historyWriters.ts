@@ -32,7 +32,8 @@ export async function writeVersions(client: RevisionClient): Promise<void> {
   const { random, world } = client;
   await client.reachHistoryLevel();
   for (let number = 0; await client.think(); number += 1) {
-    const [name, content] = [anyName(client), `${client.name}.${number}`];
+    const name = anyName(client);
+    const content = `${client.name}.${number}`;
     const append: ClientChange = { type: 'kvAppend', key: `${HISTORY_PREFIX}a`, items: [content] };
     const restore: ClientChange = {
       type: 'transact',
@@ -55,7 +56,8 @@ export async function holdLeases(client: RevisionClient): Promise<void> {
   const { random, world } = client;
   await client.reachHistoryLevel();
   while (await client.think(2)) {
-    const [id, ttlMs] = [String(random.between(1, 1e9)), random.pick([1_000, 1_000, 2_000, LEASE_MS])];
+    const id = String(random.between(1, 1e9));
+    const ttlMs = random.pick([1_000, 1_000, 2_000, LEASE_MS]);
     if ((await client.change({ type: 'grantLease', id, ttlMs })) !== 'applied') continue;
     world.count('granted');
     if (!(await client.think(0))) return;

@@ -46,14 +46,16 @@ async function list(
 
 async function follow(client: RevisionClient, query: ChangeQuery, from: StoreState): Promise<void> {
   const { world, random } = client;
-  let [{ cursor }, since] = [query, from];
+  let { cursor } = query;
+  let since = from;
   while (random.chance(0.95) && (await client.think(0.3))) {
     const page = await nextPage(client, { ...query, cursor }, since, 'horizon');
     if (page === undefined) return;
     const until = stateShown(world.history, page.revision, since.revision);
     checkChanges(world.history, query, since, until, page.records);
     world.count('changes followed', page.records.length);
-    [cursor, since] = [page.cursor, until];
+    cursor = page.cursor;
+    since = until;
   }
 }
 

@@ -169,7 +169,8 @@ export class RevisionClient {
     const timeoutMs = world.isHealed ? 10_000 : random.pick(TIMEOUTS_MS);
     return new Promise((resolve) => {
       const onEnd: (() => void)[] = [];
-      let [isEnded, hasHungUp] = [false, false];
+      let isEnded = false;
+      let hasHungUp = false;
       const end = (answer?: T): void => {
         if (isEnded) return;
         isEnded = true;

@@ -61,7 +61,8 @@ function randomTxn(client: RevisionClient): Txn {
 /** The operand comes from the latest state, so that the two sides are often equal. */
 function randomComparison(client: RevisionClient): KeyComparison {
   const { random, world } = client;
-  const [range, target] = [anyRange(client), random.pick(TARGETS)];
+  const range = anyRange(client);
+  const target = random.pick(TARGETS);
   const record = world.history.latest.records.keys.get(range.key) as KeyRecord | undefined;
   const operand =
     target === 'value' ? btoa(plainTextOf(record?.value ?? '').slice(0, 100)) : String(record?.[target] ?? 0);

@@ -87,7 +87,8 @@ export const elections: readonly Scenario[] = [
       for (let round = 0; round < 4; round += 1) {
         const leader = await world.leader();
         await world.advanceBetween(500, 2_000);
-        const [term, elections] = [world.termOf(leader), world.elections];
+        const term = world.termOf(leader);
+        const elections = world.elections;
         const isKilled = world.some(1, [0, 1])[0] === 0;
         if (isKilled) world.kill(leader);
         else world.crash(leader);
@@ -108,7 +109,8 @@ export const elections: readonly Scenario[] = [
     async play(world) {
       world.setNetwork('reliable');
       const leader = await world.leader();
-      const [term, elections] = [world.termOf(leader), world.elections];
+      const term = world.termOf(leader);
+      const elections = world.elections;
       for (let round = 0; round < 50; round += 1) {
         world.reset(world.some(1)[0] ?? leader);
         if (round % 3 === 0) world.reset(leader);

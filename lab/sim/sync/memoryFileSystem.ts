@@ -224,7 +224,8 @@ export class MemoryFileSystem implements FileSystem {
   async rename(oldName: string, newName: string): Promise<void> {
     await this.onStep(`rename ${oldName} ${newName}`);
     this.drive.checkSameMount(oldName, newName);
-    const [from, to] = [this.changeable(oldName), this.changeable(newName)];
+    const from = this.changeable(oldName);
+    const to = this.changeable(newName);
     if (from === to && this.statOf(from) !== undefined) {
       this.respell(from, newName);
       return;

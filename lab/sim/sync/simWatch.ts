@@ -30,6 +30,7 @@ export class SimWatch {
   }
 
   restart(): void {
-    [this.kept, this.late] = [new IncrementalState(Infinity), []];
+    this.kept = new IncrementalState(Infinity);
+    this.late = [];
   }
 }

@@ -104,7 +104,8 @@ export class ChangeFile {
         const where = at === this.intact ? `at line ${at + 1}` : `in lines ${this.intact + 1} to ${at + 1}`;
         return isTorn ? undefined : `is damaged ${where}: the checksum is wrong`;
       }
-      [this.intact, this.checkpointLine] = [at + 1, line];
+      this.intact = at + 1;
+      this.checkpointLine = line;
       this.checkpoint = JSON.parse(line) as Checkpoint;
       this.header ??= this.checkpoint as ChangesHeader;
     }

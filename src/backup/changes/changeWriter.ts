@@ -44,7 +44,8 @@ export class ChangeWriter {
     const { path, header, checkpoint, checkpointLine: line, damage } = file;
     if (header === undefined || checkpoint === undefined) return undefined;
     const at = (await readFile(path)).lastIndexOf(`${line}\n`);
-    const [bytes, isOpen] = [at + Buffer.byteLength(line) + 1, at >= 0 && !checkpoint.closed];
+    const bytes = at + Buffer.byteLength(line) + 1;
+    const isOpen = at >= 0 && !checkpoint.closed;
     if (isOpen && damage !== undefined)
       await copyFile(path, `${path}.damaged`).then(() => giveToFollower(directory, `${path}.damaged`));
     if (isOpen) await truncate(path, bytes);
@@ -76,7 +77,9 @@ export class ChangeWriter {
     } finally {
       await file.close();
     }
-    [this.checkpoint, this.bytes, this.lastLine] = [checkpoint, this.bytes + bytes.length, ending];
+    this.checkpoint = checkpoint;
+    this.bytes = this.bytes + bytes.length;
+    this.lastLine = ending;
   }
 
   /** Called once the next file exists, so that a reader notices the loss of that file. A failure does no harm. */

@@ -14,7 +14,8 @@ import { type Period, savedRanges } from './periods.js';
 
 const SHOWN_MAX = 10;
 /** A killed prune leaves its mark behind, so the wait for a prune is short. */
-const [PRUNE_WAIT_MS, PRUNE_WAITS_MAX] = [50, 40];
+const PRUNE_WAIT_MS = 50;
+const PRUNE_WAITS_MAX = 40;
 
 export interface CheckResult {
   readonly catalog: Catalog;
@@ -66,17 +67,16 @@ function checkQuickly(catalog: Catalog): CheckResult {
 }
 
 async function checkContents(catalog: Catalog, saved: SavedBlocks): Promise<CheckResult> {
-  const [verify, all] = [saved.verifier(), [] as Contents[]];
+  const verify = saved.verifier();
+  const all = [] as Contents[];
   for (const period of catalog.periods) all.push(await readContents(period, verify));
   const periods = all.map((contents) => ({ period: contents.period, ranges: completeRanges(contents) }));
   // A restore would take this ordinary backup instead of the last period.
   const newer = latestEntry(catalog);
   if (newer?.backup !== undefined) {
     const { revision, time, backup } = newer;
-    const [bases, end] = [
-      [{ revision, time, file: backup.name, bytes: 0, forgotten: 0 }],
-      { through: newer, timeline: '' },
-    ];
+    const bases = [{ revision, time, file: backup.name, bytes: 0, forgotten: 0 }];
+    const end = { through: newer, timeline: '' };
     all.push(await readContents({ directory: catalog.directory, headers: [], bases, end }, verify));
   }
   const found = [...catalog.problems.map(({ text }) => text), ...all.flatMap((each) => each.problems)];

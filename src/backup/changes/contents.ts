@@ -37,7 +37,8 @@ type FindLacking = (hashes: readonly string[]) => Promise<ReadonlySet<string>>;
 
 /** Reads the bases of a period, and its changes of files after the first intact base. */
 export async function readContents(listed: Period, findLacking: FindLacking): Promise<Contents> {
-  const [lacks, problems]: [Lack[], string[]] = [[], []];
+  const lacks: Lack[] = [];
+  const problems: string[] = [];
   const period: Period = { ...listed, bases: [] };
   const noteDamage = (error: unknown): void => {
     if (!(error instanceof BackupError)) throw error;
@@ -103,7 +104,8 @@ function timesIn(
   start: Timestamp,
   end: Timestamp,
 ): (revision: number) => { readonly after: string; readonly by: string } {
-  let [marks, at]: [Timestamp[] | undefined, number] = [undefined, 0];
+  let marks: Timestamp[] | undefined = undefined;
+  let at = 0;
   return (revision) => {
     marks ??= file.timestamps();
     while ((marks[at]?.revision ?? Infinity) < revision) at += 1;

@@ -193,7 +193,8 @@ class Follower {
     const writer = gap === undefined ? this.writer : undefined;
     // An outcome is recorded only after a later page has shown that it concerns the same cluster.
     const finished = [...fetcher.versions].filter(({ wanted }) => wanted.size === 0);
-    const [base, askedAt] = [this.attempt?.base, new Date().toISOString()];
+    const base = this.attempt?.base;
+    const askedAt = new Date().toISOString();
     const page = await this.source.changes(writer?.checkpoint, writer && this.report);
     if ('refusal' in page) {
       if (writer === undefined) throw new BackupError('failed', page.refusal);
@@ -224,7 +225,9 @@ class Follower {
     now: string,
   ): Promise<void> {
     const { records, timestamps, revision, timeline, more } = page;
-    const [{ fetcher }, { through: before }, finished] = [this, to.checkpoint, new Set(done)];
+    const { fetcher } = this;
+    const { through: before } = to.checkpoint;
+    const finished = new Set(done);
     const through = { revision, time: more ? (timestamps.at(-1) ?? before).time : now };
     const added = versionsIn(records, before);
     const pending = [...fetcher.versions, ...added].filter((version) => !finished.has(version));
@@ -248,7 +251,8 @@ class Follower {
     await this.open({ gap, through: { revision, time }, timeline, bytes: 0 });
     this.fetcher.versions.clear();
     if (gap === 'cluster' || this.last === undefined) this.last = { revision, time };
-    [this.gap, this.attempt] = [undefined, undefined];
+    this.gap = undefined;
+    this.attempt = undefined;
     const after = writer === undefined ? '' : ` after ${momentText(completeOf(writer.checkpoint))}`;
     if (gap !== 'start')
       options.warn(`warning: there is a gap${after} until the next base, because ${GAPS[gap]}`);
@@ -264,7 +268,8 @@ class Follower {
   private async open(header: Omit<ChangesHeader, 'number'>): Promise<ChangeWriter> {
     const previous = this.writer;
     const writer = await ChangeWriter.create(this.directory, { number: this.number + 1, ...header });
-    [this.writer, this.number] = [writer, this.number + 1];
+    this.writer = writer;
+    this.number = this.number + 1;
     await previous?.close();
     const replacement = replacementWarning(readCatalog(this.directory));
     if (replacement !== undefined && this.replacement === undefined) this.options.warn(replacement);
@@ -277,7 +282,8 @@ class Follower {
     const { header, checkpoint, bytes } = writer;
     if (saved !== undefined && saved.revision <= checkpoint.through.revision) {
       await this.nextFile(writer, saved);
-      [this.attempt, this.isBaseCutOff] = [undefined, false];
+      this.attempt = undefined;
+      this.isBaseCutOff = false;
       this.options.print(`${saved.file} is the base from revision ${saved.revision} on`);
     }
     if (saved !== undefined || this.attempt !== undefined || this.saving !== undefined) return;
@@ -305,7 +311,9 @@ class Follower {
       // After a kill, that name may be a second link to a finished base.
       await rm(unfinished, { force: true });
       const { file, header, ...state } = await saveBackup(source, directory, undefined, unfinished);
-      const [{ revisions, forgotten }, { time }, { size: bytes }] = [state, header, await stat(file)];
+      const { revisions, forgotten } = state;
+      const { time } = header;
+      const { size: bytes } = await stat(file);
       if (!revisions.includes(timeline, revision)) throw new Error(`${file} is from another cluster`);
       attempt.base = { file: basename(file), revision: revisions.current, time, bytes, forgotten };
       const absent = new Set([...state.absent].filter((hash) => hash !== EMPTY_BLOCK));

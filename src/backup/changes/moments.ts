@@ -75,7 +75,8 @@ function distance({ revision, time }: Timestamp, at: Moment): number {
 export function revisionAtTime(period: Period, at: string, warn: (text: string) => void): number {
   const { through } = period.end;
   const known = [...period.bases, completeOf(period.end), through].filter((each) => distance(each, at) >= 0);
-  const [reached, marks]: [number, DateMark[]] = [Math.max(...known.map(({ revision }) => revision)), []];
+  const reached: number = Math.max(...known.map(({ revision }) => revision));
+  const marks: DateMark[] = [];
   let last = through;
   for (const file of reached === through.revision ? [] : filesOf(period, reached)) {
     last = file.checkpoint?.through ?? last;

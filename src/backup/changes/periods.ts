@@ -62,14 +62,17 @@ export function readPeriods(
   directory: string,
   isThorough: boolean,
 ): { readonly chains: Chain[]; readonly periods: Period[]; readonly problems: Problem[] } {
-  const [chains, periods, problems]: [ListedFile[][], Period[], Problem[]] = [[], [], []];
+  const chains: ListedFile[][] = [];
+  const periods: Period[] = [];
+  const problems: Problem[] = [];
   const outlines = changeNumbersIn(directory).map((number) => {
     const file = new ChangeFile(changePathIn(directory, number), { isHeaderOnly: true });
     return { number, file, header: file.header?.number === number ? file.header : undefined };
   });
   let ending: Ending = { ends: 'chain' };
   for (const [at, { number, file: outline, header }] of outlines.entries()) {
-    const [chain, next] = [ending.ends === 'chain' ? [] : (chains.pop() ?? []), outlines[at + 1]];
+    const chain = ending.ends === 'chain' ? [] : (chains.pop() ?? []);
+    const next = outlines[at + 1];
     chains.push(chain);
     if (header === undefined) {
       chain.push({ number });
@@ -86,7 +89,8 @@ export function readPeriods(
       chain.push({ number, header, end, period });
       ending = endingOf(directory, number, end, file?.damage, next);
     }
-    const [text, period] = [ending.damage ?? ending.problem, periods.at(-1)];
+    const text = ending.damage ?? ending.problem;
+    const period = periods.at(-1);
     if (text !== undefined) problems.push({ text, number });
     if (period !== undefined) period.damage ??= ending.damage;
   }
@@ -100,8 +104,10 @@ function endingOf(
   fault: string | undefined,
   next: { readonly number: number; readonly header: ChangesHeader | undefined } | undefined,
 ): Ending {
-  const [path, successor] = [changePathIn(directory, number), changePathIn(directory, number + 1)];
-  const [isAdjacent, header] = [next?.number === number + 1, next?.header];
+  const path = changePathIn(directory, number);
+  const successor = changePathIn(directory, number + 1);
+  const isAdjacent = next?.number === number + 1;
+  const header = next?.header;
   if (isAdjacent && continues(header, end)) return {};
   const damage = fault && `${path} ${fault}`;
   if (!isAdjacent && hasEndMark(directory, number)) return { ends: 'chain', damage };
@@ -148,9 +154,11 @@ export function namedBases(headers: readonly ChangesHeader[]): (readonly [Base, 
 /** Fills in the bases of a period, and returns the problems. @param beginsChain whether no earlier file belongs to it */
 export function findBases(period: Period, backups: readonly ListedBackup[], beginsChain: boolean): Problem[] {
   const { directory, headers, bases } = period;
-  const [first, named] = [headers[0], namedBases(headers)];
+  const first = headers[0];
+  const named = namedBases(headers);
   return named.flatMap(([base, number], at) => {
-    const [backup, isCutOff] = [backupOf(base, backups), base.revision < (first?.through.revision ?? 0)];
+    const backup = backupOf(base, backups);
+    const isCutOff = base.revision < (first?.through.revision ?? 0);
     if (backup !== undefined && !isCutOff) bases.push({ ...base, file: backup.name });
     // A renamed backup outlives its changes.
     else if (backup !== undefined && beginsChain && !backup.isRenamed)
@@ -176,7 +184,8 @@ export function findBases(period: Period, backups: readonly ListedBackup[], begi
 export function* filesOf({ directory, headers }: Period, after: number): Iterable<ChangeFile> {
   const from = headers.findLastIndex(({ through }, at) => at === 0 || through.revision <= after);
   for (const [at, header] of [...headers.entries()].slice(from)) {
-    const [file, next] = [new ChangeFile(changePathIn(directory, header.number)), headers[at + 1]];
+    const file = new ChangeFile(changePathIn(directory, header.number));
+    const next = headers[at + 1];
     yield file;
     if (next === undefined ? file.damage !== undefined : !continues(next, file.checkpoint))
       throw damageError(`${file.path} ${file.damage ?? 'is cut off'}`, completeOf(file.checkpoint ?? header));

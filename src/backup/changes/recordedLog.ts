@@ -39,7 +39,8 @@ function* changesBackwards(catalog: Catalog, query: Query): Iterable<DatedChange
 }
 
 function* changesAfter(after: number, period: Period, { of, prefix, warn }: Query): Iterable<DatedChange[]> {
-  let [time, next]: [(string | undefined)?, number?] = [];
+  let time: string | undefined;
+  let next: number | undefined;
   for (const { number, through } of period.headers.toReversed()) {
     const file = new ChangeFile(changePathIn(period.directory, number));
     if (next !== undefined && file.checkpoint?.through.revision !== next)
@@ -50,7 +51,8 @@ function* changesAfter(after: number, period: Period, { of, prefix, warn }: Quer
       while ((marks.at(-1)?.revision ?? -1) >= change.revision) time = marks.pop()?.time;
       if (time !== undefined) change.time = time;
     }
-    [time, next] = [marks[0]?.time ?? time, through.revision];
+    time = marks[0]?.time ?? time;
+    next = through.revision;
     if (changes.length > 0) yield changes;
     if (through.revision <= after) return;
   }

@@ -22,7 +22,9 @@ export async function findDamage(
   saved: SavedBlocks,
   signal: AbortSignal,
 ): Promise<Damage> {
-  const [verify, lacks, damaged] = [saved.verifier(signal), [] as Lack[], [] as string[]];
+  const verify = saved.verifier(signal);
+  const lacks = [] as Lack[];
+  const damaged = [] as string[];
   for (const period of periods) {
     // The bases in between need no block that the first base and the changes do not name.
     const bases = period.bases.filter((_base, at, all) => at === 0 || at === all.length - 1);
@@ -41,10 +43,8 @@ export async function refetch(
   { store, saved }: { readonly store: BlockStore; readonly saved: SavedBlocks },
   { print, warn }: Output,
 ): Promise<void> {
-  const [hashes, fetched] = [
-    new Set(lacks.flatMap(({ missing, absent }) => [...missing, ...absent])),
-    new Set<string>(),
-  ];
+  const hashes = new Set(lacks.flatMap(({ missing, absent }) => [...missing, ...absent]));
+  const fetched = new Set<string>();
   if (hashes.size > 0) await PruneFence.revokeAll(saved.folder);
   for (const part of partsOf([...hashes])) {
     const stored = await source.stored(part);

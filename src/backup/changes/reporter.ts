@@ -14,13 +14,15 @@ export type Report = (error: unknown, files?: string) => void;
 
 /** Prints a failure that keeps recurring once a minute, and its end. */
 export function reporter(doing: string, signal: AbortSignal, to: Output): Report {
-  let [warnedAt, isFailing] = [-Infinity, false];
+  let warnedAt = -Infinity;
+  let isFailing = false;
   return (error, files) => {
     if (signal.aborted) return;
     if (error === undefined && isFailing) to.print(`able to ${doing} again`);
     isFailing &&= error !== undefined;
     if (error === undefined || performance.now() - warnedAt < WARN_EVERY_MS) return;
-    [warnedAt, isFailing] = [performance.now(), true];
+    warnedAt = performance.now();
+    isFailing = true;
     const effect = files === undefined ? '' : `; until then, moments with ${files} cannot be restored`;
     to.warn(`warning: cannot ${doing}, and will try again: ${reasonOf(error)}${effect}`);
   };

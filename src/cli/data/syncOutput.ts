@@ -189,7 +189,10 @@ function sizeText(bytes: number): string {
   const units = ['B', 'kB', 'MB', 'GB', 'TB'];
   let unit = 0;
   let amount = bytes;
-  while (amount >= 1_000 && unit < units.length - 1) [amount, unit] = [amount / 1_000, unit + 1];
+  while (amount >= 1_000 && unit < units.length - 1) {
+    amount = amount / 1_000;
+    unit = unit + 1;
+  }
   return `${unit === 0 ? amount : amount.toFixed(1)} ${units[unit] ?? ''}`;
 }
 

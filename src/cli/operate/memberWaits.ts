@@ -28,7 +28,8 @@ export class ProgressLines {
 
   show(line: string): void {
     if (line === this.last || performance.now() - this.shownAt < LINE_MS) return;
-    [this.last, this.shownAt] = [line, performance.now()];
+    this.last = line;
+    this.shownAt = performance.now();
     warn(line);
   }
 }

@@ -229,7 +229,8 @@ class Children {
   }
 
   private exitText({ id, how }: UnexpectedExit): string {
-    const [running, all] = [this.children.size, this.exits.length];
+    const running = this.children.size;
+    const all = this.exits.length;
     const majority = running > all / 2 ? '' : ', which is not a majority';
     const again = ['surfstore', 'server', this.config, String(id), ...this.flagsOf(id)]
       .map(shellWord)

@@ -9,7 +9,8 @@ import { findCluster, FIND_MS } from './clusterArgument.js';
 import { CommandError, EXIT } from './command.js';
 import { askListed } from './listedClusters.js';
 
-const [SPACE, BACKSLASH] = [0x20, 0x5c];
+const SPACE = 0x20;
+const BACKSLASH = 0x5c;
 
 export function nameOf(file: string): string {
   return file === '-' ? 'stdin' : file;
@@ -55,7 +56,8 @@ export async function readBytes(
   bytesSent = (chunk: Buffer): number => chunk.length,
 ): Promise<Buffer> {
   const chunks: Buffer[] = [];
-  let [read, sent] = [0, 0];
+  let read = 0;
+  let sent = 0;
   let limit: number | undefined;
   for await (const chunk of chunksOf(file)) {
     chunks.push(chunk);

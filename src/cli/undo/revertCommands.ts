@@ -102,7 +102,8 @@ async function revertToBackup(
   const { to } = flags;
   await explained(`cannot restore from ${fromBackup}`, async () => {
     const backup = await readMoment(fromBackup, to, '--to', to === undefined && request.of === 'files');
-    const [{ file }, saved] = [backup, await SavedBlocks.beside(backup.file)];
+    const { file } = backup;
+    const saved = await SavedBlocks.beside(backup.file);
     if (!('period' in backup) && isFiltering(flags))
       throw new CommandError(
         `${file} has no authors, which only backup follow records: omit --by and --by-note`,

@@ -31,7 +31,8 @@ export async function acquireFairLock(
   name: string,
   options: LockOptions,
 ): Promise<FairLock> {
-  const [ttlMs, wait] = [requireTimeToLive(options.ttlMs), new LockWait(options.deadlineMs)];
+  const ttlMs = requireTimeToLive(options.ttlMs);
+  const wait = new LockWait(options.deadlineMs);
   const { value = null, signal, onWait = warnIfPermanent } = options;
   return acquireInTurn(
     client.connection.held,
@@ -123,7 +124,8 @@ class Contender {
     turn.setQueued(true);
     for (;;) {
       const ahead = await this.keysBefore(queued.revision);
-      const [first, predecessor] = [ahead[0], ahead.at(-1)];
+      const first = ahead[0];
+      const predecessor = ahead.at(-1);
       if (first === undefined || predecessor === undefined) break;
       turn.onWait(first);
       // Each waiter follows only its predecessor, so a release wakes only the next waiter.

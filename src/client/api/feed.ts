@@ -50,7 +50,9 @@ export async function* followPages<R extends NamedRecord>(
       page = await read(cursor, mayWait);
     } catch (error) {
       if (!mayRelist || cursor === undefined || !isCursorRefused(error)) throw error;
-      [cursor, mayWait, chase] = [undefined, false, undefined];
+      cursor = undefined;
+      mayWait = false;
+      chase = undefined;
       continue;
     }
     const { began } = (chase ??= { began: page.revision, pages: 0 });
@@ -59,7 +61,8 @@ export async function* followPages<R extends NamedRecord>(
       page.more && page.records.length > 0 && page.records.every(({ revision }) => revision > began);
     const isOutpaced = isChased && (chase.pages += 1) % CHASED_PAGES_MAX === 0;
     yield { ...page, isReset: cursor === undefined, isOutpaced };
-    [cursor, mayWait] = [page.cursor, !page.more];
+    cursor = page.cursor;
+    mayWait = !page.more;
     if (!page.more) chase = undefined;
   }
 }
@@ -69,14 +72,20 @@ export async function* batchesOf<R extends NamedRecord>(
   pages: AsyncIterable<FollowedPage<R>>,
 ): AsyncGenerator<WatchBatch<R>, void> {
   let records: R[] = [];
-  let [isReset, wasComplete] = [false, false];
+  let isReset = false;
+  let wasComplete = false;
   for await (const page of pages) {
-    if (page.isReset) [records, isReset] = [[], true];
+    if (page.isReset) {
+      records = [];
+      isReset = true;
+    }
     for (const record of page.records) records.push(record);
     const isComplete = !page.more;
     const isDue = isComplete ? records.length > 0 || isReset || !wasComplete : page.isOutpaced;
     if (!isDue) continue;
     yield { records, revision: page.revision, cursor: page.cursor, isReset, isComplete };
-    [records, isReset, wasComplete] = [[], false, isComplete];
+    records = [];
+    isReset = false;
+    wasComplete = isComplete;
   }
 }

@@ -123,7 +123,8 @@ export class LockWait {
     const deadlineMs: unknown = given ?? Infinity;
     if (typeof deadlineMs !== 'number' || Number.isNaN(deadlineMs))
       throw new TypeError(`deadlineMs must be a number of milliseconds, not ${described(deadlineMs)}`);
-    [this.endsAt, this.isOneAttempt] = [performance.now() + deadlineMs, deadlineMs <= 0];
+    this.endsAt = performance.now() + deadlineMs;
+    this.isOneAttempt = deadlineMs <= 0;
   }
 
   get leftMs(): number {

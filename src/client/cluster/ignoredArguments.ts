@@ -32,7 +32,8 @@ export function warnInMethods<Client extends object>(
 ): void {
   const methods = prototype as Record<string, (...args: unknown[]) => unknown>;
   for (const [method, signature] of Object.entries<Signature>(signatures)) {
-    const [where, run] = [`${name}.${method}`, methods[method]];
+    const where = `${name}.${method}`;
+    const run = methods[method];
     methods[method] = function (...args) {
       warnOfArguments(where, args, signature);
       return run?.apply(this, args);

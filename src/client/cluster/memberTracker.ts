@@ -118,8 +118,10 @@ export class MemberTracker {
 
   private async adopt(answer: MembersAnswer, survey: MemberSurvey): Promise<void> {
     const { cluster, index, isReconfigured, isCommitted, server, members } = answer;
-    if (this.isFollowing && cluster !== this.cluster) [this.adopted, this.announced] = [undefined, 0];
-    else if (!isReconfigured || index < (this.adopted?.index ?? 0)) return;
+    if (this.isFollowing && cluster !== this.cluster) {
+      this.adopted = undefined;
+      this.announced = 0;
+    } else if (!isReconfigured || index < (this.adopted?.index ?? 0)) return;
     this.cluster = cluster;
     // New members are usable at once: checking the addresses of the others may take seconds.
     const isNew = ({ id }: { readonly id: number }): boolean => !this.list.some((listed) => listed.id === id);

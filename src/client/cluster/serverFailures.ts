@@ -49,7 +49,8 @@ export class ServerFailures {
       this.failures.get(only?.id ?? 0)?.kind === 'notLeader'
     )
       return { isOfLeader: false, text: 'the client knows only a follower: give it the other servers too' };
-    const [leader, majority] = [this.leaderProblem(), this.majorityProblem()];
+    const leader = this.leaderProblem();
+    const majority = this.majorityProblem();
     if (leader === undefined)
       return majority === undefined ? undefined : { isOfLeader: false, text: majority };
     return { isOfLeader: true, text: majority === undefined ? leader : `${majority}; ${leader}` };
@@ -78,7 +79,9 @@ export class ServerFailures {
         const failure = this.failures.get(id);
         return failure !== undefined && stateOf(failure) === state;
       });
-    const [up, down, silent] = [those('up'), those('down'), those('silent')];
+    const up = those('up');
+    const down = those('down');
+    const silent = those('silent');
     const need = `and ${needed} ${needed === 1 ? 'is' : 'are'} needed`;
     const absent = [...this.listed('down', down), ...this.listed('no answer', silent)].join('; ');
     const mostUp = all - down.length;

@@ -44,7 +44,8 @@ export async function readContent(hashes: readonly string[], progress: Progress)
 /** The content as text; null if it is not UTF-8 or is too large. Reads only as many blocks as it takes to tell. */
 export async function readText(hashes: readonly string[]): Promise<string | null> {
   const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-  let [text, size] = ['', 0];
+  let text = '';
+  let size = 0;
   for (const at of hashes.keys()) {
     const block = await readBlock(hashes, at);
     size += block.length;

@@ -44,7 +44,14 @@ export function digest(bytes: Uint8Array): Uint8Array {
       const t1 =
         h + (rotated(e, 6) ^ rotated(e, 11) ^ rotated(e, 25)) + choice + (ROUND_CONSTANTS[t] ?? 0) + w(t);
       const t2 = (rotated(a, 2) ^ rotated(a, 13) ^ rotated(a, 22)) + ((a & b) ^ (a & c) ^ (b & c));
-      [h, g, f, e, d, c, b, a] = [g, f, e, (d + t1) | 0, c, b, a, (t1 + t2) | 0];
+      h = g;
+      g = f;
+      f = e;
+      e = (d + t1) | 0;
+      d = c;
+      c = b;
+      b = a;
+      a = (t1 + t2) | 0;
     }
     const before = state;
     state = [a, b, c, d, e, f, g, h].map((word, at) => (word + (before[at] ?? 0)) | 0);

@@ -77,7 +77,8 @@ function markedKinds({ kind, parts }: Row): string[] {
 
 function periodOf({ first_time: first, last_time: last }: Row): string {
   if (first === undefined) return 'now';
-  const [from, to] = [new Date(first), last === undefined ? undefined : new Date(last)];
+  const from = new Date(first);
+  const to = last === undefined ? undefined : new Date(last);
   const dated = (date: Date): string => `${date.toLocaleDateString()} ${clockTime(date.getTime())}`;
   if (to === undefined) return `${dated(from)} to now`;
   if (last === first) return dated(from);

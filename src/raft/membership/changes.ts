@@ -71,7 +71,10 @@ export class MembershipChanges {
     const isStale = request.index !== this.state.configuration.index && !this.isDone(request.change);
     const refusal = isStale ? 'staleConfiguration' : this.refusalOf(request.change);
     if (refusal !== null || this.request !== null) this.refuse(request, refusal ?? 'changeInProgress');
-    else [this.request, this.requestTicks] = [request, 0];
+    else {
+      this.request = request;
+      this.requestTicks = 0;
+    }
   }
 
   /** Takes out the waiting request: this server no longer leads. */

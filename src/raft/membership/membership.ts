@@ -204,7 +204,8 @@ export class Membership {
   metadataFor(server: NodeId, acknowledged: number): PeerMetadata {
     const { identity } = this;
     if (identity === null) return {};
-    const [met, retired] = [identity.met[server], this.retiredSenders.get(server)];
+    const met = identity.met[server];
+    const retired = this.retiredSenders.get(server);
     const metadata: Mutable<PeerMetadata> = this.isConfigured
       ? this.addresseeOf(server)
       : this.fixed.metadataFor(server);

@@ -76,7 +76,8 @@ export class RollbackDetection {
     const { identity } = this.stored;
     if (identity === null || lives === undefined) return [];
     const newer = peers.flatMap((peer): [NodeId, Incarnation][] => {
-      const [incarnation, known] = [lives[peer], identity.met[peer]];
+      const incarnation = lives[peer];
+      const known = identity.met[peer];
       if (incarnation === undefined) return [];
       const isNewer = known?.directory !== incarnation.directory || incarnation.starts > known.starts;
       return isNewer ? [[peer, incarnation]] : [];

@@ -84,7 +84,8 @@ export class Access {
   ): void {
     const fields = { author: author ?? ANONYMOUS, note, from, call: call.slice(0, AUDITED_CHARS_MAX) };
     if (POLLS.includes(call)) {
-      const [caller, hour] = [JSON.stringify([author, from]), Math.floor(Date.now() / 3_600_000)];
+      const caller = JSON.stringify([author, from]);
+      const hour = Math.floor(Date.now() / 3_600_000);
       if (this.polls.hour !== hour) this.polls = { hour, callers: new Set() };
       if (this.polls.callers.has(caller)) return;
       this.polls.callers.add(caller);

@@ -230,7 +230,8 @@ export class Backfill {
   private async fetch(hashes: readonly string[]): Promise<void> {
     const { blocks, copied } = this.parts;
     const { lacking } = this;
-    let [fetched, tried] = [0, 0];
+    let fetched = 0;
+    let tried = 0;
     try {
       await forEachOf(hashes, AT_ONCE, async (hash) => {
         // Requests to peers that are skipped fail without any I/O.

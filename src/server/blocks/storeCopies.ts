@@ -22,7 +22,8 @@ interface Copies {
  */
 export function storeCopies({ servers, copies, put, isCutOff }: CopyPlan): Promise<Copies> {
   const waiting = [...servers];
-  const [sending, silent] = [new Set<number>(), new Set<number>()];
+  const sending = new Set<number>();
+  const silent = new Set<number>();
   const stored: number[] = [];
   const errors: unknown[] = [];
   let isNew = true;

@@ -69,7 +69,8 @@ function byId<Value>(values: ReadonlyMap<number, Value>): (Value | undefined)[] 
 
 /** Each measurement covers the time since the previous one. Its age is relative, so the clocks need not agree. */
 function measurementAt(history: History | undefined, atMs: number): Measurement | undefined {
-  const [first, last] = [history?.measurements[0], history?.measurements.at(-1)];
+  const first = history?.measurements[0];
+  const last = history?.measurements.at(-1);
   if (history === undefined || first === undefined || last === undefined) return undefined;
   const agoMs = history.arrivedAtMs - atMs;
   if (agoMs >= first.agoMs + POINT_MS || agoMs < last.agoMs - CURRENT_MS) return undefined;

@@ -161,7 +161,8 @@ function watchClusterFile(
   try {
     return new WatchedFiles([path], ([bytes = Buffer.alloc(0)]) => {
       const onDisk = parseClusterFile(decodeText(bytes), path);
-      const [size, sizeInUse] = [onDisk.servers.length, cluster.servers.length];
+      const size = onDisk.servers.length;
+      const sizeInUse = cluster.servers.length;
       if (size === sizeInUse || members.configuration.index > 0) return onDisk;
       throw new ConfigError(
         `${path} lists ${size} servers, but the cluster has ${sizeInUse}: a rolling restart cannot resize a cluster`,

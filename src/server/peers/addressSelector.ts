@@ -74,7 +74,8 @@ export class AddressSelector {
     if (this.isClosed || members.recordedAddressOf(id) !== recorded) return;
     if (found !== undefined) this.answeredAt.set(id, found);
     else if (last !== undefined && last === members.lineOf(id)) return;
-    const [before, chosen] = [members.addressOf(id), found ?? recorded];
+    const before = members.addressOf(id);
+    const chosen = found ?? recorded;
     members.use(chosen, isAtRecorded);
     if (chosen !== before) switched(chosen);
   }

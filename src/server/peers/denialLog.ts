@@ -56,7 +56,8 @@ export class DenialLog {
   }
 
   private warn(subject: string, fields: object, text: string): void {
-    const [key, now] = [`${subject} ${text}`, performance.now()];
+    const key = `${subject} ${text}`;
+    const now = performance.now();
     if (now - (this.warnedAt.get(key) ?? -Infinity) < REMINDER_MS) return;
     this.warnedAt.set(key, now);
     this.log.warn(fields, text);

@@ -173,7 +173,9 @@ export class Members {
 
   /** A member that is given a new address stays at the one in use, until the selector has asked both. */
   private addressChanged(id: NodeId, address: string | undefined): void {
-    const [line, inUse, known] = [this.lines.get(id), this.addressOf(id), this.addressesOf(id)];
+    const line = this.lines.get(id);
+    const inUse = this.addressOf(id);
+    const known = this.addressesOf(id);
     for (const each of [this.configured, this.former, this.chosen, this.elsewhere]) each.delete(id);
     if (address === undefined) return;
     const isSame = (other: LeaderAddress): boolean => areSameServers([addressOf(other)], [address]);

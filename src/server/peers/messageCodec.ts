@@ -161,7 +161,9 @@ interface Address {
 
 /** Assigns the optional fields one by one, because object spreads are slow and this runs for every message. */
 function address(fields: Fields): Address {
-  const [from, to, term] = [count(fields, 'from'), count(fields, 'to'), count(fields, 'term')];
+  const from = count(fields, 'from');
+  const to = count(fields, 'to');
+  const term = count(fields, 'term');
   const read: Mutable<Address> = { from, to, term };
   if (fields['sender'] !== undefined) read.sender = senderOf(fields['sender']);
   // A server records its peers' incarnations, and a sender with a configuration need not be one of its members.

@@ -230,7 +230,8 @@ export class PeerResolver {
     if (!shared.includes(members.self)) return false;
     let areEqual = true;
     for (const id of shared) {
-      const [ours = [], theirs = []] = [view.reached[id], report.reached[id]];
+      const ours = view.reached[id] ?? [];
+      const theirs = report.reached[id] ?? [];
       if (overlap(ours, theirs) || (isReconfigured && overlap(view.addresses?.[id], report.addresses?.[id])))
         continue;
       if (ours.length > 0 && theirs.length > 0) return false;

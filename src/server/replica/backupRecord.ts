@@ -43,7 +43,9 @@ export class BackupRecord {
 
   /** Of several followers, the one with the latest moment counts, and any may report a replacement. */
   heard(report: BackupReport): void {
-    const [nowMs, { last, directory }, { ageMs }] = [performance.now(), this, report];
+    const nowMs = performance.now();
+    const { last, directory } = this;
+    const { ageMs } = report;
     if (report.isReplacement) this.replacementHeardAtMs = nowMs;
     const isReplacement = nowMs - this.replacementHeardAtMs < STORE_EVERY_MS;
     const atMs = Math.max(nowMs - ageMs, last?.atMs ?? -Infinity);

@@ -36,7 +36,8 @@ export class WallClock {
   }
 
   now(): { readonly earliestMs: number; readonly latestMs: number } {
-    const [wallMs, nowMs] = [this.wallMs(), this.monotonicMs()];
+    const wallMs = this.wallMs();
+    const nowMs = this.monotonicMs();
     const timesOf = (...readings: readonly (Reading | undefined)[]): number[] =>
       readings.flatMap((each) =>
         each !== undefined && each.validUntilMs > nowMs ? each.offsetMs + nowMs : [],

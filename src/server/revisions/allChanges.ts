@@ -45,7 +45,8 @@ export function* allChangesPage(
   if (timeline === undefined) return undefined;
   const after = position?.after ?? current;
   const records: ChangeRecord[] = [];
-  let [revision, bytes] = [current, 0];
+  let revision = current;
+  let bytes = 0;
   for (const [record, size] of changesAfter(state, after)) {
     if (bytes >= PAGE_BYTES && record.revision !== records.at(-1)?.revision) {
       revision = record.revision - 1;

@@ -167,7 +167,8 @@ class OpenBurst {
     if (!this.isRoutine && this.names.has(name)) return false;
     if (this.names.size < (this.isRoutine ? NAMES_SHOWN : NAMES_MAX)) this.names.add(name);
     while (!name.startsWith(this.folder)) this.folder = folderOf(this.folder.slice(0, -1));
-    [this.first, this.firstMs] = [revision, atMs];
+    this.first = revision;
+    this.firstMs = atMs;
     this.changes += 1;
     this.replaced = Math.max(this.replaced, earlier?.revision ?? 0);
     return true;

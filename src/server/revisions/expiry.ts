@@ -104,7 +104,8 @@ export class ExpiryTimer {
 
   /** Keeps the deadline of a key that was neither renewed nor rewritten, for example when a snapshot is installed. */
   private note(key: string): void {
-    const [noted, expiry] = [this.deadlines.get(key), this.keys.expiring.get(key)];
+    const noted = this.deadlines.get(key);
+    const expiry = this.keys.expiring.get(key);
     if (noted?.renewedAt === expiry?.renewedAt) return;
     if (noted !== undefined) this.order.delete(noted);
     if (expiry === undefined) {

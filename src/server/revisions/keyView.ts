@@ -96,7 +96,8 @@ export class KeyView {
     const { limit = Infinity, sortBy, isDescending = false, filter, wants = 'values' } = query;
     const needed = wants === 'count' ? 0 : sortBy === undefined ? limit + 1 : Infinity;
     const found: KeyVersion[] = [];
-    let [count, matches] = [0, 0];
+    let count = 0;
+    let matches = 0;
     const visit = (key: KeyVersion): boolean => {
       count += 1;
       if (matches < needed && filter?.(key) !== false) {
@@ -116,7 +117,8 @@ export class KeyView {
       const key = this.get(query.key);
       if (key !== undefined) visit(key);
     } else {
-      const [bounds, isReversed] = [boundsOf(query), isDescending && sortBy === undefined];
+      const bounds = boundsOf(query);
+      const isReversed = isDescending && sortBy === undefined;
       const needsScan = needed > 0 || this.written.length > 0;
       if (!needsScan || !(yield* this.scan(bounds, isReversed, visit))) count = yield* this.count(bounds);
     }

@@ -56,7 +56,8 @@ export class LargeRevision {
   divideSome(): boolean {
     if (this.isDivided) return true;
     const events: KeyEvent[] = [];
-    let [bytes, work] = [0, 0];
+    let bytes = 0;
+    let work = 0;
     for (const event of this.read(this.count, BATCH_WORK)) {
       bytes += eventBytesOf(event);
       if (bytes > BATCH_BYTES && events.length > 0) break;

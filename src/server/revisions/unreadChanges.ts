@@ -28,7 +28,8 @@ export class UnreadChanges {
 
   /** Call for each poll that has reached the present. */
   polled(after: number): void {
-    const [atMs, last] = [this.clock.now(), this.polls.at(-1)];
+    const atMs = this.clock.now();
+    const last = this.polls.at(-1);
     if (last !== undefined && atMs - last.atMs < STEP_MS) last.after = Math.min(last.after, after);
     else this.polls = [...this.polls.filter((poll) => atMs - poll.atMs < KEPT_MS), { atMs, after }];
     // A snapshot replaces the histories.

@@ -221,7 +221,9 @@ export class WatchHub {
     const history = historyOf(this.state.keys);
     const { changes, cutAt } = history.retainedSlice(from, 0, CHANGES_PER_PAGE);
     const events: KeyEvent[] = [];
-    let [bytes, current, isCut] = [0, 0, false];
+    let bytes = 0;
+    let current = 0;
+    let isCut = false;
     /** The revisions before the current one. */
     let whole = { until: 0, count: 0, bytes: 0 };
     for (const change of changes) {

@@ -56,7 +56,7 @@ export class ContentService {
     const content = contentIn(hashlist) ?? [];
     if ('reason' in content) throw new InputError(`this file has no content: ${content.reason}`);
     const hashes = content.filter((hash) => hash !== EMPTY_BLOCK);
-    for (let [at, largest] = [0, 0]; at < hashes.length;) {
+    for (let at = 0, largest = 0; at < hashes.length;) {
       const part = hashes.slice(at, at + (at === 0 ? 1 : windowOf(largest)));
       for (const block of await this.readWindow(part, context)) {
         largest = Math.max(largest, block.length);

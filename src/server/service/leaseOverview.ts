@@ -24,7 +24,8 @@ export function* leaseOverview(
   const leases: LeaseEntry[] = [];
   const queues = new Map<string, { key: string; created: number }[]>();
   const seesAll = permits(principal, 'read', 'keys', '');
-  let [work, more] = [0, false];
+  let work = 0;
+  let more = false;
   for (const id of state.leases.expiring.keys()) {
     const ttlMs = state.leases.expiring.get(id)?.ttlMs ?? 0;
     const all = [...state.keys.leasedTo(id)];
@@ -33,7 +34,8 @@ export function* leaseOverview(
     // In etcd's protocol each contender writes the key NAME/LEASE, and the oldest key holds the lock.
     const suffix = `/${BigInt(id).toString(16)}`;
     for (const key of all.filter((each) => each.endsWith(suffix))) {
-      const [name, stored] = [key.slice(0, -suffix.length), state.keys.recordOf(key)];
+      const name = key.slice(0, -suffix.length);
+      const stored = state.keys.recordOf(key);
       const queue = queues.get(name) ?? [];
       if (stored !== undefined) queue.push({ key, created: stored.created ?? state.revisions.of(stored) });
       queues.set(name, queue);

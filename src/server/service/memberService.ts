@@ -159,7 +159,8 @@ function problemOf({ node, status }: MemberReplica, { failureOf }: MemberParts, 
   // Appends to such a server time out, which says less.
   const slowWriteMs = learners.includes(id) ? status.slowDisks?.slowWriteMsOf(id) : undefined;
   if (slowWriteMs !== undefined) return slowDiskText(slowWriteMs);
-  const [failure, mismatch] = [failureOf(id), mismatches.get(id)];
+  const failure = failureOf(id);
+  const mismatch = mismatches.get(id);
   if (failure !== undefined) return failure;
   if (mismatch !== undefined) return mismatchText(id, mismatch);
   const isDiskless = configuration.index > 0 && peers.some((peer) => peer.id === id && peer.isDiskless);

@@ -39,7 +39,8 @@ export function requireMembers(what: string, given: JsonObject, known: readonly 
 
 /** The names of `getrecords`; null counts as omitted. @throws InputError */
 export function checkNames({ files, keys }: JsonObject): { files: string[]; keys: string[] } {
-  const [fileNames, keyNames] = [files ?? [], keys ?? []];
+  const fileNames = files ?? [];
+  const keyNames = keys ?? [];
   if (!Array.isArray(fileNames) || !Array.isArray(keyNames))
     throw new InputError('files and keys must be lists of names, such as ["a.txt"]');
   const count = fileNames.length + keyNames.length;

@@ -227,7 +227,8 @@ class PageBuilder {
           state.changes[of].namesAfter(prefix, after, withBinary),
           historyOf(state[of]).removedNames.after(prefix, after, withBinary),
         );
-    let [last, skipped] = [after, 0];
+    let last = after;
+    let skipped = 0;
     for (const name of names) {
       if (this.isFull || skipped === SKIPPED_MAX) return last;
       const version = nearestVersion(state, of, name, revision);
@@ -246,13 +247,19 @@ class PageBuilder {
   ): number | undefined {
     const { prefix, limit, isExact = false, withBinary = false } = this.query;
     const { records } = this;
-    let [covered, current, skipped] = [since, since, 0];
+    let covered = since;
+    let current = since;
+    let skipped = 0;
     /** The size of the page before the current revision. */
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     for (const change of changes) {
       const { name, revision } = change;
       if (revision !== current) {
-        [covered, current, count, bytes] = [current, revision, records.length, this.bytes];
+        covered = current;
+        current = revision;
+        count = records.length;
+        bytes = this.bytes;
         if (skipped >= SKIPPED_MAX) return covered;
       }
       if (isExact ? name !== prefix : !name.startsWith(prefix) || (!withBinary && isBinaryName(name)))

@@ -231,7 +231,8 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
       install: () => {
         this.removed = removed;
         this.backlog = undefined;
-        [this.byName, this.byRevision] = [undefined, undefined];
+        this.byName = undefined;
+        this.byRevision = undefined;
         this.onChange?.();
       },
     };
@@ -252,7 +253,8 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
   /** Records without a revision of their own are omitted, because they are older than every cursor. */
   private *writesSince(since: number): Sliced<SortedSet<NamedChange>> {
     for (;;) {
-      const [table, { current }] = [this.table(), this.revisions];
+      const table = this.table();
+      const { current } = this.revisions;
       const order = (this.byRevision ??= { writes: changeOrder(), since: current });
       if (order.since <= since) return order.writes;
       // Each scan at least doubles the covered range, so ever older cursors cause only a few scans.
@@ -264,8 +266,10 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
         const revision = table.recordOf(name)?.revision;
         if (revision !== undefined && revision > scan.since) order.writes.add({ name, revision });
       });
-      if (isDone) [order.since, order.scan] = [scan.since, undefined];
-      else yield;
+      if (isDone) {
+        order.since = scan.since;
+        order.scan = undefined;
+      } else yield;
     }
   }
 }

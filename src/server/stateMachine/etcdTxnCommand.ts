@@ -89,7 +89,8 @@ export class TxnPlan {
   private findObstacle(): TxnObstacle | undefined {
     const { keys } = this.store;
     if (!keys.history.isKept) return 'noHistory';
-    let [ofPuts, ofReads]: (TxnObstacle | undefined)[] = [];
+    let ofPuts: TxnObstacle | undefined;
+    let ofReads: TxnObstacle | undefined;
     for (const action of this.actions)
       if ('put' in action) ofPuts ??= this.obstacleToPut(action);
       else if ('delete' in action) this.touchedKeys += keys.sorted.count(boundsOf(action.delete));

@@ -173,7 +173,8 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
     if (list.length < this.files.size) return list.length;
     // The ordinal equals the position, unless earlier files were purged.
     if (list[ordinal]?.[0] === name) return ordinal;
-    let [low, high] = [0, list.length - 1];
+    let low = 0;
+    let high = list.length - 1;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.files.ordinalOf(list[middle]?.[0] ?? name) ?? 0) < ordinal) low = middle + 1;
@@ -266,7 +267,8 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
    * moment, because a version moves from the map to the history when it is replaced, and back when it is restored.
    */
   viewWithHistory(revision = 0): FileView {
-    const [current, changes] = [this.view(), this.past.frozen(revision)];
+    const current = this.view();
+    const changes = this.past.frozen(revision);
     return (function* (): Generator<NamedFile, void, undefined> {
       yield* current;
       for (const { name, previous } of changes) if (previous !== undefined) yield [name, previous];

@@ -22,10 +22,14 @@ export function revisionAt(marks: readonly DateMark[], timeMs: number): number |
  * so a mark that has gone back in time counts as being as young as the next mark that has not.
  */
 export function revisionSurelyBefore(marks: readonly DateMark[], timeMs: number): number {
-  let [found, latestMs] = [0, 0];
+  let found = 0;
+  let latestMs = 0;
   for (const [revision, atMs] of marks) {
     if (atMs > timeMs) break;
-    if (atMs >= latestMs) [found, latestMs] = [revision, atMs];
+    if (atMs >= latestMs) {
+      found = revision;
+      latestMs = atMs;
+    }
   }
   return found;
 }

@@ -105,7 +105,8 @@ export class Leases implements StatePart<LeaseRecord> {
   }
 
   load(): PartLoader<LeaseRecord> {
-    const [leases, ids] = [new SizedMap<Expiry>(bytesOfLease), new SortedKeys()];
+    const leases = new SizedMap<Expiry>(bytesOfLease);
+    const ids = new SortedKeys();
     return {
       add: ({ leaseId, ttl, at }) => {
         if (
@@ -119,7 +120,8 @@ export class Leases implements StatePart<LeaseRecord> {
         ids.add(leaseId);
       },
       install: () => {
-        [this.leases, this.ids] = [leases, ids];
+        this.leases = leases;
+        this.ids = ids;
         this.onExpiryChanged?.();
       },
     };

@@ -197,7 +197,8 @@ export function versionPage(state: ServiceState, { of, name, before, limit }: Ve
   for (const [revision, stored, by] of storedVersions(history, name, state.revisions)) {
     if (revision >= before) continue;
     if (versions.length === limit || bytes >= PAGE_BYTES) return { versions, more: true, oldest };
-    const [version, timeMs] = [versionOf(state, of, name, stored, revision, by), history.timeOf(revision)];
+    const version = versionOf(state, of, name, stored, revision, by);
+    const timeMs = history.timeOf(revision);
     versions.push({
       ...version.record(),
       ...(timeMs !== undefined && { time: new Date(timeMs).toISOString() }),

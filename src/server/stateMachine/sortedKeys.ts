@@ -94,7 +94,8 @@ export class SortedKeys {
 
   /** The names with this prefix that sort after `last`, or all of them. The set must not change meanwhile. */
   after(prefix: string, last: string | undefined, withBinary = false): Names {
-    const [start, next] = [bytesOfName(prefix), last === undefined ? '' : `${bytesOfName(last)}\0`];
+    const start = bytesOfName(prefix);
+    const next = last === undefined ? '' : `${bytesOfName(last)}\0`;
     const range = { from: next > start ? next : start, end: start + AFTER_ALL_BYTES };
     return withBinary ? this.range(range) : this.namesAt(itemsIn(this.texts, range, false));
   }

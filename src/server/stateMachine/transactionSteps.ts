@@ -138,7 +138,8 @@ function obstacleTo(
 
 function perform({ files, keys }: Store, step: Step): void {
   if ('file' in step) {
-    const [name, hashList] = [step.file, hashListAfter(files, step)];
+    const name = step.file;
+    const hashList = hashListAfter(files, step);
     if (hashList !== undefined) files.update({ name, version: files.versionOf(name) + 1, hashList });
   } else if (step.value !== undefined) keys.put({ key: step.key, value: step.value }, step.ttl_ms, step);
   else if (step.delete === true) keys.delete(step);

@@ -125,7 +125,8 @@ function noSockets(directory: string, error: Error): Error {
 }
 
 function otherUser(directory: string): string {
-  const [{ uid }, processUid] = [statSync(directory), process.getuid?.()];
+  const { uid } = statSync(directory);
+  const processUid = process.getuid?.();
   return processUid === undefined || processUid === uid
     ? ''
     : `: it belongs to user ${uid}, and this server runs as user ${processUid}`;

@@ -215,7 +215,8 @@ class RecordReader {
       case KINDS.start:
         return { kind: 'start', meta: metaOf(JSON.parse(this.text()) as StoredMeta) };
       case KINDS.hardState: {
-        const [term, votedFor] = [this.number(), this.number()];
+        const term = this.number();
+        const votedFor = this.number();
         return { kind: 'hardState', hardState: { term, votedFor: votedFor < 0 ? null : votedFor } };
       }
       case KINDS.identity:
@@ -243,7 +244,8 @@ class RecordReader {
   }
 
   private id(): EntryId {
-    const [term, index] = [this.number(), this.number()];
+    const term = this.number();
+    const index = this.number();
     return { term, index };
   }
 

@@ -254,7 +254,8 @@ export class Arrivals {
   /** If another client has made an existing folder more private, it becomes so before anything is downloaded into it. */
   private async restrict(folder: string): Promise<void> {
     const { files, state, scan } = this;
-    const [path, here] = [`${folder}/`, scan.folders.get(folder)];
+    const path = `${folder}/`;
+    const here = scan.folders.get(folder);
     const known = state.attributes.get(path);
     if (here === undefined || here !== known?.seen.mode) return;
     const stored = await this.entries.lineOf(path);

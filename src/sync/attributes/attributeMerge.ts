@@ -44,7 +44,8 @@ export function mergeFile(
   theirs: Attributes,
   { isAuthor, isModeSet }: OwnPart,
 ): Attributes {
-  const [first, second] = [ours.time, theirs.time];
+  const first = ours.time;
+  const second = theirs.time;
   let isLater = false;
   if (first !== undefined && second !== undefined) {
     if (first.version !== second.version) isLater = first.version > second.version;

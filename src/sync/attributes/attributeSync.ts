@@ -188,7 +188,8 @@ class AttributeRound {
         ...entry.lines.keys(),
         ...state.attributes.byDirectory.get(directory),
       ])) {
-        const [line, stored] = [entry.lines.get(path), state.attributes.get(path)?.stored];
+        const line = entry.lines.get(path);
+        const stored = state.attributes.get(path)?.stored;
         if (!scope.has(path)) {
           if (!isEqual(line?.mode, stored?.mode) || !isEqual(line?.time, stored?.time)) changed.push(path);
         } else if (

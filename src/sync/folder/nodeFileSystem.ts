@@ -120,7 +120,8 @@ export class NodeFileSystem implements FileSystem {
     const write = async (): Promise<void> => {
       await writing;
       const text = waiting;
-      [waiting, next] = ['', undefined];
+      waiting = '';
+      next = undefined;
       writing = handle.appendFile(text);
       await writing;
     };

@@ -320,7 +320,9 @@ export class SyncState {
       lines.push(placingLine(name, entry, attributes));
     this.takeUnsaved();
     // Changes that are made during the write are saved next time.
-    [this.isChanged, this.savedStats, this.bytes] = [false, undefined, { compact: 0, appended: 0 }];
+    this.isChanged = false;
+    this.savedStats = undefined;
+    this.bytes = { compact: 0, appended: 0 };
     try {
       await this.files.makeDirectory(OWN_FOLDER);
       await replaceText(this.files, BASE_FILE, this.textsOf(lines, 'compact'));

@@ -71,7 +71,8 @@ function union(ours: IgnoreRules, theirs: IgnoreRules): IgnoreRules {
     guess:
       (ours.guess ?? theirs.guess) &&
       ((existing) => {
-        const [first, second] = [ours.guess?.(existing), theirs.guess?.(existing)];
+        const first = ours.guess?.(existing);
+        const second = theirs.guess?.(existing);
         return (name) => first?.(name) ?? (name === IGNORE_FILE ? undefined : second?.(name));
       }),
   };

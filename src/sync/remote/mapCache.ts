@@ -92,7 +92,8 @@ export class MapCache {
       this.isChanged = false;
     } catch (error) {
       if (systemCodeOf(error) === '') throw error;
-      [this.saved, this.isRefusedByDisk] = [undefined, true];
+      this.saved = undefined;
+      this.isRefusedByDisk = true;
       await unlessRefused(files.remove(CACHE_FILE));
     }
   }
@@ -110,7 +111,10 @@ export class MapCache {
       this.cursor = page.cursor;
       // An older cursor is as good, unless it would take several calls to pass the changes under other prefixes again.
       this.isChanged ||= page.isReset || page.more || page.records.length > 0;
-      if (page.isOutpaced && mayFit) [whole, mayFit] = [await source.whole(), false];
+      if (page.isOutpaced && mayFit) {
+        whole = await source.whole();
+        mayFit = false;
+      }
       if (!page.more || whole !== undefined) break;
     }
     this.lastRead = this.cursor;
@@ -127,7 +131,8 @@ export class MapCache {
     this.map.files.clear();
     this.map.foreign.clear();
     this.untaken = undefined;
-    [this.cursor, this.saved] = [undefined, undefined];
+    this.cursor = undefined;
+    this.saved = undefined;
   }
 
   private apply([name, version, hashList]: FileLine): void {
@@ -137,7 +142,8 @@ export class MapCache {
   }
 
   private lineOf(name: string): FileLine {
-    const [file, foreign] = [this.map.files.get(name), this.map.foreign.get(name)];
+    const file = this.map.files.get(name);
+    const foreign = this.map.foreign.get(name);
     if (file !== undefined) return [name, file.version, hashListOf(file.content)];
     return foreign === undefined ? [name] : [name, foreign.version, null];
   }

@@ -25,11 +25,9 @@ export class RemoteCopy {
   }
 
   private update(name: string, map: RemoteMap, nameInStore: string): void {
-    const [known, file, other] = [
-      this.files.get(name),
-      map.files.get(nameInStore),
-      map.foreign.get(nameInStore),
-    ];
+    const known = this.files.get(name);
+    const file = map.files.get(nameInStore);
+    const other = map.foreign.get(nameInStore);
     const isUnchanged =
       known?.version === file?.version &&
       isSame(known?.content ?? null, file?.content ?? null) &&

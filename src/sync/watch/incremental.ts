@@ -99,7 +99,9 @@ export class IncrementalState {
   beginFullRound(): SyncState | undefined {
     const { state } = this;
     this.changes = new Set();
-    [this.state, this.baseline, this.blocks] = [undefined, undefined, undefined];
+    this.state = undefined;
+    this.baseline = undefined;
+    this.blocks = undefined;
     return state;
   }
 
@@ -113,7 +115,8 @@ export class IncrementalState {
     const { baseline, remote } = this;
     if (baseline === undefined || affectsAllNames(whole, state, options)) throw new NeedsFullRound();
     const part = { ...whole, files: scope.restrict(remote.files), foreign: scope.restrict(remote.foreign) };
-    const [base, attributes] = [scope.restrict(state.base), scope.restrict(state.attributes)];
+    const base = scope.restrict(state.base);
+    const attributes = scope.restrict(state.attributes);
     const map = applyPurges(state, part, base);
     const spellings = new Spellings();
     spellings.addFiles(base);

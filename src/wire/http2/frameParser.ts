@@ -79,7 +79,8 @@ export class FrameParser {
     const size = sizeOf(partial, 0);
     if (size > partial.length) this.partial = Buffer.concat([partial], size);
     else {
-      [this.partial, this.partialBytes] = [undefined, 0];
+      this.partial = undefined;
+      this.partialBytes = 0;
       this.frame(partial, 0, size);
     }
     return taken;
@@ -190,7 +191,8 @@ function requireSize(isValid: boolean): void {
 function initialWindowIn(payload: Buffer): number | undefined {
   let window: number | undefined;
   for (let at = 0; at < payload.length; at += SETTING_BYTES) {
-    const [setting, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)];
+    const setting = payload.readUInt16BE(at);
+    const value = payload.readUInt32BE(at + 2);
     if (setting === SETTING.enablePush && value > 1) throw protocolError('invalid ENABLE_PUSH');
     if (setting === SETTING.frameBytesMax && (value < PAYLOAD_BYTES_MAX || value >= 2 ** 24))
       throw protocolError('invalid MAX_FRAME_SIZE');

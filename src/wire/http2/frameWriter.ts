@@ -54,7 +54,8 @@ export class FrameWriter {
     this.hasSentFields = true;
     for (; rest.length > PAYLOAD_BYTES_MAX; rest = rest.subarray(PAYLOAD_BYTES_MAX)) {
       this.frame(type, flags, id, rest.subarray(0, PAYLOAD_BYTES_MAX));
-      [type, flags] = [FRAME.continuation, 0];
+      type = FRAME.continuation;
+      flags = 0;
     }
     this.frame(type, flags | FLAG.endHeaders, id, rest);
   }
@@ -80,7 +81,11 @@ export class FrameWriter {
   private take(): Buffer {
     const bytes = this.buffer.subarray(this.from, this.to);
     this.from = this.to;
-    if (this.buffer.length > BUFFER_BYTES) [this.buffer, this.from, this.to] = [Buffer.alloc(0), 0, 0];
+    if (this.buffer.length > BUFFER_BYTES) {
+      this.buffer = Buffer.alloc(0);
+      this.from = 0;
+      this.to = 0;
+    }
     return bytes;
   }
 
@@ -91,6 +96,7 @@ export class FrameWriter {
         ? (spares.pop() ?? Buffer.allocUnsafeSlow(LARGE_BYTES))
         : Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES, 2 * needed));
     this.to = this.buffer.copy(buffer, 0, this.from, this.to);
-    [this.buffer, this.from] = [buffer, 0];
+    this.buffer = buffer;
+    this.from = 0;
   }
 }

@@ -50,7 +50,8 @@ export function tryHandshake(
   host: string,
   ca: string,
 ): Promise<NodeJS.ErrnoException | undefined> {
-  const [up, down] = [new PassThrough(), new PassThrough()];
+  const up = new PassThrough();
+  const down = new PassThrough();
   const server = new TLSSocket(Duplex.from({ readable: up, writable: down }), {
     isServer: true,
     secureContext,

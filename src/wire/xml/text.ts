@@ -100,7 +100,8 @@ function surrogatePair(
   const high = SURROGATES.exec(text);
   const low = high === null ? null : SURROGATES.exec(text);
   if (high === null || low === null || SURROGATES.lastIndex > end) return undefined;
-  const [first, second] = [codePointOf(high), codePointOf(low)];
+  const first = codePointOf(high);
+  const second = codePointOf(low);
   const isPair = first >= 0xd800 && first <= 0xdbff && second >= 0xdc00 && second <= 0xdfff;
   return isPair ? { character: String.fromCharCode(first, second), end: SURROGATES.lastIndex } : undefined;
 }

@@ -287,7 +287,7 @@ export class XmlScanner {
   private declaration(): void {
     if (!this.startsWith('<?xml') || !isSpace(this.text.charCodeAt(this.at + 5))) return;
     const { values, end } = this.attributes(this.at + 5);
-    const [version, ...others] = [...values.keys()];
+    const [version, ...others] = values.keys();
     const known = others.every((name) => name === 'encoding' || name === 'standalone');
     if (version !== 'version' || !VERSION.test(values.get('version') ?? '') || !known) {
       throw this.notWellFormed('the XML declaration is not a valid one');

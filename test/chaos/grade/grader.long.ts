@@ -129,10 +129,8 @@ describe('grade: the grader', function () {
   it('passes no assertion whose situation never arose, and charges early answers to replication alone', async () => {
     const noLog = (ids: string): GraderRun =>
       grade('python3 hurried.py no-log {config} {id}', servers, '--only', ids);
-    const [five, fewer] = [
-      noLog('others-served,old-terms'),
-      noLog('even-number,even-update-waits,one-of-one'),
-    ];
+    const five = noLog('others-served,old-terms');
+    const fewer = noLog('even-number,even-update-waits,one-of-one');
     await Promise.all([five.program.closed, fewer.program.closed]);
     expect(idsWith('notReached', resultIn(five.out))).to.include('others-served');
     // A steered scenario may go on to fail old-terms.
@@ -269,7 +267,8 @@ describe('grade: the grader', function () {
   });
 
   it('grades a folder of submissions, shows them on one page, and resumes only under the same rules', async () => {
-    const [folder, out] = [temporaryFolder(), join(temporaryFolder(), 'out')];
+    const folder = temporaryFolder();
+    const out = join(temporaryFolder(), 'out');
     for (const [name, text] of [
       ['alpha', 'raise SystemExit("no server here")\n'],
       ['beta', 'import no_such_module\n'],

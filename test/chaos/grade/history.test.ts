@@ -148,9 +148,13 @@ describe('grade: the history of the calls', () => {
   it('proves nothing about random correct clusters, and finds an entry that is taken out of their log', () => {
     for (let seed = 1; seed <= 200; seed += 1) {
       const prng = new Prng(seed);
-      const [log, applied, exchanges] = [['first'], [0, 0, 0], [put(0, 'first')]];
+      const log = ['first'];
+      const applied = [0, 0, 0];
+      const exchanges = [put(0, 'first')];
       for (let step = 0; step < 40; step += 1) {
-        const [server, file, kind] = [prng.between(0, 2), `f${step}`, prng.between(0, 5)];
+        const server = prng.between(0, 2);
+        const file = `f${step}`;
+        const kind = prng.between(0, 5);
         const asked = prng.pick(log);
         applied[server] = kind === 0 ? 0 : prng.between(applied[server] ?? 0, log.length);
         if (kind === 0) exchanges.push(crash(server), restore(server));
@@ -191,7 +195,9 @@ describe('grade: the history of the calls', () => {
 
 describe('grade: the limit on calls', () => {
   it('holds back a call for a second, and lets one with a higher limit pass it', async () => {
-    const [limit, since, order] = [new CallLimit(), performance.now(), [] as number[]];
+    const limit = new CallLimit();
+    const since = performance.now();
+    const order = [] as number[];
     await Promise.all(
       [2, 2, 2, 3].map((callsMax, number) => limit.take(callsMax).then(() => order.push(number))),
     );

@@ -43,7 +43,8 @@ describe('grade: a rubric file from any editor', () => {
 describe('grade: start lines of individual submissions', () => {
   after(stopEverything);
   const names = ['g1', 'Müller, Anna'.normalize('NFD'), 'g3'];
-  const [java, python] = ['java -cp "a:b" Main {config} {id}', 'cd src; python3 s.py {config} {id}'];
+  const java = 'java -cp "a:b" Main {config} {id}';
+  const python = 'cd src; python3 s.py {config} {id}';
   const javaCell = `"${java.replaceAll('"', '""')}"`;
   const linesOf = (contents: string | Buffer): [string, string][] => [
     ...parseStartLines(readInputFile(saved(contents), 'the start lines'), 'starts', {

@@ -227,11 +227,9 @@ describe('grade: the best of several runs', () => {
     ({
       best: { score: { points }, steering: { hasProvedFailure: false, isOutOfTime: false, ...steering } },
     }) as { best: GradingOutcome };
-  const [proved, hurried, complete] = [
-    run(9, { hasProvedFailure: true }),
-    run(15, { isOutOfTime: true }),
-    run(14, {}),
-  ];
+  const proved = run(9, { hasProvedFailure: true });
+  const hurried = run(15, { isOutOfTime: true });
+  const complete = run(14, {});
 
   it('is never one that lacked the time for a scenario that another run failed', () => {
     expect(chooseBest([hurried, proved])).to.equal(proved);

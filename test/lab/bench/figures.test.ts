@@ -23,7 +23,8 @@ describe('the figures of the benchmark', () => {
 
   it('relates what was measured in the same round', () => {
     const results = new Results();
-    const [ours, theirs] = [{} as Subject, {} as Subject];
+    const ours = {} as Subject;
+    const theirs = {} as Subject;
     const resultOf = (perSecond: number): Result => ({ perSecond }) as Result;
     for (const [a, b] of [
       [10, 10],

@@ -128,7 +128,8 @@ describe('histories of keys', function () {
   });
 
   it('any other violation names the answer that fits no order, and shows the operations in flight', () => {
-    const [written, twice] = [append([0, 1], 'x', 'a'), get([2, 3], 'x', ['a', 'a'])];
+    const written = append([0, 1], 'x', 'a');
+    const twice = get([2, 3], 'x', ['a', 'a']);
     expect(checkKeyValues([written, twice])).to.deep.equal({
       ok: false,
       reason: 'client c read "x" = ["a","a"], which no order of the calls explains',

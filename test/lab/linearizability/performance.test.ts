@@ -21,7 +21,8 @@ function fileLoad({ operations, files, clients }: Load): FileOperation[] {
   const random = new Prng(1);
   const stored: Record<string, FileState> = {};
   return Array.from({ length: operations }, (_, index): FileOperation => {
-    const [before, after] = [random.next() * clients, random.next() * clients];
+    const before = random.next() * clients;
+    const after = random.next() * clients;
     const timed = { id: index, client: 'c', invokedAt: index - before, returnedAt: index + after };
     const file = `file${random.between(1, files)}.txt`;
     const state = stored[file];
@@ -45,7 +46,8 @@ function keyLoad({ operations, files: keys, clients }: Load): KeyOperation[] {
   const random = new Prng(2);
   const stored: Record<string, string> = {};
   return Array.from({ length: operations }, (_, index): KeyOperation => {
-    const [before, after] = [random.next() * clients, random.next() * clients];
+    const before = random.next() * clients;
+    const after = random.next() * clients;
     const key = `k${random.between(1, keys)}`;
     const timed = { id: index, client: 'c', invokedAt: index - before, returnedAt: index + after, key };
     if (random.chance(0.5)) {

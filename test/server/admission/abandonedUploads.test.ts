@@ -49,7 +49,8 @@ describe('an upload to /files that has waited for a majority', () => {
     const service = await Service.leading({ blockBytesMax: 300_000 });
     await service.node.propose(JSON.stringify({ type: 'raiseLevel', level: 3, historyBytes: 0 })).promise;
     const { contents } = service.services;
-    const [find, write] = [contents.find.bind(contents), contents.write.bind(contents)];
+    const find = contents.find.bind(contents);
+    const write = contents.write.bind(contents);
     let outcome: Promise<unknown> | undefined;
     contents.write = (...args) => (outcome = write(...args));
     contents.find = async (...args) => {

@@ -22,7 +22,10 @@ describe('the values that replies keep alive', () => {
   const ends: (() => void)[] = [];
 
   function start(capacity: number, changed = () => changedBytes): void {
-    [changedBytes, isDropped, ended, unblockedAt] = [0, false, [], Infinity];
+    changedBytes = 0;
+    isDropped = false;
+    ended = [];
+    unblockedAt = Infinity;
     pinned = new PinnedValues(capacity, {
       changedBytes: changed,
       toleranceBytes: 1,
@@ -43,7 +46,8 @@ describe('the values that replies keep alive', () => {
 
   it('count once, until the last reply that holds them has ended', async () => {
     start(100_000);
-    const [one, other] = [watch('one', [1, 2]), watch('other', [2, 3])];
+    const one = watch('one', [1, 2]);
+    const other = watch('other', [2, 3]);
     await until(() => pinned.used === 30_000);
     one();
     expect(pinned.used).to.equal(20_000);

@@ -14,7 +14,8 @@ describe('the steps of a call share one deadline:', () => {
     await service.node.propose(JSON.stringify({ type: 'raiseLevel', level: 3, historyBytes: 100_000 }))
       .promise;
     ({ id } = await service.json<{ id: string }>('grantlease', { ttl_ms: 60_000 }));
-    [skippedMs, delaysMs] = [0, []];
+    skippedMs = 0;
+    delaysMs = [];
     systemClock.now = () => real.now() + skippedMs;
     systemClock.schedule = (delayMs, callback) => {
       delaysMs.push(delayMs);

@@ -37,7 +37,8 @@ describe('api: a listing over a socket', () => {
   /** Asks for the map, and watches every turn of the event loop until the answer is complete. */
   async function listOnce(port: number) {
     const socket = connect(port, '127.0.0.1');
-    let [bytes, longestTurnMs] = [0, 0];
+    let bytes = 0;
+    let longestTurnMs = 0;
     socket.on('data', (chunk: Buffer) => (bytes += chunk.length));
     socket.write(post(serializeMethodCall('surfstore.getfileinfomap', []), ['Connection: close']));
     while (!socket.destroyed) {

@@ -143,7 +143,8 @@ describe('api: the answer of getfileinfomap', () => {
       if (!(answer instanceof PrebuiltXml)) throw new Error('it is not given in pieces');
       return [...answer.pieces()];
     };
-    const [one, two] = [files.answer(), files.answer()];
+    const one = files.answer();
+    const two = files.answer();
     const first = piecesOf(one);
     expect(first.length).to.be.greaterThan(10);
     for (const [index, piece] of piecesOf(two).entries()) expect(piece).to.equal(first[index]);

@@ -131,7 +131,8 @@ describe('api: updatefile with a request', () => {
 
   it('of a session that is forgotten is sessionExpired too, and is not done again', async () => {
     service = await Service.leading({ sessionsMax: 2 });
-    const [a, b] = [await service.call('openSession'), await service.call('openSession')] as [string, string];
+    const a = (await service.call('openSession')) as string;
+    const b = (await service.call('openSession')) as string;
     expect(await service.call('updatefile', 'a', 1, ['h'], id(a, 1))).to.equal(true);
     expect(await service.call('updatefile', 'b', 1, ['h'], id(b, 1))).to.equal(true);
     await service.call('openSession');

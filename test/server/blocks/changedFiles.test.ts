@@ -20,8 +20,11 @@ describe('a backfill that follows the changed files', () => {
   }
 
   beforeEach(async () => {
-    [files, scans, asked] = [new FileMetadata(), 0, []];
-    [catchUp, copy] = [() => Promise.resolve(), () => Promise.resolve(false)];
+    files = new FileMetadata();
+    scans = 0;
+    asked = [];
+    catchUp = () => Promise.resolve();
+    copy = () => Promise.resolve(false);
     const changes = new ChangedFiles(files);
     backfill = new Backfill({
       localStore: new MemoryBlockStore(),
@@ -88,7 +91,8 @@ describe('a backfill that cannot fetch a block of an old version', () => {
   let backfill: Backfill, isRetained: boolean, written: string[];
 
   beforeEach(() => {
-    [isRetained, written] = [false, []];
+    isRetained = false;
+    written = [];
     backfill = new Backfill({
       localStore: new MemoryBlockStore(),
       blocks: { isHome: () => true, copyHere: () => Promise.reject(new PeersSilentError([])) },

@@ -279,7 +279,8 @@ describe('the backfill of a server', () => {
   });
 
   it('tries again soon after a pass that has waited long for servers that were restarting', async () => {
-    let [nowMs, passes] = [0, 0];
+    let nowMs = 0;
+    let passes = 0;
     const backfill = new Backfill({
       localStore: new World(3).store(0),
       blocks: { isHome: () => true, copyHere: () => Promise.reject(new Error('no holder answers')) },
@@ -307,9 +308,12 @@ describe('the backfill of a server', () => {
   });
 
   it('fetches the blocks of an upload that ends after the pass within a second, and later slows down again', async () => {
-    const [early, late] = [keyOf(Buffer.from('early')), keyOf(Buffer.from('late'))];
-    const [needed, fetched] = [new Set([early]), new Set<string>()];
-    let [nowMs, passes] = [0, 0];
+    const early = keyOf(Buffer.from('early'));
+    const late = keyOf(Buffer.from('late'));
+    const needed = new Set([early]);
+    const fetched = new Set<string>();
+    let nowMs = 0;
+    let passes = 0;
     const backfill = new Backfill({
       localStore: new World(3).store(0),
       blocks: {

@@ -225,7 +225,9 @@ describe('the garbage collection of a store that all servers share', () => {
     it(`loses nothing and removes all garbage in a store that is busy, slow and late, seed ${seed}`, async () => {
       const random = new Prng(seed);
       const texts = random.shuffle(numbered(30));
-      const [kept, told, garbage] = [texts.slice(0, 5), texts.slice(5, 15), texts.slice(15)];
+      const kept = texts.slice(0, 5);
+      const told = texts.slice(5, 15);
+      const garbage = texts.slice(15);
       await put(...texts);
       needed = new Set(kept.map(hashOf));
       now += HOUR;

@@ -11,7 +11,8 @@ describe('dashboard: the history of a server', () => {
   let recorder: Recorder;
 
   beforeEach(() => {
-    [clock, writes] = [0, 0];
+    clock = 0;
+    writes = 0;
     mock.timers.enable({ apis: ['setInterval'] });
     recorder = new Recorder({
       metrics: {

@@ -230,7 +230,8 @@ describe('metrics', () => {
   });
 
   it('belong to one server, however many live in a process', async () => {
-    const [one, other] = [await busyServer(), await MeteredServer.start()];
+    const one = await busyServer();
+    const other = await MeteredServer.start();
     expect((await one.scrape()).value('surfstore_server_proposals_total{outcome="applied"}')).to.equal(3);
     expect((await other.scrape()).value('surfstore_server_proposals_total{outcome="applied"}')).to.equal(0);
   });

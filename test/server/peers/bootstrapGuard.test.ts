@@ -10,7 +10,8 @@ describe('the bootstrap guard of the empty server 1', () => {
   let warnings: string[];
 
   beforeEach(() => {
-    [first, warnings] = [undefined, []];
+    first = undefined;
+    warnings = [];
     guard = new BootstrapGuard({
       members: membersOf(1, 3),
       ask: (peer) => Promise.resolve(peer === 0 ? first : undefined),

@@ -195,10 +195,8 @@ describe('message codec', () => {
   it('so do the incarnations and the promotions that a leader sends', () => {
     fc.assert(
       fc.property(ofServers(life), ofServers(admission), (lives, admissions) => {
-        const [append, chunk] = [
-          { ...anAppend, lives },
-          { ...aChunk, admissions },
-        ];
+        const append = { ...anAppend, lives };
+        const chunk = { ...aChunk, admissions };
         expect(decodeRequest(encodeMessage(append))).to.deep.equal(append);
         expect(decodeRequest(encodeMessage(chunk))).to.deep.equal(chunk);
       }),

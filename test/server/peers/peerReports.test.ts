@@ -64,7 +64,8 @@ function exchange(leader: Server, follower: Server, answer = accepted): void {
 
 describe('reports in Raft messages', () => {
   it('let the server that is ahead find different results, log them once, and notice the repair', () => {
-    const [leader, follower] = [new Server(['a', 'b', 'c']), new Server(['a', 'x'])];
+    const leader = new Server(['a', 'b', 'c']);
+    const follower = new Server(['a', 'x']);
     exchange(leader, follower);
     exchange(leader, follower);
     expect([leader.checksums.differing, follower.checksums.differing]).to.deep.equal([[1], []]);
@@ -100,7 +101,8 @@ describe('reports in Raft messages', () => {
   });
 
   it('count at both ends, unless the request is refused', () => {
-    const [leader, follower] = [new Server(['a']), new Server(['x'])];
+    const leader = new Server(['a']);
+    const follower = new Server(['x']);
     exchange(leader, follower, { type: 'refusal', from: 1, to: 0, term: 1, reason: 'cluster' });
     expect([leader.checksums.differing, follower.checksums.differing]).to.deep.equal([[], []]);
     exchange(leader, follower);

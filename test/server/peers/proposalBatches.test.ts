@@ -97,7 +97,8 @@ describe('peers: commands that would wait for a connection to the leader', () =>
   it('keep their request while one of them is not canceled', async () => {
     let answer = (): void => undefined;
     const propose = await occupied((all) => new Promise((resolve) => (answer = () => resolve(echo(all)))));
-    const [canceled, kept] = [propose('a'), propose('b')];
+    const canceled = propose('a');
+    const kept = propose('b');
     answerFirst();
     await until(() => requests.length === 2);
     canceled.cancel();

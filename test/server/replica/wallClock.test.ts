@@ -6,14 +6,16 @@ const HOUR_MS = 3_600_000;
 describe('the wall clock of the history', () => {
   /** The interval in hours, for a server whose clock shows 100 hours at first. */
   function clockWith(...peerHours: number[]) {
-    let [wallMs, monotonicMs] = [100 * HOUR_MS, 0];
+    let wallMs = 100 * HOUR_MS;
+    let monotonicMs = 0;
     const clock = new WallClock(
       () => wallMs,
       () => monotonicMs,
     );
     peerHours.forEach((hours, peer) => clock.heard(peer, hours * HOUR_MS));
     return (wallHours = 100, elapsedHours = 0) => {
-      [wallMs, monotonicMs] = [wallHours * HOUR_MS, elapsedHours * HOUR_MS];
+      wallMs = wallHours * HOUR_MS;
+      monotonicMs = elapsedHours * HOUR_MS;
       return Object.values(clock.now()).map((ms) => ms / HOUR_MS);
     };
   }

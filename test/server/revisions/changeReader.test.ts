@@ -43,7 +43,8 @@ class Server {
       propose: (command) =>
         this.pending(this.proposalError, () => {
           this.proposals += 1;
-          const [index, term] = [this.state.lastApplied + 1, 1];
+          const index = this.state.lastApplied + 1;
+          const term = 1;
           return { result: this.state.apply({ index, term, kind: 'command', command }), repeated: false };
         }),
     }),

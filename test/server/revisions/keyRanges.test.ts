@@ -65,7 +65,8 @@ describe('transactions and reads on ranges of keys', () => {
     const commands = fc.array(command, { minLength: 20 });
     fc.assert(
       fc.property(commands, range, fc.boolean(), (others, keys, isDescending) => {
-        const [state, reference] = [new ServiceState(10), new Reference(10)];
+        const state = new ServiceState(10);
+        const reference = new Reference(10);
         historyOf(state.keys).retainedBytesMin = Infinity;
         const moments = [...first, ...others].map((each, at) => {
           const entry = {
@@ -179,7 +180,8 @@ describe('watchers of ranges', () => {
 
   it('get each event once, whether they begin in the past or in the future', () => {
     apply(state, put('a/1', 1), put('a0', 1));
-    const [past, future] = [watch({ key: 'a/', end: 'a0' }, 3), watch({ key: 'a/', end: 'a0' }, 7)];
+    const past = watch({ key: 'a/', end: 'a0' }, 3);
+    const future = watch({ key: 'a/', end: 'a0' }, 7);
     for (const each of [remove('a/1'), put('a/2', 1), put('a/3', 1)]) {
       expect(hub.progressOf(future.watcher)).to.equal(state.revisions.current < 6 ? undefined : 6);
       apply(state, each);

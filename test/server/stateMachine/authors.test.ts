@@ -30,7 +30,8 @@ function authorsOf(state: ServiceState, name: string): unknown[] {
 
 function copyOf(state: ServiceState): ServiceState {
   const copy = new ServiceState();
-  const [reader, loader] = [state.snapshot(200), copy.load()];
+  const reader = state.snapshot(200);
+  const loader = copy.load();
   for (let chunk = reader.next(); chunk.done !== true; chunk = reader.next()) loader.add(chunk.value);
   loader.install(state.lastApplied);
   return copy;
@@ -77,7 +78,8 @@ describe('the authors in the history', () => {
         const state = stateAt();
         const request = { clientId: 'c', sequence: 1, opens: true } as const;
         const command = { type: 'kvAppend', key: 'k', items: [item], request } as const;
-        const [plain, packed] = [encodeCommand(command), completed(packCommand(command))];
+        const plain = encodeCommand(command);
+        const packed = completed(packCommand(command));
         for (const text of [
           withAuthor(plain, token('a')),
           plain,
@@ -91,7 +93,8 @@ describe('the authors in the history', () => {
       });
 
   it('leave the same budget at least 99 % of its changes, if three tokens take turns', () => {
-    const [plain, named] = [stateAt(), stateAt()];
+    const plain = stateAt();
+    const named = stateAt();
     for (let at = 0; at < 10_000; at += 1) {
       apply(plain, encodePut(`k${at % 100}`, at));
       apply(

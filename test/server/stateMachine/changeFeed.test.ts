@@ -46,7 +46,9 @@ class Store {
 
   /** Copies all data directories. The returned function puts the copies back; terms and indexes then repeat. */
   backUp(): () => void {
-    const [chunks, index, term] = [allOf(this.state.snapshot(200)), this.state.lastApplied, this.term];
+    const chunks = allOf(this.state.snapshot(200));
+    const index = this.state.lastApplied;
+    const term = this.term;
     return () => {
       install(this.state, chunks, index);
       this.term = term;
@@ -313,7 +315,8 @@ describe('a change feed', () => {
 describe('a cursor', () => {
   it('is refused exactly when a removal after it has been dropped', () => {
     const store = new Store(keepingRemoved(1)).apply(...puts('a', 'b'));
-    const [keys, files] = [store.page().cursor, store.page({ of: 'files' }).cursor];
+    const keys = store.page().cursor;
+    const files = store.page({ of: 'files' }).cursor;
     const atRemoval = store.apply(remove('a')).page({ cursor: keys }).cursor;
     store.apply(remove('b'));
     expect(refusalOf(store, { cursor: keys })).to.equal('tooOld');
@@ -360,7 +363,8 @@ describe('a cursor', () => {
   });
 
   it('is refused after a restore, and once its timeline has been dropped', () => {
-    const [restored, old] = [new Store(), new Store({ timelinesMax: 2 })];
+    const restored = new Store();
+    const old = new Store({ timelinesMax: 2 });
     const cursors = [restored.page().cursor, old.page().cursor];
     restored.apply({ type: 'beginTimeline', id: 'restored', atLeast: 1_000 });
     for (let election = 0; election < 2; election += 1) {

@@ -59,7 +59,8 @@ describe('the table of commands', () => {
   }
 
   it('gives each command the effect that the second implementation gives it, and the growth that it announced', () => {
-    const [state, reference] = [new ServiceState(100), new Reference(100)];
+    const state = new ServiceState(100);
+    const reference = new Reference(100);
     // The lease has expired by the time of its revocation, so it is granted again.
     const commands = Object.entries(examples).flatMap(([type, [text]]) =>
       type === 'revokeLease' ? [GRANT, text] : [text],

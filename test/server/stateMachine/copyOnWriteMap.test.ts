@@ -78,7 +78,8 @@ describe('copy-on-write map', () => {
     for (const [what, end] of Object.entries(endings)) {
       it(what, () => {
         const map = filled('a', 'b', 'c');
-        const [view, other] = [map.freeze(), map.freeze()];
+        const view = map.freeze();
+        const other = map.freeze();
         map.set('b', 5);
         expect(viewsKept(map)).to.equal(2);
         end(view);

@@ -181,7 +181,8 @@ describe('file metadata', () => {
       .map(([name, version]) => encodeUpdateFile(name, version, [version]));
     fc.assert(
       fc.property(fc.array(command), (commands) => {
-        const [one, two] = [new ServiceState(), new ServiceState()];
+        const one = new ServiceState();
+        const two = new ServiceState();
         expect(apply(one, ...commands)).to.deep.equal(apply(two, ...commands));
         expect(one.files.list()).to.deep.equal(two.files.list());
       }),

@@ -63,7 +63,8 @@ describe('snapshots of file metadata', () => {
   it('another file map that installs one holds the same, in the same order', () => {
     fc.assert(
       fc.property(commands, commands, chunkChars, (written, other, chars) => {
-        const [one, two] = [new ServiceState(), new ServiceState()];
+        const one = new ServiceState();
+        const two = new ServiceState();
         apply(one, ...written);
         apply(two, ...other);
         install(two, allOf(one.snapshot(chars)), one.lastApplied);
@@ -79,7 +80,8 @@ describe('snapshots of file metadata', () => {
       fc.property(commands, meanwhile, chunkChars, (written, later, chars) => {
         const state = new ServiceState();
         apply(state, ...written);
-        const [list, { lastApplied }] = [state.files.list(), state];
+        const list = state.files.list();
+        const { lastApplied } = state;
         const reader = state.snapshot(chars);
         const chunks: string[] = [];
         for (let turn = 0; ; turn += 1) {
@@ -99,7 +101,8 @@ describe('snapshots of file metadata', () => {
   it('the file map goes on from it exactly as the other does', () => {
     fc.assert(
       fc.property(commands, commands, (written, later) => {
-        const [one, two] = [new ServiceState(), new ServiceState()];
+        const one = new ServiceState();
+        const two = new ServiceState();
         apply(one, ...written);
         install(two, allOf(one.snapshot(50)), one.lastApplied);
         apply(one, ...later);
@@ -168,7 +171,8 @@ describe('snapshots of file metadata', () => {
 
     it('leaves a list and a snapshot that are being read as they were', () => {
       const state = filesOf('a', 'b');
-      const [list, reader] = [state.files.list(), state.snapshot(1)];
+      const list = state.files.list();
+      const reader = state.snapshot(1);
       const first = reader.next().value;
       install(state, ['[["z",1,[]]]'], 9);
       expect(list.map(([name]) => name)).to.deep.equal(['a', 'b']);
@@ -177,7 +181,8 @@ describe('snapshots of file metadata', () => {
 
     it('of two at the same time each keeps to its own', () => {
       const state = new ServiceState();
-      const [one, two] = [state.load(), state.load()];
+      const one = state.load();
+      const two = state.load();
       one.add('[["a",1,[]]]');
       two.add('[["a",2,[]]]');
       two.install(5);

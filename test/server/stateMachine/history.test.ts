@@ -117,7 +117,9 @@ describe('the commands of feature level 3', () => {
 
   it('remember the same removed names after a large deletion, whenever a server completes that work', () => {
     const limits = keepingRemoved(9_000);
-    const [eager, lazy, reading] = [newState(limits), newState(limits), newState(limits)];
+    const eager = newState(limits);
+    const lazy = newState(limits);
+    const reading = newState(limits);
     const steps = Array.from({ length: 10_000 }, (_, at) => ({ key: `a${at}`, value: 1 }));
     for (const state of [eager, lazy, reading]) {
       apply(state, { type: 'raiseLevel', level: 3 }, transact(...steps), {
@@ -164,7 +166,8 @@ describe('the page of a large deletion', () => {
 
   it('shares its records among the readers of the change feed', () => {
     const { state, next, removals } = afterDeletion(keys);
-    const [first, second] = [changePage(state, next), changePage(state, next)];
+    const first = changePage(state, next);
+    const second = changePage(state, next);
     expect(first?.records).to.deep.equal(removals);
     expect(first?.records.every((record, at) => record === second?.records[at])).to.equal(true);
   });

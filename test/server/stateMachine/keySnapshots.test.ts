@@ -54,7 +54,8 @@ describe('snapshots of keys', () => {
   it('another map that installs one holds the same, in the same order', () => {
     fc.assert(
       fc.property(commands, commands, chunkChars, (written, other, chars) => {
-        const [one, two] = [stateOf(...written), stateOf(...other)];
+        const one = stateOf(...written);
+        const two = stateOf(...other);
         install(two, allOf(one.snapshot(chars)), one.lastApplied);
         expect(two.keys.list()).to.deep.equal(one.keys.list());
         expect([two.lastApplied, two.keys.size]).to.deep.equal([one.lastApplied, one.keys.size]);

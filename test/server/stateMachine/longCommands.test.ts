@@ -53,7 +53,8 @@ function longestJsonIn(action: () => void): number {
 
 describe('a long command', () => {
   it('that is decoded ahead gives the results, sizes and snapshot of one that is not', () => {
-    const [ahead, plain] = [new ServiceState(), new ServiceState()];
+    const ahead = new ServiceState();
+    const plain = new ServiceState();
     const results = commands.map((command) => {
       counted(ahead.decodeAhead(command));
       expect(ahead.growthBy(command)).to.equal(plain.growthBy(command));
@@ -95,9 +96,11 @@ describe('a long command', () => {
   });
 
   it('goes into a snapshot, and comes out of it, in slices', () => {
-    const [state, loaded] = [new ServiceState(), new ServiceState()];
+    const state = new ServiceState();
+    const loaded = new ServiceState();
     for (const command of commands) apply(state, command);
-    const [reader, loader] = [state.snapshot(32_768), loaded.load()];
+    const reader = state.snapshot(32_768);
+    const loader = loaded.load();
     const longest = longestJsonIn(() => {
       for (let step = reader.next(); step.done !== true; step = reader.next()) loader.add(step.value);
     });

@@ -127,7 +127,8 @@ describe('revisions', () => {
     const state = newState(keepingRemoved(2));
     apply(state, enableRevisions, put('a', 1), put('b', 1), put('c', 1), remove('a'), remove('b'));
     const reader = state.snapshot(1);
-    const [copy, later] = [newState(keepingRemoved(2)), [remove('c'), put('d', 1)]];
+    const copy = newState(keepingRemoved(2));
+    const later = [remove('c'), put('d', 1)];
     // The first of these drops `a`, which the snapshot then returns after `b`.
     apply(state, ...later);
     install(copy, allOf(reader), 6);
@@ -157,11 +158,13 @@ describe('revisions', () => {
         fc.array(anyCommand, { minLength: 20, maxLength: 60 }),
         fc.nat(10),
         (commands, enableAt) => {
-          const [state, reference] = [newState(), new Reference(SESSIONS_MAX)];
+          const state = newState();
+          const reference = new Reference(SESSIONS_MAX);
           for (const commandFor of commands.toSpliced(enableAt, 0, () => enableRevisions)) {
             const command = encodeCommand(commandFor(state));
             const entry = { index: state.lastApplied + 1, term: 1, kind: 'command', command } as const;
-            const [before, growth] = [state.bytes, state.growthBy(command)];
+            const before = state.bytes;
+            const growth = state.growthBy(command);
             const { result, isEffective } = reference.apply(entry);
             expect(state.apply(entry), command).to.equal(result);
             expect(isAsReference(state, reference), command).to.equal(true);
@@ -177,10 +180,12 @@ describe('revisions', () => {
     const commands = fc.array(anyCommand, { minLength: 15, maxLength: 40 });
     fc.assert(
       fc.property(commands, commands, (before, after) => {
-        const [state, copy] = [newState(keepingRemoved(3)), newState(keepingRemoved(3))];
+        const state = newState(keepingRemoved(3));
+        const copy = newState(keepingRemoved(3));
         apply(state, enableRevisions);
         for (const commandFor of before) apply(state, commandFor(state));
-        const [index, reader] = [state.lastApplied, state.snapshot(1)];
+        const index = state.lastApplied;
+        const reader = state.snapshot(1);
         const later = after.map((commandFor) => {
           const command = commandFor(state);
           return { command, results: apply(state, command) };

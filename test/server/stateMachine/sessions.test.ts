@@ -267,7 +267,10 @@ describe('sessions', () => {
   describe('forgets', () => {
     it('the session that was silent the longest, when there is one more than it remembers', () => {
       const state = new ServiceState(3);
-      const [a, b, c, d] = [opened(state), opened(state), opened(state), opened(state)];
+      const a = opened(state);
+      const b = opened(state);
+      const c = opened(state);
+      const d = opened(state);
       expect(state.sessions.size).to.equal(3);
       expect(apply(state, used(a, 1), used(b, 1), used(c, 1), used(d, 1))).to.deep.equal([
         'sessionExpired',
@@ -279,7 +282,9 @@ describe('sessions', () => {
 
     it('none that has had a request since, or one again', () => {
       const state = new ServiceState(3);
-      const [a, b, c] = [opened(state), opened(state), opened(state)];
+      const a = opened(state);
+      const b = opened(state);
+      const c = opened(state);
       apply(state, used(b, 1), used(c, 1), used(a, 2), used(b, 1));
       const d = opened(state);
       expect(apply(state, used(c, 2), used(a, 3), used(b, 2), used(d, 2))).to.deep.equal([
@@ -292,7 +297,8 @@ describe('sessions', () => {
 
     it('none on account of a request that it refuses', () => {
       const state = new ServiceState(2);
-      const [a, b] = [opened(state), opened(state)];
+      const a = opened(state);
+      const b = opened(state);
       apply(state, used(a, 3), used(b, 1), used(`77${SALT}`, 1), used('d', 9), used(a, 2));
       opened(state);
       expect(apply(state, used(b, 2), used(a, 4))).to.deep.equal(['applied', 'sessionExpired']);

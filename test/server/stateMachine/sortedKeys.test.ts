@@ -42,11 +42,13 @@ describe('the keys in order', () => {
       '\u{10000}',
       '\u{10ffff}',
     );
-    const [key, bound] = [fc.string({ unit, minLength: 1, maxLength: 3 }), fc.string({ unit, maxLength: 2 })];
+    const key = fc.string({ unit, minLength: 1, maxLength: 3 });
+    const bound = fc.string({ unit, maxLength: 2 });
     const query = fc.record({ prefix: bound, after: bound, limit: fc.integer({ min: 1, max: 20 }) });
     fc.assert(
       fc.property(fc.array(key, { size: 'medium' }), query, (toggled, asked) => {
-        const [keys, model] = [new SortedKeys(), new Set<string>()];
+        const keys = new SortedKeys();
+        const model = new Set<string>();
         for (const each of toggled) {
           if (model.delete(each)) keys.delete(each);
           else {
@@ -90,7 +92,8 @@ describe('the keys in order', () => {
   });
 
   it('are the same on a server that has loaded a snapshot', () => {
-    const [state, loaded] = [new ServiceState(), new ServiceState()];
+    const state = new ServiceState();
+    const loaded = new ServiceState();
     const commands = [
       encodePut('c', 1),
       encodePut('b', []),
@@ -132,7 +135,8 @@ describe('binary names', () => {
   it('keep their bytes, also in a URL, and are exactly the names that are not UTF-8', () => {
     fc.assert(
       fc.property(byteStrings, (bytes) => {
-        const [name, buffer] = [nameOfBytes(bytes), Buffer.from(bytes, 'latin1')];
+        const name = nameOfBytes(bytes);
+        const buffer = Buffer.from(bytes, 'latin1');
         expect(bytesOfName(name)).to.equal(bytes);
         expect(isBinaryName(name)).to.equal(!isUtf8(buffer));
         if (isUtf8(buffer)) expect(name).to.equal(buffer.toString());
@@ -143,7 +147,8 @@ describe('binary names', () => {
   });
 
   it('are converted at any length', () => {
-    const [bytes, name] = ['a\x80\xff'.repeat(100_000), 'a\udc80\udcff'.repeat(100_000)];
+    const bytes = 'a\x80\xff'.repeat(100_000);
+    const name = 'a\udc80\udcff'.repeat(100_000);
     expect(nameOfBytes(`${bytes}\xc3\xa9`)).to.equal(`${name}é`);
     expect(bytesOfName(`${name}é`)).to.equal(`${bytes}\xc3\xa9`);
   });

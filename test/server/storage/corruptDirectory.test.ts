@@ -147,7 +147,8 @@ describe('every byte of a small data directory', function () {
     it(`${name}: started with all that was acknowledged, or refused with a clear message`, async () => {
       const directory = newDirectory();
       const state = await writeSmall(directory);
-      let [started, refused] = [0, 0];
+      let started = 0;
+      let refused = 0;
       const files = filesOf(directory).map((file) => ({ file, bytes: readFileSync(join(directory, file)) }));
       for (const { file, bytes } of files) {
         for (let at = 0; at < bytes.length; at += 1) {
@@ -283,7 +284,8 @@ function zeroFrom(path: string, at: number, content: 'zeros' | 'noise', random: 
 
 /** The position of the first byte that differs; the length when none does. */
 function firstDifference(path: string, otherPath: string): number {
-  const [bytes, other] = [readFileSync(path), readFileSync(otherPath)];
+  const bytes = readFileSync(path);
+  const other = readFileSync(otherPath);
   const at = bytes.findIndex((byte, index) => byte !== other[index]);
   return at < 0 ? bytes.length : at;
 }

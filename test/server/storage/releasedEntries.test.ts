@@ -33,7 +33,10 @@ describe('entries that the write-ahead log reads back', function () {
     for (let group = 0, term = 1; group < 150; group += 1) {
       const batches = Array.from({ length: random.between(1, 3) }, () => {
         const dropped = random.chance(0.1) ? Math.min(log.length, random.between(1, 30)) : 0;
-        if (dropped > 0) [log, term] = [log.slice(0, -dropped), term + 1];
+        if (dropped > 0) {
+          log = log.slice(0, -dropped);
+          term = term + 1;
+        }
         const next = log.length + 1;
         const appended = Array.from({ length: random.between(0, 20) }, (_, at) =>
           entry(term, next + at, random.pick([10, 100, 1_000, 40_000])),

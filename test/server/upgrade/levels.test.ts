@@ -164,7 +164,8 @@ describe('an older version', () => {
   });
 
   it('is remembered by servers in memory that never met it', () => {
-    const [first, last] = [new Watch(), new Watch()];
+    const first = new Watch();
+    const last = new Watch();
     first.ask(1, older);
     expect(last.levels.canDowngrade).to.equal(false);
     last.levels.heard(decodeRequest(encodeMessage(first.levels.marked({ ...asking, sender: newer }))));
@@ -182,7 +183,8 @@ describe('an older version', () => {
   });
 
   it('of level 5 lets a new cluster begin at that level, even if only a peer of the leader has heard from it', () => {
-    const [peer, leader] = [new Watch(true), new Watch(true)];
+    const peer = new Watch(true);
+    const leader = new Watch(true);
     peer.ask(1, { ...older, level: 5 });
     leader.levels.heard(decodeRequest(encodeMessage(peer.levels.marked({ ...asking, sender: newer }))));
     expect(leader.levels.initialIn({ configuration: { index: 1 } })).to.equal(5);

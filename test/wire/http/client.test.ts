@@ -25,7 +25,8 @@ describe('the HTTP client', () => {
   async function newServer(
     answer: (socket: Socket, request: string) => void,
   ): Promise<{ port: number; connections: Socket[]; requests: string[] }> {
-    const [connections, requests]: [Socket[], string[]] = [[], []];
+    const connections: Socket[] = [];
+    const requests: string[] = [];
     const server: Server = createServer((socket) => {
       connections.push(socket);
       let text = '';

@@ -270,7 +270,8 @@ describe('the fast path of HTTP', () => {
       if (request.url === '/wait') answer = () => reply.writeHead(200).end('done');
       else reply.writeHead(200).end('x');
     });
-    const [idle, busy] = [connect({ port, host: '127.0.0.1' }), connect({ port, host: '127.0.0.1' })];
+    const idle = connect({ port, host: '127.0.0.1' });
+    const busy = connect({ port, host: '127.0.0.1' });
     let text = '';
     idle.write('GET / HTTP/1.1\r\nHost: h\r\n\r\n');
     busy.write('GET /wait HTTP/1.1\r\nHost: h\r\n\r\n');

@@ -17,8 +17,10 @@ describe('http: pieces as one gzip stream', () => {
   });
 
   it('are compressed once, however many streams they are a part of', async () => {
-    const [shared, other] = [Buffer.alloc(100_000, 'ab'), Buffer.alloc(5_000, 'cd')];
-    const [one, two] = [await gzipped([shared]), await gzipped([other, shared])];
+    const shared = Buffer.alloc(100_000, 'ab');
+    const other = Buffer.alloc(5_000, 'cd');
+    const one = await gzipped([shared]);
+    const two = await gzipped([other, shared]);
     expect(one[1]?.length).to.be.lessThan(10_000);
     expect(two[2]).to.equal(one[1]);
   });

@@ -44,7 +44,9 @@ describe('an HTTP/2 connection', function () {
         });
     });
     for (let seed = 1; seed <= 200; seed += 1) {
-      const [prng, ours, theirs] = [new Prng(seed), new EchoPeer(), new RawPeer()];
+      const prng = new Prng(seed);
+      const ours = new EchoPeer();
+      const theirs = new RawPeer();
       const { frames, completed } = await validTraffic(prng);
       server.emit('connection', theirs.socket);
       const bytes = Buffer.concat([OPENING, ...frames]);

@@ -37,7 +37,8 @@ describe('the items in flight', () => {
   it('has numbers that are never used again, though its places are', () => {
     const open = new SlotMap<string>();
     const numbers = new Set<number>();
-    const [first, second] = [open.add('a'), open.add('b')];
+    const first = open.add('a');
+    const second = open.add('b');
     for (let round = 0; round < 5_000; round += 1) {
       const number = open.add(`c${round}`);
       numbers.add(number);

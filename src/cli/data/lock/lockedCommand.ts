@@ -69,7 +69,9 @@ export class LockedCommand {
     } finally {
       this.watchdog?.kill('SIGKILL');
       this.probe?.close();
-      [this.processes, this.watchdog, this.probe] = [undefined, undefined, undefined];
+      this.processes = undefined;
+      this.watchdog = undefined;
+      this.probe = undefined;
     }
   }
 

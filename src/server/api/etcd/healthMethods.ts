@@ -8,7 +8,9 @@ interface HealthRequest {
   readonly service: string;
 }
 
-const [SERVING, NOT_SERVING, SERVICE_UNKNOWN] = [1, 2, 3];
+const SERVING = 1;
+const NOT_SERVING = 2;
+const SERVICE_UNKNOWN = 3;
 
 export function healthMethods(parts: EtcdParts): EtcdMethod[] {
   return [

@@ -166,7 +166,9 @@ function nestedTxnIn(
 
 function comparisonIn(compare: Compare): KeyComparison {
   const { key, end } = rangeIn(compare);
-  const [target, field, is] = [TARGETS[compare.target], OPERANDS[compare.target], RELATIONS[compare.result]];
+  const target = TARGETS[compare.target];
+  const field = OPERANDS[compare.target];
+  const is = RELATIONS[compare.result];
   if (target === undefined || field === undefined || is === undefined)
     throw new InputError('a comparison has an unknown target or result');
   const operand =

@@ -35,7 +35,8 @@ export function leaseMethods(parts: EtcdParts): EtcdMethod[] {
       paths: ['lease/grant'],
       needs: 'prefix write',
       run: async ({ ID, TTL }: LeaseRequest & { readonly TTL: Int64 }, context) => {
-        const [chosen, seconds] = [leaseIn(ID), Math.max(TTL_MIN, TTL.toNumber())];
+        const chosen = leaseIn(ID);
+        const seconds = Math.max(TTL_MIN, TTL.toNumber());
         if (seconds > TTL_MAX) throw etcdError('ttlTooLarge');
         if (chosen !== undefined && !isLeaseId(chosen))
           throw new InputError('the ID of a lease must not be negative');

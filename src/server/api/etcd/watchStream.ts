@@ -46,7 +46,8 @@ interface WatchOptions {
 }
 
 /** The numbers of the two types of event, and of the filters that omit them. */
-const [PUT, DELETE] = [0, 1];
+const PUT = 0;
+const DELETE = 1;
 /** The id in a response that is for the whole stream, or for a watcher that was not created. */
 const NO_ID = -1;
 const PROGRESS_MS = 5_000;

@@ -208,7 +208,8 @@ function targetOf(call: HttpCall, principal: Principal, root: string, parameters
 
 /** @throws InputError */
 function expiryIn(query: URLSearchParams): Pick<KeyStep, 'lease' | 'ttl_ms'> {
-  const [lease, ttlMs] = [query.get('lease'), query.get('ttl_ms')];
+  const lease = query.get('lease');
+  const ttlMs = query.get('ttl_ms');
   if (lease !== null && ttlMs !== null) throw new InputError('give either lease or ttl_ms, not both');
   if (lease !== null) return { lease: checkLeaseId(lease) };
   return ttlMs === null ? {} : { ttl_ms: checkRange('ttl_ms', Number(ttlMs), TTL_MS_MIN, TTL_MS_MAX) };

@@ -203,7 +203,8 @@ async function copyDatabase(level: string, copy: string, hasData: boolean): Prom
       'name an empty or a new directory',
     );
   for (const name of names) {
-    const [from, to] = [join(level, name), join(copy, name)];
+    const from = join(level, name);
+    const to = join(copy, name);
     if (name === 'LOCK') await linkOrCopy(from, to);
     else if (/\.(ldb|sst)$/.test(name)) {
       if (isIntactTable(await readFile(from))) await linkOrCopy(from, to);

@@ -45,7 +45,9 @@ describe('sync clients on the simulator', () => {
   });
 
   it('produce the same trace for the same seed, and a different one for another seed', async () => {
-    const [first, again, other] = [await run(19), await run(19), await run(20)];
+    const first = await run(19);
+    const again = await run(19);
+    const other = await run(20);
     expect(again).to.deep.equal(first);
     expect(other.traceHash).to.not.equal(first.traceHash);
   });

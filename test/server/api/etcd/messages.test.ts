@@ -89,7 +89,8 @@ describe('the messages of the etcd API', () => {
       const type = signatureOf(method).response;
       const whole = encoded(type, response);
       for (const form of [response, inBatches(response) as object]) {
-        const [binary, json] = [piecesOf(encodeFrame, type, form), piecesOf(encodeJson, type, form)];
+        const binary = piecesOf(encodeFrame, type, form);
+        const json = piecesOf(encodeJson, type, form);
         for (const pieces of [binary, json]) expect(pieces.length).to.be.above(2);
         expect(Buffer.concat(binary).equals(framed(whole))).to.equal(true);
         expect(String(Buffer.concat(json))).to.equal(JSON.stringify(type.decode(whole)));
@@ -100,10 +101,8 @@ describe('the messages of the etcd API', () => {
     const type = signatureOf('Watch/Watch').response;
 
     it(`share the bytes of a large event among its watchers, in ${transport}`, () => {
-      const [one, other] = [
-        piecesOf(encode, type, watched),
-        piecesOf(encode, type, { ...watched, watch_id: 2 }),
-      ];
+      const one = piecesOf(encode, type, watched);
+      const other = piecesOf(encode, type, { ...watched, watch_id: 2 });
       expect(one.filter((piece) => other.includes(piece))).to.have.length(1);
     });
 

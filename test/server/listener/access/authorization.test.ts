@@ -147,7 +147,8 @@ describe('a server with tokens', () => {
         ['GET /ui/events', 'GET /changes?since=0&timeout_ms=60000'].map((line) =>
           rawTo(server.port, requestText(line, [bearer(level)])),
         );
-      const [removed, lowered] = [open('read'), open('operate')];
+      const removed = open('read');
+      const lowered = open('operate');
       await waitsOnChanges(2);
       for (const [stream] of [removed, lowered])
         if (stream !== undefined) await receives(stream, 'event: hello');

@@ -88,7 +88,8 @@ describe('making certificates', () => {
 
   it('renews for the new hosts and the earlier ones, from the same authority', async () => {
     const folder = await TestFolder.filled(['old.example']);
-    const [ca, { serialNumber }] = [folder.text('ca'), folder.certificate];
+    const ca = folder.text('ca');
+    const { serialNumber } = folder.certificate;
     const { hosts } = await folder.renew(['new.example'], 90);
     expect(hosts).to.include.members(['old.example', 'new.example']);
     expect(folder.certificate.serialNumber).not.to.equal(serialNumber);
@@ -98,7 +99,8 @@ describe('making certificates', () => {
 
   it('makes a lost directory again, so that clients keep their ca.crt', async () => {
     const folder = await TestFolder.filled();
-    const [ca, key] = [folder.text('ca'), folder.text('key')];
+    const ca = folder.text('ca');
+    const key = folder.text('key');
     rmSync(folder.path, { recursive: true });
     await folder.renew([], 1);
     expect(folder.text('ca').trim()).to.equal(ca.trim());
@@ -129,7 +131,8 @@ describe('making certificates', () => {
   });
 
   it("does not sign with another cluster's key, and gets over a lost key with a new authority", async () => {
-    const [folder, other] = [await TestFolder.filled(), await TestFolder.filled()];
+    const folder = await TestFolder.filled();
+    const other = await TestFolder.filled();
     copyFileSync(other.caKey, folder.caKey);
     expect((await errorOf(() => folder.renew([], 1))).message).to.include(
       'lacks the key of the last authority',

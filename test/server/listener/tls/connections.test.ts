@@ -91,7 +91,8 @@ describe('connections with TLS', function () {
   let trusting: Credentials;
 
   before(async () => {
-    [folder, stranger] = [await TestFolder.filled(['db.test']), await TestFolder.filled()];
+    folder = await TestFolder.filled(['db.test']);
+    stranger = await TestFolder.filled();
     trusting = { ca: () => folder.text('ca') };
   });
   afterEach(async () => {
@@ -103,7 +104,8 @@ describe('connections with TLS', function () {
 
   describe('at a server', () => {
     it('share the port with plain ones until --tls-only', async () => {
-      const [both, only] = [await serve(setupOf(folder)), await serve(setupOf(folder, true))];
+      const both = await serve(setupOf(folder));
+      const only = await serve(setupOf(folder, true));
       expect(await ask(clientOf({}), both)).to.equal('plain');
       expect(await ask(clientOf({}), only)).to.match(/^notAllowed: this server speaks only TLS/);
       for (const port of [both, only]) expect(await ask(clientOf(trusting), port)).to.equal('TLS');
@@ -130,10 +132,8 @@ describe('connections with TLS', function () {
     });
 
     it('are cut when their handshake is nonsense or never ends, and the server goes on', async () => {
-      const [patient, hasty] = [
-        await serve(setupOf(folder)),
-        await serve(setupOf(folder), { handshakeMs: 10 }),
-      ];
+      const patient = await serve(setupOf(folder));
+      const hasty = await serve(setupOf(folder), { handshakeMs: 10 });
       for (const [port, bytes] of [
         [patient, Buffer.alloc(100, 0x16)],
         [hasty, Buffer.of(0x16, 3, 1)],
@@ -337,7 +337,8 @@ describe('connections with TLS', function () {
     });
 
     it('never resume a session', async () => {
-      const [port, client] = [await serve(setupOf(folder)), clientOf(trusting)];
+      const port = await serve(setupOf(folder));
+      const client = clientOf(trusting);
       expect([await ask(client, port), await ask(client, port)]).to.deep.equal(['TLS', 'TLS']);
     });
 
@@ -368,8 +369,10 @@ describe('connections with TLS', function () {
 
     it('use a new certificate and a new authority without a restart, and no longer the old authority', async () => {
       const changing = await TestFolder.filled();
-      const [old, setup] = [await serve(setupOf(changing)), setupOf(changing)];
-      const [own, peer] = [await serve(setup), clientOf(trustOf(setup))];
+      const old = await serve(setupOf(changing));
+      const setup = setupOf(changing);
+      const own = await serve(setup);
+      const peer = clientOf(trustOf(setup));
       expect([await ask(peer, old), await ask(peer, own)]).to.deep.equal(['TLS', 'TLS']);
       cpSync(stranger.path, changing.path, { recursive: true });
       await setup.tls?.check();
@@ -378,7 +381,8 @@ describe('connections with TLS', function () {
 
     it('that are denied are logged in words, once for each peer and reason', async () => {
       const denials = new DenialLog(log);
-      const [plain, only] = [await serve(setupOf(undefined)), await serve(setupOf(stranger, true))];
+      const plain = await serve(setupOf(undefined));
+      const only = await serve(setupOf(stranger, true));
       for (const [port, credentials] of [
         [only, trusting],
         [only, trusting],
@@ -426,7 +430,8 @@ describe('connections with TLS', function () {
         ['', /speaks only TLS; .* set SURFSTORE_CA/],
       ] as const) {
         const options = { ...optionsFor([port, port, port]), ca };
-        const [files, keys] = [new SurfStoreClient(options), new KeyValueClient(options)];
+        const files = new SurfStoreClient(options);
+        const keys = new KeyValueClient(options);
         closing.push(files, keys);
         for (const call of [
           () => files.updateFile('a', 1, ['h']),

@@ -30,7 +30,8 @@ describe('the files of --tls', () => {
   });
 
   it('are refused with the file and the reason', async () => {
-    const [good, other] = [await TestFolder.filled(), await TestFolder.filled()];
+    const good = await TestFolder.filled();
+    const other = await TestFolder.filled();
     const locked = { type: 'pkcs8', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'secret' } as const;
     for (const [name, content, reason] of [
       ['certificate', '', 'tls.crt holds no certificate'],
@@ -54,10 +55,8 @@ describe('the files of --tls', () => {
   });
 
   it('may have a flaw at the start, which is named', async () => {
-    const [folder, ended] = [
-      await TestFolder.filled(),
-      await TestFolder.filled([], Date.now() - 31 * DAY_MS),
-    ];
+    const folder = await TestFolder.filled();
+    const ended = await TestFolder.filled([], Date.now() - 31 * DAY_MS);
     const flawIn = async ({ path }: TestFolder, host = 'localhost'): Promise<string | undefined> =>
       (await flawOf(watchTlsFiles(path, host).current, host))?.reason;
     expect(await flawIn(folder)).to.equal(undefined);
@@ -71,7 +70,8 @@ describe('the files of --tls', () => {
     it(`of ${host} stay in use when ca.crt is replaced by the intermediate alone`, async () => {
       const folder = await TestFolder.filled();
       const intermediate = await issueThroughIntermediate(folder);
-      const [root, files] = [folder.text('ca'), watchTlsFiles(folder.path, host)];
+      const root = folder.text('ca');
+      const files = watchTlsFiles(folder.path, host);
       writeFileSync(folder.paths.ca, intermediate);
       await files.check();
       expect(files.current.ca).to.equal(root);
@@ -82,7 +82,8 @@ describe('the files of --tls', () => {
     });
 
   it('are tried again until a certificate that is not valid yet has become valid', async () => {
-    const [folder, early] = [await TestFolder.filled(), await TestFolder.filled()];
+    const folder = await TestFolder.filled();
+    const early = await TestFolder.filled();
     const files = watchTlsFiles(folder.path, 'localhost');
     const authority = {
       certificate: new X509Certificate(early.text('ca')),
@@ -101,7 +102,8 @@ describe('the files of --tls', () => {
   });
 
   it('stay in use while the new ones have a flaw', async () => {
-    const [folder, other] = [await TestFolder.filled(), await TestFolder.filled()];
+    const folder = await TestFolder.filled();
+    const other = await TestFolder.filled();
     const files = watchTlsFiles(folder.path, 'localhost');
     for (const name of ['certificate', 'key'] as const) copyFileSync(other.paths[name], folder.paths[name]);
     await files.check();
@@ -125,7 +127,8 @@ describe('the credentials of a client', () => {
   });
 
   it('reload the CA file, and keep the last valid one', async () => {
-    const [folder, other] = [await TestFolder.filled(), await TestFolder.filled()];
+    const folder = await TestFolder.filled();
+    const other = await TestFolder.filled();
     const { ca } = credentialsOf({ ca: folder.paths.ca });
     const first = folder.text('ca');
     writeFileSync(folder.paths.ca, other.text('ca').slice(0, 100));

@@ -11,7 +11,10 @@ const TOKENS_MAX = 4 * FIELDS_MAX;
 
 /** The requests in a body, which for a stream is a sequence of JSON values. @throws InputError, GrpcError */
 export function* requestsIn(body: string, type: Type): Generator<Buffer, undefined> {
-  let [text, from, depth, tokens] = ['', 0, 0, 0];
+  let text = '';
+  let from = 0;
+  let depth = 0;
+  let tokens = 0;
   for (const { 0: token, index } of body.matchAll(TOKEN)) {
     if (token === '{' || token === '[') depth += 1;
     else if (token === '}' || token === ']') depth -= 1;
@@ -22,7 +25,8 @@ export function* requestsIn(body: string, type: Type): Generator<Buffer, undefin
     from = index + token.length;
     if (depth > 0) continue;
     yield requestIn(text, type);
-    [text, tokens] = ['', 0];
+    text = '';
+    tokens = 0;
   }
   if (depth > 0 || body.slice(from).trim() !== '') throw new InputError('unexpected EOF');
 }
