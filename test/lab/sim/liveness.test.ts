@@ -38,17 +38,17 @@ function onEachProcess(server: SimServer, change: (process: SimProcess) => void)
 }
 
 /** Votes for no candidate. */
-function refuseVotes({ node }: SimProcess): void {
-  const receive = node.receive.bind(node);
-  node.receive = (request, reply) => {
+function refuseVotes({ gate }: SimProcess): void {
+  const receive = gate.receive.bind(gate);
+  gate.receive = (request, reply) => {
     if (request.type !== 'preVote' && request.type !== 'requestVote') receive(request, reply);
   };
 }
 
 /** Hears heartbeats, and takes no entry. */
-function refuseEntries({ node }: SimProcess): void {
-  const receive = node.receive.bind(node);
-  node.receive = (request, reply) => {
+function refuseEntries({ gate }: SimProcess): void {
+  const receive = gate.receive.bind(gate);
+  gate.receive = (request, reply) => {
     if (request.type !== 'appendEntries') receive(request, reply);
     else receive({ ...request, entries: [] }, () => undefined);
   };

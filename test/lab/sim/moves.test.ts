@@ -21,9 +21,9 @@ function halfWay(way: (typeof moveWays)[number]): Plan {
 
 /** Every request comes from a server with a name, whose list must be equal. */
 function compareListsStrictly(cluster: SimCluster): void {
-  cluster.onStarted = ({ node }) => {
-    const receive = node.receive.bind(node);
-    node.receive = ({ sender, ...request }, reply) =>
+  cluster.onStarted = ({ gate }) => {
+    const receive = gate.receive.bind(gate);
+    gate.receive = ({ sender, ...request }, reply) =>
       receive({ ...request, ...(sender && { sender: { ...sender, isNamed: true } }) }, reply);
   };
 }

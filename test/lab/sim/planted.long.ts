@@ -96,9 +96,9 @@ function loseNewest({ servers }: SimCluster): void {
 /** Something in front of a server that votes for every candidate while the server is crashed. */
 function voteWhileCrashed({ servers }: SimCluster): void {
   for (const server of servers) {
-    onEachProcess(server, ({ node }) => {
-      const receive = node.receive.bind(node);
-      node.receive = (request, reply) => {
+    onEachProcess(server, ({ node, gate }) => {
+      const receive = gate.receive.bind(gate);
+      gate.receive = (request, reply) => {
         const { type, from, to, term } = request;
         if (!node.isCrashed || type !== 'requestVote') receive(request, reply);
         else reply({ type: 'requestVoteResponse', from: to, to: from, term, granted: true });

@@ -110,7 +110,7 @@ class Leader {
 
   static async elected(setting: Setting): Promise<Leader> {
     const leader = new Leader(setting);
-    const { gate, node } = leader;
+    const { node } = leader;
     node.start();
     await eventually(() => {
       if (!node.isLeader && node.status.core.role === 'follower') node.campaign();
@@ -121,7 +121,7 @@ class Leader {
 
   /** The disk that a leader with this setting leaves behind. */
   static async diskOf(setting: Omit<Setting, 'hasDirectory'>): Promise<MemoryStorage> {
-    const { gate, node, storage } = await Leader.elected({ ...setting, hasDirectory: true });
+    const { node, storage } = await Leader.elected({ ...setting, hasDirectory: true });
     await node.read().promise;
     node.stop();
     return storage;
