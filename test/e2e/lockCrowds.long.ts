@@ -69,10 +69,10 @@ describe('locks under load and faults', function () {
       const served: { task: number; token: number }[] = [];
       let calls = 0;
       let keysMax = 0;
-      let stranger: Promise<void> | undefined;
+      let secondClient: Promise<void> | undefined;
       gate.judge = () => ((calls += 1), 'pass');
       const work = async (locker: typeof client, task: number): Promise<void> => {
-        const lock = await locker.lock('lock', { ttlMs: HOUR_MS, value: task < 0 ? 'stranger' : null });
+        const lock = await locker.lock('lock', { ttlMs: HOUR_MS, value: task < 0 ? 'second client' : null });
         if (served.push({ task, token: lock.revision }) % 50 === 1)
           keysMax = Math.max(
             keysMax,
@@ -80,13 +80,13 @@ describe('locks under load and faults', function () {
               (key) => 'value' in key && key.value === null,
             ).length,
           );
-        stranger ??= work(open(cluster), -1);
+        secondClient ??= work(open(cluster), -1);
         expect(keysMax).to.be.at.most(ADMITTED + 1);
         expect(calls).to.be.at.most(15 * served.length + 4 * ADMITTED * ADMITTED);
         expect(await lock.release()).to.equal(true);
       };
       await Promise.all(times(CROWD, (task) => work(client, task)));
-      await stranger;
+      await secondClient;
       const tokens = served.map(({ token }) => token);
       expect(tokens)
         .to.have.length(CROWD + 1)
