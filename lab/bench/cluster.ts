@@ -4,9 +4,11 @@ import { SurfStoreClient } from '../../src/client/index.js';
 import { atEnd, Cluster, temporaryFolder, type ClusterOptions } from '../cluster/cluster.js';
 import { freePorts } from '../cluster/ports.js';
 import type { Program } from '../cluster/program.js';
-import { ClusterSecrets, newToken } from '../cluster/secrets.js';
+import { ProxyMesh } from '../cluster/proxyMesh.js';
+import { type ClientCertificate, ClusterSecrets, newToken } from '../cluster/secrets.js';
 import { memoryMib } from '../cluster/usage.js';
 import { until } from '../cluster/waiting.js';
+import { startRelay } from './conditions.js';
 import type { LoopDelay } from './loopDelay.js';
 import type { Roles, System } from './results.js';
 import { rolesOf } from './rounds.js';
@@ -18,23 +20,39 @@ const DELAY_PROBE = ['--import', 'tsx', '--import', join(import.meta.dirname, 'l
 interface BenchOptions extends Pick<ClusterOptions, 'durable' | 'flags' | 'main' | 'nodeFlags'> {
   /** Turns on TLS and tokens. The token of the clients has this permission. */
   readonly permission?: string | undefined;
+  /** The round trip between the servers. @default they connect directly */
+  readonly roundTripMs?: number | undefined;
   /** Whether the servers measure the delays of their event loops. */
   readonly measuresDelays?: boolean;
 }
 
+/** The files of a cluster with TLS, which another system can use too. */
+export interface BenchTls {
+  /** Holds `tls.crt`, `tls.key` and `ca.crt`. */
+  readonly folder: string;
+  readonly client: ClientCertificate;
+}
+
 /** A cluster that is measured. The warnings of its servers are printed at the end. */
 export class BenchCluster extends Cluster implements System {
+  tls: BenchTls | undefined;
   private readonly delays = temporaryFolder();
   private finder: SurfStoreClient | undefined;
 
   static async open(size: number, options: BenchOptions): Promise<BenchCluster> {
-    const { permission, measuresDelays = false, flags = [], nodeFlags = [] } = options;
-    const cluster = new BenchCluster(await freePorts(size), ['--log-level', 'warn', ...flags], {
+    const { permission, roundTripMs, measuresDelays = false, flags = [], nodeFlags = [] } = options;
+    const ports = await freePorts(size);
+    const relays =
+      roundTripMs === undefined
+        ? undefined
+        : await ProxyMesh.start(ports, (target) => startRelay(target, roundTripMs));
+    const started = {
       ...options,
       nodeFlags: [...(measuresDelays ? DELAY_PROBE : []), ...nodeFlags],
       env: { NODE_OPTIONS: process.env['NODE_OPTIONS'] ?? '' },
       startMs: START_MS,
-    });
+    };
+    const cluster = new BenchCluster(ports, ['--log-level', 'warn', ...flags], started, relays?.route);
     atEnd(() => process.stderr.write(cluster.stderr));
     await (permission === undefined ? cluster.restart(...cluster.ids) : cluster.startSecurely(permission));
     return cluster;
@@ -74,7 +92,10 @@ export class BenchCluster extends Cluster implements System {
     const secrets = new ClusterSecrets(this);
     await secrets.certs();
     this.credentials = { token: newToken(), ca: secrets.ca };
+    this.tls = { folder: secrets.tls, client: await secrets.issueClientCertificate('client') };
     const tokens = [`peer ${newToken()} servers`, `${permission} ${this.credentials.token} bench`];
+    // With this line, servers ask every client for a certificate.
+    if (this.flags.includes('--etcd')) tokens.push(`cert:${permission} client`);
     for (const id of this.ids) secrets.copyTo(id, tokens);
     await Promise.all(this.ids.map((id) => this.startServer(id, [...this.flags, ...secrets.flagsOf(id)])));
   }

@@ -2,7 +2,8 @@ import type { Subject, Result, Results } from './results.js';
 import { writeFileSync } from 'node:fs';
 import { KeyValueClient } from '../../src/client/index.js';
 import { chartSvg, type Series } from './chart.js';
-import { BenchCluster } from './cluster.js';
+import { BenchCluster, type BenchTls } from './cluster.js';
+import { describeConditions } from './conditions.js';
 import { DiskSyncs } from './diskSyncs.js';
 import { compareFeeds, type FeedSettings } from './feedCases.js';
 import type { LoadProcess } from './loadProcess.js';
@@ -54,8 +55,8 @@ interface Peer {
 
 /** Measures durable clusters of this build, of etcd and of ZooKeeper in the same rounds, and compares them. */
 export async function comparePeers(settings: ComparisonSettings, load: LoadProcess): Promise<string> {
-  const own = await startOwn(settings);
-  const peers = [...(await startEtcd(settings)), ...(await startZooKeeper(settings))];
+  const { subjects: own, tls } = await startOwn(settings);
+  const peers = [...(await startEtcd(settings, tls)), ...(await startZooKeeper(settings))];
   const subjects = [...own, ...peers.flatMap((peer) => peer.subjects)].toSorted((a, b) => rank(a) - rank(b));
   const rounds = new Rounds(settings, load, subjects);
   await rounds.warmUp(warmUp);
@@ -68,7 +69,7 @@ export async function comparePeers(settings: ComparisonSettings, load: LoadProce
     ours === undefined || etcd === undefined ? [] : [await compareFeeds(ours, etcd, settings), ''];
   const columns = [operationColumn, systemColumn, ...latencyColumns(settings), ...costColumns];
   return [
-    `clusters of ${settings.servers}, values of ${VALUE_BYTES} bytes, clients at the leader; ${legend(settings)}`,
+    `clusters of ${settings.servers}, values of ${VALUE_BYTES} bytes, ${describeConditions(settings)}; ${legend(settings)}`,
     '',
     subjectTable(columns, subjects, settings.clients, results),
     '',
@@ -87,15 +88,23 @@ function rank({ name }: Subject): number {
   return [SWAP, READ].indexOf(name);
 }
 
-async function startOwn({ servers }: ComparisonSettings): Promise<readonly Subject[]> {
+async function startOwn({
+  servers,
+  secure,
+  roundTripMs,
+}: ComparisonSettings): Promise<{
+  readonly subjects: readonly Subject[];
+  readonly tls: BenchTls | undefined;
+}> {
+  const permission = secure === true ? 'write' : undefined;
   const start = async (durable: boolean): Promise<BenchCluster> => {
-    const cluster = await BenchCluster.open(servers, { durable });
+    const cluster = await BenchCluster.open(servers, { durable, permission, roundTripMs });
     await cluster.connect(KeyValueClient).put(BENCH_KEY, [valueOf(0)]);
     return cluster;
   };
   const durable = { systemName: 'ours', system: await start(true), hasRuntimeMetrics: true, label: LABEL };
   const inMemory = { ...durable, systemName: 'ours, in memory', system: await start(false) };
-  return [
+  const subjects: Subject[] = [
     { ...durable, name: WRITE, operation: 'putValue' },
     { ...inMemory, name: WRITE_IN_MEMORY, operation: 'putValue' },
     { ...durable, name: SWAP, operation: 'swapValue' },
@@ -109,30 +118,37 @@ async function startOwn({ servers }: ComparisonSettings): Promise<readonly Subje
     },
     { ...durable, name: READ, operation: 'getKey' },
   ];
+  return { subjects, tls: durable.system.tls };
 }
 
-async function startEtcd({ servers }: ComparisonSettings): Promise<readonly Peer[]> {
+async function startEtcd(
+  { servers, roundTripMs }: ComparisonSettings,
+  tls?: BenchTls,
+): Promise<readonly Peer[]> {
   if (isMissing('etcd', whyNoEtcd())) return [];
-  const system = await startEtcdCluster(servers);
+  const system = await startEtcdCluster(servers, { tls, roundTripMs });
   const gateway = { systemName: 'etcd, JSON gateway', system, hasRuntimeMetrics: false, label: LABEL };
   const grpc = { ...gateway, systemName: 'etcd, gRPC' };
-  return [
-    {
-      name: 'etcd',
-      color: 'orange',
-      subjects: [
-        { ...grpc, name: WRITE, operation: 'putOverGrpc' },
-        { ...gateway, name: WRITE, operation: 'putThroughGateway' },
-        { ...grpc, name: SWAP, operation: 'swapOverGrpc' },
-        { ...grpc, name: READ, operation: 'rangeOverGrpc' },
-        { ...gateway, name: READ, operation: 'rangeThroughGateway' },
-      ],
-    },
+  const subjects: Subject[] = [
+    { ...grpc, name: WRITE, operation: 'putOverGrpc' },
+    { ...gateway, name: WRITE, operation: 'putThroughGateway' },
+    { ...grpc, name: SWAP, operation: 'swapOverGrpc' },
+    { ...grpc, name: READ, operation: 'rangeOverGrpc' },
+    { ...gateway, name: READ, operation: 'rangeThroughGateway' },
   ];
+  const served = subjects.filter(({ systemName }) => tls === undefined || systemName === grpc.systemName);
+  return [{ name: 'etcd', color: 'orange', subjects: served }];
 }
 
-async function startZooKeeper({ servers, clients }: ComparisonSettings): Promise<readonly Peer[]> {
-  if (isMissing('ZooKeeper', whyNoZooKeeper())) return [];
+async function startZooKeeper({
+  servers,
+  clients,
+  secure,
+  roundTripMs,
+}: ComparisonSettings): Promise<readonly Peer[]> {
+  const isDirect = secure !== true && roundTripMs === undefined;
+  if (isMissing('ZooKeeper', isDirect ? whyNoZooKeeper() : 'it runs only without TLS and relays here'))
+    return [];
   const nodes = Array.from(
     { length: Math.max(warmUp.clients, ...clients) },
     (_, client) => `${LABEL}-${client}`,

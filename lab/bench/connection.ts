@@ -1,14 +1,19 @@
-import { connect, type Socket } from 'node:net';
+import { readFileSync } from 'node:fs';
+import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
+import { connect as connectWithTls } from 'node:tls';
 import { credentialsOf } from '../../src/client/cluster/credentials.js';
 import { connectSecurely } from '../../src/wire/net/tlsClient.js';
 import type { Conversation } from './protocols/conversation.js';
 import type { Cluster } from '../cluster/cluster.js';
+import type { ClientCertificate } from '../cluster/secrets.js';
 
 /** Where a server listens. */
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
   readonly secrets?: Cluster['credentials'];
+  /** For gRPC over TLS. */
+  readonly certificate?: ClientCertificate & { readonly ca: string };
 }
 
 /** The read buffer that all connections share: its bytes are consumed before more are read. */
@@ -28,16 +33,16 @@ export class Connection {
   private readonly authorization: Buffer | undefined;
 
   private constructor(
-    { host, port, secrets }: Endpoint,
+    server: Endpoint,
     private readonly conversation: Conversation,
   ) {
+    const { host, port, secrets } = server;
     const callback = (length: number): boolean => {
       this.receive(arrived.subarray(0, length));
       return true;
     };
     const target = { host, port, noDelay: true, onread: { buffer: arrived, callback } };
-    const ca = secrets && credentialsOf(secrets).ca?.();
-    this.socket = ca === undefined ? connect(target) : connectSecurely(target, ca);
+    this.socket = connectTo(target, server);
     this.authorization = secrets && Buffer.from(`Authorization: Bearer ${secrets.token}\r\n`);
     this.socket.on('error', (error) => this.onFailure(error));
     this.socket.on('close', () => this.onFailure(new Error('the server closed a connection')));
@@ -52,7 +57,7 @@ export class Connection {
       connection.onFailure = reject;
       connection.onReply = (isExpected) =>
         isExpected ? resolve() : reject(new Error('the server refused a connection'));
-      socket.once(server.secrets === undefined ? 'connect' : 'secureConnect', () => {
+      socket.once('encrypted' in socket ? 'secureConnect' : 'connect', () => {
         if (greeting === undefined) resolve();
         else socket.write(greeting);
       });
@@ -119,6 +124,18 @@ export class Connection {
     this.keptBytes = total;
     return this.kept.subarray(0, total);
   }
+}
+
+function connectTo(target: TcpNetConnectOpts & { host: string }, { secrets, certificate }: Endpoint): Socket {
+  if (secrets !== undefined) return connectSecurely(target, credentialsOf(secrets).ca?.());
+  if (certificate === undefined) return connect(target);
+  return connectWithTls({
+    ...target,
+    ca: readFileSync(certificate.ca),
+    cert: readFileSync(certificate.cert),
+    key: readFileSync(certificate.key),
+    ALPNProtocols: ['h2'],
+  }).setNoDelay();
 }
 
 function withHeader(request: Buffer, header: Buffer): Buffer {

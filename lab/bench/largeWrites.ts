@@ -132,8 +132,14 @@ async function underLoad(
   const run = { ms: 0, writes: 0 };
   const acting = action().finally(() => (run.ms = performance.now() - startedAt));
   while (run.ms === 0) {
-    const { leader: server } = await cluster.roles();
-    const job = { server, operation: 'putKey', clients: CLIENTS, label: 'small', pids: [] } as const;
+    const { leader } = await cluster.roles();
+    const job = {
+      servers: [leader],
+      operation: 'putKey',
+      clients: CLIENTS,
+      label: 'small',
+      pids: [],
+    } as const;
     const { perSecond } = await load.measure({ ...job, warmUpMs: 0, durationMs: JOB_MS });
     run.writes += Math.round((perSecond * JOB_MS) / 1000);
   }

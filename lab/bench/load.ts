@@ -12,7 +12,8 @@ import { cpuMicros } from '../cluster/usage.js';
 
 /** One measurement: `clients` connections, each with one call at a time, for `durationMs` after `warmUpMs`. */
 export interface Job {
-  readonly server: Endpoint;
+  /** The clients are spread evenly over these. */
+  readonly servers: readonly Endpoint[];
   readonly operation: Operation;
   readonly clients: number;
   readonly warmUpMs: number;
@@ -43,7 +44,10 @@ export interface Measurement {
 async function measure(job: Job): Promise<Measurement> {
   const connections = await Promise.all(
     Array.from({ length: job.clients }, (_, client) =>
-      Connection.open(job.server, conversationOf(job.operation, `${job.label}-${client}`)),
+      Connection.open(
+        job.servers[client % job.servers.length] as Endpoint,
+        conversationOf(job.operation, `${job.label}-${client}`),
+      ),
     ),
   );
   try {

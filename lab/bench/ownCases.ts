@@ -1,6 +1,7 @@
 import type { Subject, Result } from './results.js';
 import { KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { BenchCluster } from './cluster.js';
+import { describeConditions } from './conditions.js';
 import { DiskSyncs } from './diskSyncs.js';
 import type { LoadProcess } from './loadProcess.js';
 import { BENCH_KEY } from './protocols/conversation.js';
@@ -22,8 +23,8 @@ export interface OwnCaseSettings extends RoundSettings {
   /** Whether the cases are writes of values of a real size. */
   readonly values?: boolean;
   readonly against?: string;
-  /** Whether this build runs with tokens and TLS. The other one, which may then be the same, never does. */
-  readonly secure?: boolean;
+  /** Whether the other build runs with tokens and TLS if this one does. Otherwise it may be the same build. */
+  readonly bothSecure?: boolean;
   /** Whether both builds run with tokens and TLS, and the token of this build is limited to prefixes. */
   readonly limited?: boolean;
   /** Whether this build reaches feature level 2 in memory too, and maintains the indexes of its change feeds. */
@@ -71,13 +72,13 @@ interface MeasuredCase {
  * with `ping` with as many clients, which is the bare cost of HTTP and XML, and with the same case of another build.
  */
 export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProcess): Promise<string> {
-  const { servers, against, clients, secure, limited = false } = settings;
+  const { servers, against, clients, limited = false } = settings;
   const own = await startBuild(settings, 'this build');
   const other =
     against === undefined
       ? undefined
       : await startBuild(
-          { ...settings, secure: limited, limited: false, revisions: false },
+          { ...settings, secure: limited || settings.bothSecure === true, limited: false, revisions: false },
           'the other build',
           against,
         );
@@ -93,7 +94,7 @@ export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProce
     for (const { system } of subjects) if (system instanceof BenchCluster) await system.stopAll();
   const owns = measured.map((one) => one.own);
   return [
-    `${servers} servers${limited ? ' with a limited token and TLS' : secure === true ? ' with tokens and TLS' : ''}, ${FILES}+ files; ${legend(settings)}`,
+    `${servers} servers, ${describeConditions({ ...settings, ...(limited && { secure: true }) })}${limited ? ', a limited token' : ''}, ${FILES}+ files; ${legend(settings)}`,
     '',
     subjectTable(columnsOf(settings, measured), owns, clients, results),
     '',
@@ -104,14 +105,14 @@ export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProce
 
 /** Starts the two clusters of a build; returns a function from a case to its subject. */
 async function startBuild(
-  { servers, cpuProfile, secure = false, limited = false, revisions = false }: OwnCaseSettings,
+  { servers, cpuProfile, roundTripMs, secure = false, limited = false, revisions = false }: OwnCaseSettings,
   systemName: string,
   main?: string,
 ): Promise<(one: Case) => Subject> {
   const nodeFlags = cpuProfile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${cpuProfile}`];
   const permission = limited ? LIMITED_PERMISSION : secure ? 'write' : undefined;
   const start = async (durable: boolean): Promise<BenchCluster> => {
-    const cluster = await BenchCluster.open(servers, { durable, permission, nodeFlags, main });
+    const cluster = await BenchCluster.open(servers, { durable, permission, nodeFlags, main, roundTripMs });
     await fill(cluster);
     if (revisions) await listOnce(cluster);
     return cluster;

@@ -1,3 +1,4 @@
+import type { Conditions } from './conditions.js';
 import type { LoadProcess } from './loadProcess.js';
 import { Results, type Result, type Roles, type Subject, type SystemServer } from './results.js';
 import { watchRuntime } from './serverMetrics.js';
@@ -16,7 +17,7 @@ interface Pace {
   readonly openLoop?: number;
 }
 
-export interface RoundSettings extends Pace {
+export interface RoundSettings extends Pace, Conditions {
   readonly rounds: number;
   readonly clients: readonly number[];
 }
@@ -81,18 +82,24 @@ export class Rounds {
     }
   }
 
+  private serversFor({ throughFollower, operation }: Subject, { leader, followers }: Roles): SystemServer[] {
+    // In a cluster of one, there is only the leader.
+    if (throughFollower === true) return [followers[0] ?? leader];
+    const needsLeader = operation === 'updatefile' || operation === 'getfileinfomap';
+    // Followers come first, because two of three single clients would reach one.
+    return this.settings.allAddresses === true && !needsLeader ? [...followers, leader] : [leader];
+  }
+
   private async measureOnce(
     subject: Subject,
     { leader, followers }: Roles,
     clients: number,
     { seconds, openLoop }: Pace,
   ): Promise<Result> {
-    // In a cluster of one, there is only the leader.
-    const server = subject.throughFollower === true ? (followers[0] ?? leader) : leader;
     this.measurements += 1;
     const endWatch = subject.hasRuntimeMetrics ? await watchRuntime(leader) : undefined;
     const { cpuMicros, ...measured } = await this.load.measure({
-      server,
+      servers: this.serversFor(subject, { leader, followers }),
       operation: subject.operation,
       clients,
       warmUpMs: WARM_UP_MS,

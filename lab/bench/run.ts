@@ -9,7 +9,7 @@ import { measureFootprint } from './footprint.js';
 import { LoadProcess } from './loadProcess.js';
 import { measureOwnCases, type OwnCaseSettings } from './ownCases.js';
 import { measureRestartPauses } from './restartPauses.js';
-import { wholeNumbers } from '../kit/flagValues.js';
+import { wholeNumber, wholeNumbers } from '../kit/flagValues.js';
 
 interface Flags extends Omit<OwnCaseSettings & ComparisonSettings, 'clients'> {
   readonly clients?: readonly number[];
@@ -50,7 +50,14 @@ const program = new Command('bench')
       'both builds with tokens and TLS, and the token of this build limited to prefixes',
     ).conflicts('revisions'),
   )
-  .option('--secure', 'with tokens and TLS; the build of --against, which may be this one, runs without')
+  .option('--secure', 'with TLS and logins; the build of --against, which may be this one, runs without')
+  .addOption(
+    new Option('--both-secure', 'with TLS and logins, also for the build of --against').implies({
+      secure: true,
+    }),
+  )
+  .option('--all-addresses', 'spread the clients over all servers, for the calls that every server answers')
+  .option('--round-trip-ms <ms>', 'put a relay with this round trip between the servers', wholeNumber)
   .option('--revisions', 'this build serves listings first, so that it maintains revisions and their indexes')
   .option('--cpu-profile <dir>', 'write CPU profiles of the servers there')
   .option('--open-loop <rate>', 'calls per second; latencies are counted from when a call was due', Number)
@@ -58,7 +65,7 @@ const program = new Command('bench')
     new Option(
       '--peers',
       'instead: etcd and ZooKeeper in turn with this build, if they are installed',
-    ).conflicts(['cases', 'values', 'against', 'secure', 'limited', 'revisions', 'cpuProfile']),
+    ).conflicts(['cases', 'values', 'against', 'limited', 'revisions', 'cpuProfile']),
   )
   .addOption(
     new Option(
@@ -66,7 +73,18 @@ const program = new Command('bench')
       'instead: the pause in writes during graceful restarts of leaders and followers',
     )
       .argParser(Number)
-      .conflicts(['peers', 'cases', 'against', 'secure', 'limited', 'revisions', 'cpuProfile', 'openLoop']),
+      .conflicts([
+        'peers',
+        'cases',
+        'against',
+        'secure',
+        'limited',
+        'revisions',
+        'cpuProfile',
+        'openLoop',
+        'allAddresses',
+        'roundTripMs',
+      ]),
   )
   .addOption(
     new Option(
@@ -74,7 +92,18 @@ const program = new Command('bench')
       'instead: memory, disk writes and restart time with this many new files',
     )
       .argParser(Number)
-      .conflicts(['peers', 'restarts', 'cases', 'secure', 'limited', 'revisions', 'cpuProfile', 'openLoop']),
+      .conflicts([
+        'peers',
+        'restarts',
+        'cases',
+        'secure',
+        'limited',
+        'revisions',
+        'cpuProfile',
+        'openLoop',
+        'allAddresses',
+        'roundTripMs',
+      ]),
   )
   .option('--keys <n>', 'with --peers: the number of keys that are listed', Number, 100_000)
   .option('--svg <file>', 'with --peers: a picture of the throughput of writes');

@@ -24,6 +24,9 @@ export interface RuntimeDelays {
 /** The servers sample their event loop at this interval, and count the whole time between two samples as a delay. */
 const RESOLUTION_MS = 10;
 
+const PEER_REQUESTS =
+  /^surfstore_rpc_handled_total\{.*"surfstore\.(?:appendEntries|propose\w*|readIndex)".*$/gm;
+
 /** Begins to watch one of our servers. Returns the function that ends the measurement. */
 export async function watchRuntime(server: Endpoint): Promise<() => Promise<RuntimeDelays>> {
   const before = await read(server);
@@ -37,14 +40,25 @@ export async function watchRuntime(server: Endpoint): Promise<() => Promise<Runt
   };
 }
 
+/** The requests that one of our servers has answered for other servers since its start. */
+export async function countPeerRequests(server: Endpoint): Promise<number> {
+  const lines = (await fetchMetrics(server)).match(PEER_REQUESTS) ?? [];
+  return lines.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(' ') + 1)), 0);
+}
+
 async function read(server: Endpoint): Promise<RuntimeMetrics> {
+  const page = await fetchMetrics(server);
+  return { takenAtMs: performance.now(), ...runtimeMetricsOf(page) };
+}
+
+async function fetchMetrics(server: Endpoint): Promise<string> {
   const client = new HttpClient({
     keepAlive: false,
     credentials: server.secrets && credentialsOf(server.secrets),
   });
   const page = await requestWithIdleTimeout(client, questionTo(server, '/metrics'), { silenceMs: 60_000 });
   if (page instanceof HttpError) throw page;
-  return { takenAtMs: performance.now(), ...runtimeMetricsOf(page.body.toString()) };
+  return page.body.toString();
 }
 
 /** @param page in the Prometheus text format */

@@ -10,7 +10,8 @@ function generateBytes(length: number): Buffer {
   return createHash('shake128', { outputLength: length }).digest();
 }
 
-function generateJson(length: number): Buffer {
+/** JSON text of exactly this length, with the usual share of quotes. */
+export function generateJson(length: number): Buffer {
   const items = Array.from({ length: length / 100 }, (_item, id) => ({
     id,
     name: `service-${id}`,

@@ -8,6 +8,12 @@ export function newToken(): string {
   return randomBytes(16).toString('hex');
 }
 
+/** The paths of the files with which a client of the etcd API logs in. */
+export interface ClientCertificate {
+  readonly cert: string;
+  readonly key: string;
+}
+
 /** The operator's certificates and tokens for a cluster, and the copy that each server has of them. */
 export class ClusterSecrets {
   readonly folder = temporaryFolder();
@@ -20,6 +26,11 @@ export class ClusterSecrets {
   /** Runs `surfstore certs`, and returns what it says. */
   certs(...flags: readonly string[]): Promise<string> {
     return surfstore(['certs', this.cluster.configFile, this.tls, ...flags]).output();
+  }
+
+  async issueClientCertificate(name: string): Promise<ClientCertificate> {
+    await this.certs('--client', name);
+    return { cert: `${this.tls}-${name}.crt`, key: `${this.tls}-${name}.key` };
   }
 
   /** Gives a server the present certificates, and these lines as its tokens. */

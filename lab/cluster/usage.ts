@@ -37,6 +37,11 @@ export function writtenBytes(pid: number): number {
   return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
 }
 
+/** The system calls with which a process has written so far, to sockets and to files. */
+export function writeCalls(pid: number): number {
+  return Number(/^syscw: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
+}
+
 /** The space that a file or a directory takes. Files may vanish meanwhile. */
 export function diskBytes(path: string): number {
   const stats = statSync(path, { throwIfNoEntry: false });

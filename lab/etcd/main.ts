@@ -11,17 +11,15 @@ import { checkInstalled } from './installed.js';
 import { checkKubernetes } from './kubernetes.js';
 import { checkPatroni } from './patroni.js';
 import { checkPerf } from './perf.js';
-import { checkSpeed } from './speed.js';
+import { checkSpeed, type SpeedOptions } from './speed.js';
 import { checkEtcd3gw, checkTooz } from './suites.js';
 import { checkTraefik } from './traefik.js';
 import { checkVault } from './vault.js';
 import { type Package, provide } from './installation.js';
 
-interface Options {
+interface Options extends SpeedOptions {
   readonly seed: number;
-  readonly seconds?: number;
   readonly calls?: number;
-  readonly values?: boolean;
 }
 
 /** Each check prints what it saw, and throws if it fails. */
@@ -75,6 +73,13 @@ const command = new Command('etcd')
   .option('--seconds <n>', 'duration of "monkey", and of each case of "speed"', wholeNumber)
   .option('--calls <n>', 'number of calls of "compare" and "cancellations"', wholeNumber)
   .option('--values', '"speed" with 4 KB and 100 KB, of random bytes and of JSON text')
+  .option('--cases <list>', '"speed" with only these cases, each as CALL:CLIENTS:BYTES, such as put:16:850')
+  .option('--plain', '"speed" without TLS and logins')
+  .option('--leader', '"speed" with clients that know only the leader')
+  .option('--round-trip-ms <ms>', '"speed" with a relay between the servers', wholeNumber)
+  .option('--rounds <n>', 'rounds of "speed"', wholeNumber)
+  .option('--against <main.js>', '"speed" also measures this other build')
+  .option('--cpu-profile <dir>', '"speed" writes CPU profiles of our servers there')
   .exitOverride(exitOnBadUsage)
   .parse();
 

@@ -19,7 +19,7 @@ export async function checkPerf(): Promise<void> {
  * Returns etcdctl's verdicts on throughput and latency, which depend on the machine.
  * @throws AssertionError if a call has failed
  */
-export async function runCheckPerf(etcdctl: readonly string[]): Promise<string> {
+async function runCheckPerf(etcdctl: readonly string[]): Promise<string> {
   const program = new Program([...etcdctl, 'check', 'perf']);
   await within(program.closed, 3 * LONG_TIMEOUT_MS, 'the end of etcdctl check perf');
   const output = `${program.stdout.slice(-4_000)}${program.stderr.slice(-2_000)}`;

@@ -2,6 +2,8 @@ import { freePorts } from '../../../src/wire/net/freePorts.js';
 import type { System } from '../results.js';
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
+import type { BenchTls } from '../cluster.js';
+import { startRelay } from '../conditions.js';
 import { Connection } from '../connection.js';
 import { BENCH_KEY } from '../protocols/conversation.js';
 import { putOverGrpc } from '../protocols/etcdCalls.js';
@@ -11,11 +13,6 @@ import { Program } from '../../cluster/program.js';
 
 const BINARY = 'etcd';
 
-interface MaintenanceStatus {
-  readonly header: { readonly member_id: string };
-  readonly leader?: string;
-}
-
 /** Why etcd cannot be measured here; undefined when it can. */
 export function whyNoEtcd(): string | undefined {
   return spawnSync(BINARY, ['--version']).status === 0
@@ -23,15 +20,35 @@ export function whyNoEtcd(): string | undefined {
     : `there is no ${BINARY} on PATH (Debian: etcd-server)`;
 }
 
-/** Starts etcd with default settings. Resolves when it has a leader and {@link BENCH_KEY} has a value. */
-export async function startEtcdCluster(size: number): Promise<System> {
+/**
+ * Starts etcd with default settings. Resolves when it has a leader and {@link BENCH_KEY} has a value.
+ * @param tls turns on TLS between the members, and for clients, which must present a certificate
+ */
+export async function startEtcdCluster(
+  size: number,
+  {
+    tls,
+    roundTripMs,
+  }: { readonly tls?: BenchTls | undefined; readonly roundTripMs?: number | undefined } = {},
+): Promise<System> {
   const directory = temporaryFolder();
-  const ports = await freePorts(2 * size);
-  const members = Array.from({ length: size }, (_, id) => ({
-    program: new Program(etcdCommand(directory, ports, id)),
+  const ports = await freePorts(3 * size);
+  const metricsPorts = ports.splice(2 * size);
+  const advertised = await Promise.all(
+    ports.map(async (port, at) =>
+      roundTripMs === undefined || at % 2 === 0 ? port : (await startRelay(port, roundTripMs)).port,
+    ),
+  );
+  const members = metricsPorts.map((metricsPort, id) => ({
+    program: new Program([
+      ...etcdCommand(directory, ports, id, { advertised, scheme: tls === undefined ? 'http' : 'https' }),
+      ...['--listen-metrics-urls', `http://${HOST}:${metricsPort}`],
+      ...(tls === undefined ? [] : tlsFlags(tls)),
+    ]),
     port: ports[2 * id] ?? 0,
+    ...(tls && { host: 'localhost', certificate: { ...tls.client, ca: join(tls.folder, 'ca.crt') } }),
   }));
-  const system = peerSystem(members, leads);
+  const system = peerSystem(members, (port) => leads(metricsPorts[ports.indexOf(port) / 2] ?? 0));
   await Connection.exchange((await system.roles()).leader, putOverGrpc(BENCH_KEY), 1);
   return system;
 }
@@ -39,24 +56,39 @@ export async function startEtcdCluster(size: number): Promise<System> {
 /**
  * The command that runs one member, whose data directory is `etcdID` in `directory`.
  * @param ports for each member in turn, the port for its clients and that for its peers
+ * @param advertised the ports at which others reach those
  */
-export function etcdCommand(directory: string, ports: readonly number[], id: number): string[] {
-  const urlAt = (at: number): string => `http://${HOST}:${ports[at] ?? 0}`;
+export function etcdCommand(
+  directory: string,
+  ports: readonly number[],
+  id: number,
+  {
+    advertised = ports,
+    scheme = 'http',
+  }: { readonly advertised?: readonly number[]; readonly scheme?: string } = {},
+): string[] {
+  const urlAt = (at: number, among = advertised): string => `${scheme}://${HOST}:${among[at] ?? 0}`;
   const name = `etcd${id}`;
-  const client = urlAt(2 * id);
-  const peer = urlAt(2 * id + 1);
   const members = Array.from({ length: ports.length / 2 }, (_, at) => `etcd${at}=${urlAt(2 * at + 1)}`);
   return [
     BINARY,
     ...['--name', name, '--data-dir', join(directory, name), '--logger', 'zap', '--log-level', 'warn'],
-    ...['--listen-client-urls', client, '--advertise-client-urls', client],
-    ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
+    ...['--listen-client-urls', urlAt(2 * id, ports), '--advertise-client-urls', urlAt(2 * id)],
+    ...['--listen-peer-urls', urlAt(2 * id + 1, ports), '--initial-advertise-peer-urls', urlAt(2 * id + 1)],
     ...['--initial-cluster', members.join(','), '--initial-cluster-state', 'new'],
   ];
 }
 
-async function leads(port: number): Promise<boolean> {
-  const answer = await fetch(`http://${HOST}:${port}/v3/maintenance/status`, { method: 'POST', body: '{}' });
-  const { header, leader } = (await answer.json()) as MaintenanceStatus;
-  return header.member_id === leader;
+/** The JSON gateway is off, because it would log in with the server's certificate, which is not for clients. */
+function tlsFlags({ folder }: BenchTls): string[] {
+  return [
+    ...['--cert-file', join(folder, 'tls.crt'), '--key-file', join(folder, 'tls.key')],
+    ...['--trusted-ca-file', join(folder, 'ca.crt'), '--client-cert-auth'],
+    ...['--peer-auto-tls', '--enable-grpc-gateway=false'],
+  ];
+}
+
+async function leads(metricsPort: number): Promise<boolean> {
+  const answer = await fetch(`http://${HOST}:${metricsPort}/metrics`);
+  return /^etcd_server_is_leader 1$/m.test(await answer.text());
 }

@@ -1,6 +1,7 @@
 import { messageOf } from '../../../src/util/errors.js';
 import type { Program } from '../../cluster/program.js';
 import { until } from '../../cluster/waiting.js';
+import type { Endpoint } from '../connection.js';
 import type { Roles, System, SystemServer } from '../results.js';
 import { rolesOf } from '../rounds.js';
 
@@ -16,10 +17,14 @@ export const HOST = '127.0.0.1';
  * @param leads whether the server on this port says that it is the leader
  */
 export function peerSystem(
-  members: readonly { readonly program: Program; readonly port: number }[],
+  members: readonly (Partial<Endpoint> & { readonly program: Program; readonly port: number })[],
   leads: (port: number) => Promise<boolean>,
 ): System {
-  const servers = members.map(({ program, port }): SystemServer => ({ host: HOST, port, pid: program.pid }));
+  const servers = members.map(({ program, ...endpoint }): SystemServer => ({
+    host: HOST,
+    ...endpoint,
+    pid: program.pid,
+  }));
   const ask = async (): Promise<Roles | undefined> => {
     const claims = await Promise.all(servers.map(({ port }) => leads(port).catch(() => undefined)));
     if (claims.includes(undefined) || claims.filter(Boolean).length !== 1) return undefined;

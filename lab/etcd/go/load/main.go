@@ -1,12 +1,14 @@
-// One measurement through etcd's own Go client: load ENDPOINT put|range|txn|watch CLIENTS SECONDS [FILE].
-// With a file, its bytes are the value, and the clients take turns on 500 keys. Prints the result as JSON.
+// One measurement through etcd's own Go client: load [flags] ENDPOINTS put|range|txn|watch|mixed CLIENTS SECONDS.
+// Prints an empty line after the warm-up, and then the result as JSON.
 package main
 
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"log"
+	"math/rand"
 	"os"
 	"sort"
 	"strconv"
@@ -15,19 +17,28 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/pkg/transport"
 )
 
 const (
 	// Clients share connections, as the goroutines of an application do.
 	connectionsMax = 16
 	keysWithFile   = 500
+	keysPerClient  = 32
 	warmUp         = time.Second
 	writeInterval  = 10 * time.Millisecond
+	// In the mixed load, every fifth call is a write, and each watcher receives all of them.
+	callsPerWrite = 5
+	mixedWatchers = 3
 )
 
 var (
 	ctx   = context.Background()
 	value = strings.Repeat("x", 300)
+	file  = flag.String("value", "", "a file whose bytes are the value; the clients then take turns on up to 500 keys")
+	ca    = flag.String("ca", "", "turns on TLS")
+	cert  = flag.String("cert", "", "the certificate with which the clients log in")
+	key   = flag.String("key", "", "the key of that certificate")
 )
 
 func check(err error) {
@@ -36,8 +47,15 @@ func check(err error) {
 	}
 }
 
-func connect(endpoint string) *clientv3.Client {
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
+// connect returns a client that sends its calls to the endpoints in turn.
+func connect(endpoints string) *clientv3.Client {
+	config := clientv3.Config{Endpoints: strings.Split(endpoints, ",")}
+	if *ca != "" {
+		var err error
+		config.TLS, err = transport.TLSInfo{TrustedCAFile: *ca, CertFile: *cert, KeyFile: *key}.ClientConfig()
+		check(err)
+	}
+	client, err := clientv3.New(config)
 	check(err)
 	return client
 }
@@ -54,13 +72,22 @@ func call(operation string, client *clientv3.Client, key string) func() {
 	if operation != "put" {
 		revision = put(client, key)
 	}
+	write := func() { put(client, key) }
+	read := func() {
+		response, err := client.Get(ctx, key)
+		check(err)
+		if string(response.Kvs[0].Value) != value {
+			log.Fatal("a read gave another value")
+		}
+	}
 	return map[string]func(){
-		"put": func() { put(client, key) },
-		"range": func() {
-			response, err := client.Get(ctx, key)
-			check(err)
-			if string(response.Kvs[0].Value) != value {
-				log.Fatal("a read gave another value")
+		"put":   write,
+		"range": read,
+		"mixed": func() {
+			if rand.Intn(callsPerWrite) == 0 {
+				write()
+			} else {
+				read()
 			}
 		},
 		"txn": func() {
@@ -104,9 +131,19 @@ func delivery(writer *clientv3.Client, connections []*clientv3.Client, watchers 
 	}
 }
 
+// watchAll receives the changes of all keys.
+func watchAll(client *clientv3.Client) {
+	for response := range client.Watch(ctx, "key/", clientv3.WithPrefix()) {
+		if response.CompactRevision == 0 {
+			check(response.Err())
+		}
+	}
+}
+
 // measure repeats the steps concurrently, and returns the sorted latencies after the warm-up.
 func measure(steps []func(), pause, duration time.Duration) []float64 {
 	from := time.Now().Add(warmUp)
+	time.AfterFunc(warmUp, func() { fmt.Println() })
 	results := make(chan []float64)
 	for _, step := range steps {
 		go func(step func()) {
@@ -129,17 +166,25 @@ func measure(steps []func(), pause, duration time.Duration) []float64 {
 	return all
 }
 
+func min(one, other int) int {
+	if one < other {
+		return one
+	}
+	return other
+}
+
 func main() {
-	endpoint, operation := os.Args[1], os.Args[2]
-	clients, err := strconv.Atoi(os.Args[3])
+	flag.Parse()
+	endpoint, operation := flag.Arg(0), flag.Arg(1)
+	clients, err := strconv.Atoi(flag.Arg(2))
 	check(err)
-	duration, err := time.ParseDuration(os.Args[4] + "s")
+	duration, err := time.ParseDuration(flag.Arg(3) + "s")
 	check(err)
 	keys := clients
-	if len(os.Args) > 5 {
-		bytes, err := os.ReadFile(os.Args[5])
+	if *file != "" {
+		bytes, err := os.ReadFile(*file)
 		check(err)
-		value, keys = string(bytes), keysWithFile
+		value, keys = string(bytes), min(keysWithFile, keysPerClient*clients)
 	}
 	var connections []*clientv3.Client
 	for len(connections) < clients && len(connections) < connectionsMax {
@@ -150,13 +195,23 @@ func main() {
 	if operation == "watch" {
 		steps, pause = append(steps, delivery(connect(endpoint), connections, clients)), writeInterval
 	} else {
-		for i := 0; i < clients; i++ {
-			var calls []func()
-			for key := i; key < keys; key += clients {
-				calls = append(calls, call(operation, connections[i%len(connections)], fmt.Sprint("key/", key)))
-			}
-			steps = append(steps, inTurn(calls))
+		steps = make([]func(), clients)
+		var prepared sync.WaitGroup
+		prepared.Add(clients)
+		for i := range steps {
+			go func(i int) {
+				var calls []func()
+				for key := i; key < keys; key += clients {
+					calls = append(calls, call(operation, connections[i%len(connections)], fmt.Sprint("key/", key)))
+				}
+				steps[i] = inTurn(calls)
+				prepared.Done()
+			}(i)
 		}
+		prepared.Wait()
+	}
+	for i := 0; operation == "mixed" && i < mixedWatchers; i++ {
+		go watchAll(connect(endpoint))
 	}
 	latencies := measure(steps, pause, duration)
 	if keys > clients {
