@@ -36,6 +36,12 @@ const LINGER_MS = 1_000;
 /** A graceful shutdown waits this long for the answer to its ping. */
 const ROUND_TRIP_MS_MAX = 1_000;
 
+/**
+ * Go's gRPC answers almost every response with this ping, to estimate the bandwidth. Its acknowledgment waits for the next
+ * response, which halves the writes to the socket.
+ */
+const BANDWIDTH_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
+
 const NO_BYTES = Buffer.alloc(0);
 const SETTINGS = Buffer.concat([
   settingOf(SETTING.streamsMax, STREAMS_MAX),
@@ -221,7 +227,9 @@ export class Http2Connection implements FrameHandler {
 
   onPing(data: Buffer): void {
     this.onIgnored();
-    this.writer.frame(FRAME.ping, FLAG.ack, 0, data);
+    if (data.equals(BANDWIDTH_PING) && this.sender.waiting.size === 0)
+      this.writer.frameLater(FRAME.ping, FLAG.ack, 0, data);
+    else this.writer.frame(FRAME.ping, FLAG.ack, 0, data);
   }
 
   onPingAck(): void {

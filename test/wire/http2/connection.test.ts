@@ -239,6 +239,29 @@ describe('an HTTP/2 connection', function () {
     await until('all answers', () => peer.open === 0);
   });
 
+  describe("the ping with which Go's gRPC estimates the bandwidth", () => {
+    const estimate = frame(FRAME.ping, 0, 0, hex('02041010090e0707'));
+
+    it('is acknowledged together with the next response', async () => {
+      await send(estimate);
+      expect(peer.of(FRAME.ping)).to.deep.equal([]);
+      await send(open(1), last(1));
+      expect([peer.of(FRAME.ping).length, peer.of(FRAME.headers, 1).length > 0]).to.deep.equal([1, true]);
+    });
+
+    it('is acknowledged on an idle connection too, time and again', async () => {
+      for (const count of [1, 2]) {
+        await send(estimate);
+        await until('the acknowledgment', () => peer.of(FRAME.ping).length === count);
+      }
+    });
+
+    it('does not delay the acknowledgment of another ping', async () => {
+      await send(estimate, PING);
+      expect(peer.of(FRAME.ping)).to.have.length(2);
+    });
+  });
+
   it('stops reading from a client that does not read its resets', async () => {
     peer.isReading = false;
     await send(many(25_000, open));
