@@ -6,7 +6,7 @@ import { packJson, unpackJson, writeUnlessEscaped } from '../../util/slices/pack
 import { parseJson } from '../../util/slices/parseJson.js';
 import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { writeJson } from '../../util/slices/writeJson.js';
-import { fromAttachment, toAttachment } from './longValues.js';
+import { fromAttachment, toSnapshotAttachment } from './longValues.js';
 import { SnapshotError } from './statePart.js';
 
 interface ReadRecord {
@@ -106,7 +106,7 @@ export class ChunkReader implements SnapshotReader {
     const step = this.records.next();
     if (step.done === true) return undefined;
     const record = step.value as ValueRecord;
-    const bytes = this.mayAttach ? toAttachment(record.v, record.encoding) : undefined;
+    const bytes = this.mayAttach ? toSnapshotAttachment(record.v, record.encoding) : undefined;
     const head = bytes === undefined ? record : { ...record, v: '' };
     const plain = yield* this.mayPack ? writeUnlessEscaped(head) : writeJson(head);
     if (plain !== undefined) return { record, text: plain, isPacked: false, bytes };

@@ -15,6 +15,7 @@ import { jsonPieces } from '../../util/slices/writeJson.js';
 /** The length of the text, or of the Base64, from which a value is long. Fingerprints depend on it, so it is fixed. */
 export const LONG_VALUE_CHARS = 1_024;
 
+const ESCAPED_VALUE_CHARS = 128;
 const ITEMS_PER_STEP = 4_096;
 
 /** A value as a server holds it. Code that reads one uses {@link unwrapValue} or {@link spellBytes}. */
@@ -95,6 +96,16 @@ export function toAttachment(value: unknown, encoding: unknown): ByteString | un
   if (!isLongValue(value)) return undefined;
   if (encoding !== undefined) return typeof value === 'string' ? decodeBase64(value) : value.bytes;
   return typeof value === 'string' && value.isWellFormed() ? encodeUtf8(value) : undefined;
+}
+
+/**
+ * As {@link toAttachment}, for a snapshot, which has no fingerprint. It also attaches shorter text with quotes, such as a
+ * JSON document, because escaping takes several times as long as copying.
+ */
+export function toSnapshotAttachment(value: unknown, encoding: unknown): ByteString | undefined {
+  if (isLongValue(value)) return toAttachment(value, encoding);
+  const isEscaped = typeof value === 'string' && value.length >= ESCAPED_VALUE_CHARS && value.includes('"');
+  return isEscaped && encoding === undefined && value.isWellFormed() ? encodeUtf8(value) : undefined;
 }
 
 /** The value shares no memory with its entry or chunk. */

@@ -15,6 +15,16 @@ function chunksOf(records: readonly unknown[], chunkChars: number): string[] {
 }
 
 describe('chunks of a snapshot', () => {
+  it('carry JSON documents of less than 1 KB without escapes, and restore every text', () => {
+    const document = JSON.stringify({ names: Array.from({ length: 30 }, () => 'é中') });
+    const records = [document, `${document}\ud800`, '"short"'].map((v) => ({ k: 'k', v }));
+    const reader = new ChunkReader([{}, ...records].values(), Infinity, true, true);
+    reader.next();
+    const chunk = reader.next().value ?? '';
+    expect(chunk).to.include(Buffer.from(document).toString('latin1'));
+    expect(recordsIn(chunk)).to.deep.equal(records);
+  });
+
   it('hold as many records as fit', () => {
     expect(chunksOf(['aa', 'bb', 'cc'], 13)).to.deep.equal(['["aa","bb"]', '["cc"]']);
     expect(chunksOf(['aa', 'bb', 'cc'], 14)).to.deep.equal(['["aa","bb","cc"]']);
