@@ -1,6 +1,6 @@
 import { connect, type LookupFunction, type Socket } from 'node:net';
 import { domainToASCII } from 'node:url';
-import { clearTimeout, nextTick, performance, setTimeout } from '../../util/realTime.js';
+import { clearTimeout, nextTick, performance, setImmediate, setTimeout } from '../../util/realTime.js';
 import { addressOf, connectionFailureText, type Endpoint } from '../net/connections.js';
 import type { TimeExtension } from '../net/silence.js';
 import { SlotMap } from '../../util/slotMap.js';
@@ -79,6 +79,12 @@ export interface HttpRequest extends Endpoint {
   readonly headMs?: number | undefined;
   /** @default the limits are fixed */
   readonly extension?: TimeExtension | undefined;
+  /**
+   * Pipelines this request behind another one to the same server, so that the server gets both in their order. If one of
+   * them fails or is aborted, so does the other. Without effect unless the other request is the last one in flight on an
+   * established connection.
+   */
+  readonly after?: HttpExchange | undefined;
   /** Called whenever bytes of the response arrive. */
   readonly onBytes?: () => void;
   /** Streams the body of a 200 response as it arrives; the response holds only the remainder. Must not throw. */
@@ -124,7 +130,7 @@ export interface HttpExchange {
 }
 
 /**
- * An HTTP/1.1 client with keep-alive and one request per connection at a time. It never retries: if a pooled connection
+ * An HTTP/1.1 client with keep-alive and, by default, one request per connection at a time. It never retries: if a pooled connection
  * turns out to be closed, the request fails, because only the caller knows whether it is safe to resend.
  */
 export class HttpClient {
@@ -217,7 +223,10 @@ class Exchange implements HttpExchange {
     this.token = token;
     this.timer = this.timerFor(timeoutMs, 'total');
     this.headTimer = this.timerFor(headMs, 'head');
-    this.pool.use(this);
+    const { after } = this.request;
+    const shared = after instanceof Exchange ? after.connection : null;
+    if (shared?.endsWith(after) === true) this.run(shared);
+    else this.pool.use(this);
   }
 
   /** Sends the request over a connection that is open or still connecting. */
@@ -264,9 +273,15 @@ class Exchange implements HttpExchange {
     switch (reading.type) {
       case 'more':
         break;
-      case 'response':
+      case 'response': {
+        const { connection } = this;
+        const { rest } = this.reader;
+        const next = rest !== undefined && !this.isOver ? connection?.passToNext() : undefined;
+        if (next !== undefined) this.connection = null;
         this.settle(reading.response, reading.reusable);
+        if (rest !== undefined && rest.length > 0) next?.received(rest);
         break;
+      }
       case 'too large':
         this.fail(
           'EMSGSIZE',
@@ -316,7 +331,8 @@ class Exchange implements HttpExchange {
     const { connection } = this;
     if (connection === null) this.pool.forget(this);
     else if (connection.isHandshaking && this.keepAlive) connection.keepForNextRequest();
-    else connection.release(reusable && this.keepAlive, idleMsOf(outcome));
+    else if (connection.carries(this)) connection.release(reusable && this.keepAlive, idleMsOf(outcome));
+    else connection.destroy();
     this.done(outcome);
   }
 }
@@ -467,6 +483,8 @@ class Connection {
   /** Whether it was ever established: only then may written bytes have reached the server. */
   isOpen = false;
   private exchange: Exchange | null = null;
+  /** The exchanges whose requests follow that of `exchange`. */
+  private readonly pipelined: Exchange[] = [];
   /** The time until which a pooled connection may be reused. */
   private freshUntil = performance.now() + HANDSHAKE_MS_MAX;
   /** Writes the request of the exchange, once the handshake is done. */
@@ -500,6 +518,7 @@ class Connection {
       pool.closed(this);
       if (refusal === undefined) exchange?.lost(failure);
       else exchange?.fail(refusal.code, refusal.reason, failure);
+      for (const next of this.pipelined.splice(0)) next.lost(failure);
     });
   }
 
@@ -509,11 +528,33 @@ class Connection {
     return !this.isOpen && !socket.connecting && socket.readable && this.isFresh();
   }
 
+  /** Whether this is the last exchange in flight here, and another request can follow it. */
+  endsWith(exchange: HttpExchange | undefined): boolean {
+    return this.isOpen && this.socket.writable && exchange === (this.pipelined.at(-1) ?? this.exchange);
+  }
+
+  /** The current exchange has its response. Returns the next one, if there is one, which gets the further bytes. */
+  passToNext(): Exchange | undefined {
+    const next = this.pipelined.shift();
+    if (next !== undefined) this.exchange = next;
+    return next;
+  }
+
   send(exchange: Exchange, head: string, body: readonly Buffer[]): void {
-    this.exchange = exchange;
+    if (this.exchange === null) this.exchange = exchange;
+    else this.pipelined.push(exchange);
     this.socket.ref();
     if (this.isOpen || !('encrypted' in this.socket)) this.writeRequest(head, body);
     else this.write = () => this.writeRequest(head, body);
+  }
+
+  carries(exchange: Exchange): boolean {
+    return this.exchange === exchange;
+  }
+
+  /** Fails all exchanges in flight. */
+  destroy(): void {
+    this.socket.destroy();
   }
 
   unref(): void {
@@ -562,15 +603,18 @@ class Connection {
     const { socket } = this;
     this.exchange = null;
     this.write = undefined;
-    // A server that answered before it had the whole request might read the rest as the next request.
-    if (
-      !isReusable ||
-      socket.destroyed ||
-      socket.writableLength > ('encrypted' in socket ? RECORD_BYTES_MAX : 0)
-    ) {
-      socket.destroy();
-      return;
-    }
+    if (!isReusable || socket.destroyed) socket.destroy();
+    else if (socket.writableLength <= ('encrypted' in socket ? RECORD_BYTES_MAX : 0)) this.keepIdle(idleMs);
+    // A server that answered before it had the whole request might read the rest as the next request. Node may also just
+    // not have reported the end of the write yet.
+    else
+      setImmediate(() =>
+        socket.destroyed || socket.writableLength > 0 ? socket.destroy() : this.keepIdle(idleMs),
+      );
+  }
+
+  private keepIdle(idleMs: number): void {
+    const { socket } = this;
     this.freshUntil = performance.now() + idleMs;
     // An idle connection does not keep the process alive.
     socket.unref();

@@ -236,6 +236,7 @@ const CHUNK_LINE_BYTES_MAX = 1024;
 
 const MORE: ResponsePart = { type: 'more' };
 const LINE_FEED = 10;
+const NO_BYTES = Buffer.alloc(0);
 
 interface Head {
   readonly status: number;
@@ -247,6 +248,8 @@ interface Head {
 
 /** Reads the response to one request (RFC 9112). Each request needs a new reader. */
 export class ResponseReader {
+  /** The bytes after a complete response, unless that response closes the connection. */
+  rest: Buffer | undefined;
   private head: Head | null = null;
   private pieces: Buffer[] = [];
   /** The bytes in `pieces`. */
@@ -290,7 +293,7 @@ export class ResponseReader {
   /** The connection has ended. This completes a body that is delimited by the close. */
   end(): ResponsePart {
     if (this.head?.framing !== 'close') return MORE;
-    return this.complete(this.head, this.joined(), false);
+    return this.complete({ ...this.head, keepsAlive: false }, this.joined(), NO_BYTES);
   }
 
   /** Null when the head is complete and read. */
@@ -319,8 +322,12 @@ export class ResponseReader {
     const length = head.framing === 'close' ? this.held : head.framing;
     if (length > bytesMax) return { type: 'too large', status: head.status };
     if (head.framing === 'close' || this.held < length) return MORE;
-    // Bytes after the answer belong to no request: the connection cannot be reused.
-    return this.complete(head, this.joined().subarray(0, length), this.held === length);
+    const bytes = this.joined();
+    return this.complete(
+      head,
+      bytes.subarray(0, length),
+      this.held === length ? NO_BYTES : bytes.subarray(length),
+    );
   }
 
   private readChunks(head: Head, bytesMax: number): ResponsePart {
@@ -355,11 +362,17 @@ export class ResponseReader {
       return bytes.length > RESPONSE_HEAD_BYTES_MAX
         ? { type: 'not HTTP', reason: 'its trailer has no end' }
         : MORE;
-    return this.complete(head, Buffer.concat(this.chunks, this.chunkBytes), bytes.length === end);
+    return this.complete(head, Buffer.concat(this.chunks, this.chunkBytes), bytes.subarray(end));
   }
 
-  private complete({ status, headers, keepsAlive }: Head, body: Buffer, isAtEnd: boolean): ResponsePart {
-    return { type: 'response', response: { status, headers, body }, reusable: keepsAlive && isAtEnd };
+  private complete({ status, headers, keepsAlive }: Head, body: Buffer, rest: Buffer): ResponsePart {
+    if (keepsAlive) this.rest = rest;
+    // Unless a request is pipelined, bytes after the answer belong to no request.
+    return {
+      type: 'response',
+      response: { status, headers, body },
+      reusable: keepsAlive && rest.length === 0,
+    };
   }
 
   private joined(): Buffer {

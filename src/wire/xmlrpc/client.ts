@@ -57,6 +57,10 @@ export interface RequestOptions {
   readonly headMs?: number;
   /** @default the limits are fixed */
   readonly extension?: TimeExtension | undefined;
+  /** In addition to the headers of the client. */
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** See `HttpRequest.after`. */
+  readonly after?: PendingRequest | undefined;
 }
 
 export interface CallOptions extends RequestOptions {
@@ -71,6 +75,7 @@ export type Done = (error: Error | null, value?: ParsedValue) => void;
 export interface PendingRequest {
   /** Aborts the call: `done` gets an `EABORTED` error unless it has already been called. */
   abort(): void;
+  readonly exchange: HttpExchange;
 }
 
 /**
@@ -125,7 +130,7 @@ export class XmlRpcClient {
       if ('error' in outcome) done(outcome.error);
       else done(null, outcome.value);
     });
-    return { abort: () => exchange.abort('the call was given up') };
+    return { exchange, abort: () => exchange.abort('the call was given up') };
   }
 
   /** Whether a call would have to wait for a connection. */
@@ -148,7 +153,7 @@ export class XmlRpcClient {
   private begin(
     methodName: string,
     params: readonly XmlRpcValue[],
-    { timeoutMs, headMs, extension }: RequestOptions,
+    { timeoutMs, headMs, extension, headers: added, after }: RequestOptions,
     done: (outcome: Outcome) => void,
   ): HttpExchange {
     const {
@@ -166,12 +171,13 @@ export class XmlRpcClient {
         port,
         isTls,
         path,
-        headers: { ...headers, 'Content-Type': 'text/xml', Accept: 'text/xml' },
+        headers: { ...headers, ...added, 'Content-Type': 'text/xml', Accept: 'text/xml' },
         body: methodCallBody(methodName, params),
         bodyBytesMax: (status) => (status === 200 ? bodyBytesMax : ERROR_PAGE_BYTES_MAX),
         timeoutMs,
         headMs,
         extension,
+        after: after?.exchange,
       },
       (outcome) => {
         this.pending.take(number);

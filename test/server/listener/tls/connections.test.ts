@@ -26,6 +26,7 @@ import { XmlRpcClient, XmlRpcFault, type XmlRpcServerOptions } from '../../../..
 import { until } from '../../../../lab/cluster/waiting.js';
 import { closeListeners, closeOf, linesOf, listen, socketTo } from '../listeners.js';
 import { DAY_MS, errorOf, removeFolders, TestFolder } from './folders.js';
+import { TlsEcho } from './tlsEcho.js';
 import { createBudgets } from '../../../../src/server/admission/budgets.js';
 
 const closing: { close(): unknown }[] = [];
@@ -473,5 +474,24 @@ describe('connections with TLS', function () {
       await client.updateFile('a', 1, ['h']);
       expect(methods).to.deep.equal(['surfstore.openSession', 'surfstore.updatefile']);
     });
+  });
+
+  it('keeps a connection whose long request is answered before Node has reported its write', async () => {
+    const server = await TlsEcho.start(folder.path);
+    closing.push(server);
+    const client = new HttpClient({ credentials: { ca: () => server.ca } });
+    closing.push(client);
+    const request = { ...questionTo({ host: 'localhost', port: server.port }, '/'), method: 'POST' } as const;
+    for (let call = 0; call < 10; call += 1) {
+      const answer = await new Promise((resolve) => {
+        // As a leader does, which syncs its log after it has sent an append.
+        setImmediate(() => {
+          client.request({ ...request, body: [Buffer.alloc(20_000)] }, resolve);
+          if (call > 0) server.blockUntilAnswered(call + 1);
+        });
+      });
+      expect(answer).to.have.property('status', 200);
+    }
+    expect(server.connections).to.be.at.most(2);
   });
 });
