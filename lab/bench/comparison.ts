@@ -88,11 +88,7 @@ function rank({ name }: Subject): number {
   return [SWAP, READ].indexOf(name);
 }
 
-async function startOwn({
-  servers,
-  secure,
-  roundTripMs,
-}: ComparisonSettings): Promise<{
+async function startOwn({ servers, secure, roundTripMs }: ComparisonSettings): Promise<{
   readonly subjects: readonly Subject[];
   readonly tls: BenchTls | undefined;
 }> {

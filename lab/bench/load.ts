@@ -42,13 +42,13 @@ export interface Measurement {
 }
 
 async function measure(job: Job): Promise<Measurement> {
+  const turns = Array.from({ length: job.clients }, () => job.servers).flat();
   const connections = await Promise.all(
-    Array.from({ length: job.clients }, (_, client) =>
-      Connection.open(
-        job.servers[client % job.servers.length] as Endpoint,
-        conversationOf(job.operation, `${job.label}-${client}`),
+    turns
+      .slice(0, job.clients)
+      .map((server, client) =>
+        Connection.open(server, conversationOf(job.operation, `${job.label}-${client}`)),
       ),
-    ),
   );
   try {
     return await measureOn(connections, job);

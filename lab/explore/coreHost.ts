@@ -7,6 +7,8 @@ import { COMMAND, Host, type AwaitedRequest } from './host.js';
 
 const REPLICATION = 1;
 const VOTE = 2;
+/** One slot for each append of a window. */
+const WINDOW_SLOTS = [REPLICATION, 3, 4];
 
 /** The core hears of a failed append, chunk or request for a vote, and of no other failure. */
 const slots: Readonly<Record<RequestMessage['type'], number>> = {
@@ -124,7 +126,13 @@ export class CoreHost extends Host {
   }
 
   private sendRequest(request: RequestMessage): void {
-    const slot = slots[request.type];
+    const isTaken = (slot: number): boolean =>
+      this.exchanges.some(
+        (each) => each.request.to === request.to && each.slot === slot && this.sequenceOf(each) > 0,
+      );
+    const free =
+      slots[request.type] === REPLICATION ? WINDOW_SLOTS.find((slot) => !isTaken(slot)) : undefined;
+    const slot = free ?? slots[request.type];
     this.close(
       this.exchanges.find((exchange) => exchange.request.to === request.to && exchange.slot === slot),
     );

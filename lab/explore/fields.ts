@@ -123,7 +123,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     elapsed: always(0),
   },
   Pacing: {
-    awaitedIndex: 'kept',
+    ...all('kept', 'awaitedIndex', 'storedFirstIndex'),
     ...all('ignored', 'state', 'followers'),
     ...all({ atRest: (_index, core) => overdueIn(core) }, 'overdueIndex', 'tickLastIndex'),
   },
@@ -181,7 +181,8 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     catchUpRound: { atRest: (round: object | null) => round && { ...round, ticksLeft: ELECTION_TICKS } },
     // Sequence numbers grow for ever, and are only compared with that of the append in flight: see `AwaitedRequest`.
     sequence: 'ignored',
-    inFlight: { as: (inFlight: object | null) => inFlight && without(inFlight, 'sequence', 'ticks') },
+    inFlight: { as: (inFlight: readonly object[]) => inFlight.map((each) => without(each, 'sequence')) },
+    inFlightTicks: 'ignored',
     // They are only compared, by reference, with the last known incarnations.
     ...all(
       {
@@ -243,16 +244,17 @@ export const changedInPlace: ReadonlySet<string> = new Set([
   'preCandidacy',
   'candidacy',
   'incoming',
-  'inFlight',
   'confirmation',
   'catchUpRound',
 ]);
 
-/** The sequence number of the append or chunk in flight to this peer. */
-export function sequenceInFlight(core: RaftCore, peer: NodeId): number | undefined {
+/** The sequence numbers of the appends or of the chunk in flight to this peer, oldest first. */
+export function sequencesInFlight(core: RaftCore, peer: NodeId): number[] {
   const progress = partsOf(core).roles.leader?.followers.get(peer);
-  return (progress as { readonly inFlight: { readonly sequence: number } | null } | undefined)?.inFlight
-    ?.sequence;
+  const { inFlight = [] } = (progress ?? {}) as {
+    readonly inFlight?: readonly { readonly sequence: number }[];
+  };
+  return inFlight.map(({ sequence }) => sequence);
 }
 
 /** Whether this is a leader with entries that wait for its own disk, and would leave after two ticks. */

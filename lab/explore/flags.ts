@@ -122,6 +122,7 @@ export function exploreCommand(): Command {
       '--legacy',
       'the cluster begins without a configuration, as in releases up to 0.3; implies --directories',
     )
+    .option('--window <n>', 'the number of appends that may be in flight to a follower', between(1, 3))
     .option('--large', 'every entry is larger than the size limit of an append')
     .option('--in-flight <n>', 'skip states with more than n messages in flight', wholeNumber)
     .addOption(choice('--start <name>', 'the initial state; see below', startNames))

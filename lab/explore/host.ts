@@ -19,7 +19,7 @@ import {
   isTransferring,
   meetLegacyPeer,
   partsOf,
-  sequenceInFlight,
+  sequencesInFlight,
   silenceFollowers,
 } from './fields.js';
 import { FOREIGN_PEER_LIST, mayBootstrapTwice, type ClusterModel, type Place } from './model.js';
@@ -152,7 +152,10 @@ export abstract class Host {
     const exchanges: Record<NodeId, Record<string, unknown>> = {};
     for (const exchange of this.exchanges) {
       const { to, term } = exchange.request;
-      (exchanges[to] ??= {})[`slot ${exchange.slot}`] = [term, this.sequenceOf(exchange) > 0];
+      (exchanges[to] ??= {})[`slot ${exchange.slot}`] = [
+        term,
+        core && sequencesInFlight(core, to).indexOf(this.sequenceOf(exchange)) + 1,
+      ];
     }
     const writes = this.writes.map(({ batch, after }) => ({
       ...batch,
@@ -204,7 +207,7 @@ export abstract class Host {
   protected abstract driverFacts(): unknown;
 
   protected get config(): RaftConfig {
-    const { directories, join, large, spare, changes } = this.model;
+    const { directories, join, large, spare, changes, window } = this.model;
     const members = this.model.servers - spare;
     // A new directory in a cluster whose members may have changed needs the current cluster file, and `--join`.
     const isAdded = this.id >= members || (changes > 0 && this.generation > 0);
@@ -216,6 +219,7 @@ export abstract class Host {
       roster: this.peerListHash,
       joins: isAdded || (join && this.generation > 0 && this.id > 0),
       ...(large ? { appendBytesMax: 1 } : {}),
+      ...(window > 1 ? { appendWindow: () => window } : {}),
       hasDirectory: directories && this.unusedDirectory === undefined,
       // Without a directory only time protects a forgotten vote. None passes, so this delay never ends.
       voteDelayTicks: this.wipes > 0 && !directories ? defaultRaftConfig.electionMaxTicks : 0,
@@ -313,11 +317,11 @@ export abstract class Host {
     this.observe({ kind: 'installed', index });
   }
 
-  /** The request's sequence number while it is the append in flight; else 0, which no append has. */
+  /** The request's sequence number while it is an append in flight; else 0, which no append has. */
   protected sequenceOf({ request }: AwaitedRequest): number {
     const { core } = this;
     if (core === undefined || !('sequence' in request) || request.term !== core.status.term) return 0;
-    return sequenceInFlight(core, request.to) === request.sequence ? request.sequence : 0;
+    return sequencesInFlight(core, request.to).includes(request.sequence) ? request.sequence : 0;
   }
 
   private dispatch(input: HostInput): void {

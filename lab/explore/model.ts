@@ -67,6 +67,8 @@ export interface ClusterModel extends Readonly<Record<CountedKind, number>> {
   readonly moved: boolean;
   /** Whether every entry is larger than an append may be, so that it travels alone. */
   readonly large: boolean;
+  /** How many appends may be in flight to a follower. More than one needs the driver `core`. */
+  readonly window: number;
   /** States with more messages in flight are left out; 0: no limit. */
   readonly inFlight: number;
   readonly start: StartName;
@@ -114,6 +116,7 @@ export const defaultModel: ClusterModel = {
   join: false,
   moved: false,
   large: false,
+  window: 1,
   inFlight: 0,
   start: 'empty',
   grain: 'message',
@@ -139,6 +142,7 @@ export function modelWith(changes: Partial<ClusterModel>): ClusterModel {
   return {
     ...model,
     twin: twin || stranger,
+    driver: model.window > 1 ? 'core' : model.driver,
     directories: model.directories || needsDirectories,
     // These distinguish servers by id. For example, a leader transfers its leadership to the first server that is
     // ready.

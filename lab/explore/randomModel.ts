@@ -62,5 +62,6 @@ export function randomModel(seed: number): ClusterModel {
     ...(start !== 'empty' && !directoryStarts.includes(start) && random.chance(0.6)
       ? random.pick(IDENTITY_FAULTS)
       : {}),
+    window: random.chance(0.25) ? 2 : 1,
   });
 }

@@ -7,7 +7,7 @@ import type { Mutation } from './mutation.js';
 export const harmless: Readonly<Record<string, string>> = {
   'costs time, messages or memory':
     't04a t06 t09a t09b t50 t51a t55a t55b t55c t55d t55e t55f t55g t55h c06 c07 c12 k01 k02 s05 s16 s29 ' +
-    's51 s52 s53 s55 s60 s61 s62 s76 s77 q04 q06 q08 q41',
+    's51 s52 s53 s55 s60 s61 s62 s76 s77 q04 q06 q08 q41 aw01 aw02 aw03 aw04 aw05 aw06 aw08 aw09',
   'makes elections slower, or more frequent':
     't19a t21a t21b t22a t22b t25 t30 t31 f01 f02 f03 f07 f08 f09 s12a s12b s15 s30 s54 ' +
     'q01 q02 q03 q11 q12 q13 q15 q16 q42 q43 q44 q46',
@@ -39,6 +39,7 @@ export const harmlessByArgument: Readonly<Record<string, string>> = {
 /** These do harm, but only after something that the model checker's model does not have. They count as not found. */
 export const beyondTheModel: Readonly<Record<string, string>> = {
   'two histories, as after the loss of a majority': 'q27',
+  'a read that a follower confirms': 'aw12 aw13 aw14 aw15',
   'a second cluster with directories of its own': 'mv09 mv10 mv11',
 };
 

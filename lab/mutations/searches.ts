@@ -60,6 +60,14 @@ export const searches: readonly ListedSearch[] = [
     duplicates: 1,
     statesMax: 5_000,
   }),
+  search('a window', 'aw07', {
+    ...instant,
+    start: 'leader',
+    window: 2,
+    entries: 2,
+    losses: 1,
+    statesMax: 20_000,
+  }),
   search('the node', 't11', { ...instant, driver: 'node', terms: 1, entries: 1, statesMax: 500 }),
   search('old leader', 't20 t34 t36', {
     ...exchanges,

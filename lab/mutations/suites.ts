@@ -29,6 +29,7 @@ const parts = mochaSuite('parts', 'src/', [
   'test/driver',
   'test/server/stateMachine',
   'test/server/peers',
+  'test/server/replica',
   'test/client',
   'test/server/api/surfstoreMethods.test.ts',
   'test/server/api/peerProposals.test.ts',

@@ -1,4 +1,4 @@
-import { defaultRaftConfig } from '../../src/raft/config.js';
+import { APPEND_WINDOW_MAX, defaultRaftConfig } from '../../src/raft/config.js';
 import { SESSIONS_MAX } from '../../src/server/stateMachine/sessions.js';
 import { basicFaultKinds, type Fault } from './faults.js';
 import { moveWays, type FaultTimes, type Target } from './faultContext.js';
@@ -128,6 +128,7 @@ function withSettings(plan: Plan, random: Prng): Plan {
     replyAfter: random.pick(['majority', 'commit'] as const),
     voteDelayTicks: random.pick([0, defaultRaftConfig.electionMaxTicks]),
     raft: { checkQuorum: random.chance(0.5), appendEntriesMax },
+    appendWindow: random.pick([1, 2, APPEND_WINDOW_MAX]),
   };
   if (appendEntriesMax === defaultRaftConfig.appendEntriesMax) return varied;
   // Catching up now takes a round trip and a sync for every few entries, so deadlines hold only while both are fast.

@@ -112,6 +112,8 @@ export interface Plan {
   readonly replyAfter?: ReplyAfter;
   /** @default as in production */
   readonly raft?: Pick<RaftConfig, 'checkQuorum' | 'appendEntriesMax'>;
+  /** How many appends may be in flight to each follower. They overtake each other like any other messages. @default 1 */
+  readonly appendWindow?: number;
   /**
    * The servers that begin with an older version, the feature level of each server's older version (0 by default), and
    * `--level-after`. @default no feature levels

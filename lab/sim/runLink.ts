@@ -1,3 +1,4 @@
+import { APPEND_WINDOW_MAX } from '../../src/raft/config.js';
 import { bugs } from './bugs.js';
 import {
   between,
@@ -133,6 +134,7 @@ const hasPlanParts = objectWith({
   raft: optional(
     objectWith({ checkQuorum: isBoolean, appendEntriesMax: integer(1, Number.MAX_SAFE_INTEGER) }),
   ),
+  appendWindow: optional(integer(1, APPEND_WINDOW_MAX)),
   levels: optional(
     objectWith({
       older: listOf(integer(0, SERVERS_MAX - 1)),

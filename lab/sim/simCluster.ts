@@ -446,6 +446,7 @@ function settingsOf(plan: Plan): SimServerSettings {
     raft: {
       ...defaultRaftConfig,
       ...plan.raft,
+      appendWindow: () => plan.appendWindow ?? 1,
       // Peer-list hashes are compared only in plans where they can differ, because every message carries its sender's.
       roster: plan.faults.some(({ kind }) => kind === 'move') ? 'list' : '',
       voteDelayTicks: plan.voteDelayTicks ?? defaultRaftConfig.voteDelayTicks,

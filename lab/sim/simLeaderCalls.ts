@@ -2,6 +2,7 @@ import type { AtPlace, ServedCalls, SimNetwork, Route } from './simNetwork.js';
 import { ServiceError } from '../../src/protocol/errors.js';
 import type { LeaderCalls } from '../../src/driver/leaderRouter.js';
 import type { PendingCall } from '../../src/driver/pendingRequests.js';
+import type { ReadConfirmation } from '../../src/raft/output.js';
 import type { NodeId } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import { callBytes } from './simLink.js';
@@ -27,11 +28,11 @@ export class SimLeaderCalls implements LeaderCalls<CommandResult> {
     return this.call(leader, callBytes(command), (calls) => calls.propose(command), mayHaveEffect);
   }
 
-  readIndex(leader: NodeId): PendingCall<number> {
+  readIndex(leader: NodeId, confirmation?: ReadConfirmation): PendingCall<number> {
     return this.call(
       leader,
       0,
-      (calls) => calls.readIndex(this.server.id),
+      (calls) => calls.readIndex(this.server.id, confirmation),
       () => true,
     );
   }

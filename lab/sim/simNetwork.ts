@@ -1,6 +1,7 @@
 import { ServiceError } from '../../src/protocol/errors.js';
 import type { PendingCall } from '../../src/driver/pendingRequests.js';
 import type { CommandResult } from '../../src/protocol/command.js';
+import type { ReadConfirmation } from '../../src/raft/output.js';
 import type { Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
 import {
   LinkSpeed,
@@ -426,5 +427,5 @@ function freezeMessage(message: Message): void {
 /** The calls that a server offers to the others. */
 export interface ServedCalls {
   propose(command: string): PendingCall<CommandResult>;
-  readIndex(follower: NodeId): PendingCall<number>;
+  readIndex(follower: NodeId, confirmation?: ReadConfirmation): PendingCall<number>;
 }

@@ -1,4 +1,5 @@
 import type { AtPlace, ServedCalls, ExchangeSettings, SimNetwork } from './simNetwork.js';
+import { LocalResults } from '../../src/server/replica/localResults.js';
 import { LeaderRouter } from '../../src/driver/leaderRouter.js';
 import type { NodeListener } from '../../src/driver/listener.js';
 import type { PendingCall } from '../../src/driver/pendingRequests.js';
@@ -293,6 +294,7 @@ export class SimServer implements WatchedServer, AtPlace {
       defer: (run) => settings.defer?.(this.id, host, run) ?? host.after(PIECE_MS_MAX * pieces.next(), run),
       endOfTurn: (run) => (settings.turnMs === undefined ? atOnce(run) : host.after(settings.turnMs, run)),
       ...((settings.turnMs ?? 0) > 0 ? { clock: host.clock } : {}),
+      groupIntervalMs: () => ((settings.raft.appendWindow?.(this.id) ?? 1) > 1 ? 1 : Infinity),
       snapshots: settings.snapshots,
       generateId: () => `${this.id}.${ids.between(0, 1e9)}`,
       randomElectionTicks: () =>
@@ -303,7 +305,7 @@ export class SimServer implements WatchedServer, AtPlace {
       listener: this.listener(() => follow()),
     });
     const leaderCalls = new SimLeaderCalls(this, host, this.network, random.fork(CALLS_FORK));
-    const router = new LeaderRouter(node, gate, leaderCalls, host.clock, {
+    const router = new LeaderRouter(node, gate, new LocalResults(leaderCalls, state), host.clock, {
       callsMax: settings.waitingCallsMax,
       charsMax: Number.POSITIVE_INFINITY,
     });
@@ -429,10 +431,10 @@ function callsOn(node: RaftNode<CommandResult>, gate: Gate): ServedCalls {
   return {
     propose: (text) => {
       const command = decodeCommand(text);
-      return gate.propose(text, 'commit', command && urgencyOf(command));
+      return gate.propose(text, 'followerCommit', command && urgencyOf(command));
     },
-    readIndex: (follower): PendingCall<number> => {
-      const { promise, cancel } = node.read(follower);
+    readIndex: (follower, confirmation): PendingCall<number> => {
+      const { promise, cancel } = node.read(follower, confirmation);
       return { promise: promise.then(() => node.status.lastApplied), cancel };
     },
   };

@@ -34,6 +34,8 @@ export interface GroupOptions {
   readonly clock?: Clock;
   /** This process's total idle time so far, in milliseconds. @default all elapsed time counts as idle */
   readonly idleMs?: () => number;
+  /** Shortens the wait for the previous group, if the links can carry several groups at once. @default it is 20 ms */
+  readonly groupIntervalMs?: () => number;
 }
 
 /**
@@ -102,9 +104,10 @@ export class GroupCommit<Request> {
   }
 
   private consider(): void {
-    const { clock } = this.options;
+    const { clock, groupIntervalMs } = this.options;
     if (clock === undefined) this.release();
-    else if (this.inFlight > 0) this.waitFor(clock, IN_FLIGHT_WAIT_MS_MAX, false);
+    else if (this.inFlight > 0)
+      this.waitFor(clock, Math.min(IN_FLIGHT_WAIT_MS_MAX, groupIntervalMs?.() ?? Infinity), false);
     else if (this.groupsWithoutWait === 0 && this.held.length < this.expected) {
       this.idleBefore ??= this.idleMs(clock);
       this.waitFor(clock, RETURN_MS, true);

@@ -1,4 +1,5 @@
 import { SlotMap, SLOTS_MAX } from '../util/slotMap.js';
+import type { ReadConfirmation } from '../raft/output.js';
 import type { NodeId } from '../raft/types.js';
 import { ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
 import { errorOf } from '../util/errors.js';
@@ -17,7 +18,7 @@ export interface LeaderCalls<Result> {
   /** @param waitMsMax how long the leader may still keep the write waiting for memory; see {@link LeaderBusyError} */
   propose(leader: NodeId, command: string, waitMsMax?: () => number, urgency?: Urgency): PendingCall<Result>;
   /** ReadIndex: a committed index that a majority has confirmed since the call began. */
-  readIndex(leader: NodeId): PendingCall<number>;
+  readIndex(leader: NodeId, confirmation?: ReadConfirmation): PendingCall<number>;
 }
 
 /** A result, and whether an earlier attempt may already have taken effect. */
@@ -29,7 +30,7 @@ export interface RoutedResult<Result> {
 /** The part of a node that a router uses. */
 export type RoutedNode<Result> = Pick<
   RaftNode<Result>,
-  'read' | 'whenApplied' | 'requireRunning' | 'isLeader' | 'knownLeader'
+  'read' | 'whenApplied' | 'requireRunning' | 'isLeader' | 'knownLeader' | 'readConfirmation'
 >;
 
 /** The error for a write with an unknown outcome. Its explanation is `reason` plus a note that it may take effect. */
@@ -221,7 +222,10 @@ export class LeaderRouter<Result> {
   private sharedReadIndex(leader: NodeId): SharedReadIndex {
     const known = this.readIndexes.get(leader);
     if (known !== undefined) return known;
-    const shared = new SharedReadIndex(() => this.calls.readIndex(leader), this.clock);
+    const shared = new SharedReadIndex(
+      () => this.calls.readIndex(leader, this.node.readConfirmation),
+      this.clock,
+    );
     this.readIndexes.set(leader, shared);
     return shared;
   }

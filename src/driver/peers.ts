@@ -1,3 +1,4 @@
+import { APPEND_WINDOW_MAX } from '../raft/config.js';
 import type { RequestMessage, ResponseMessage, NodeId } from '../raft/types.js';
 import type { CutLinks } from './cutLinks.js';
 import type { Transport } from './transport.js';
@@ -131,7 +132,8 @@ interface InFlight extends RequestInFlight {
 
 /**
  * A bounded number of requests in flight. Only the newest waiting request is kept, since it supersedes the older ones.
- * A request from a newer term does not wait: the oldest request in flight is abandoned to make way for it.
+ * A request from a newer term does not wait: the oldest request in flight is abandoned to make way for it. The appends
+ * of one window count as one request.
  */
 class Lane {
   private readonly inFlight: InFlight[] = [];
@@ -147,11 +149,10 @@ class Lane {
 
   send(request: RequestMessage): void {
     const oldest = this.inFlight[0];
-    if (this.hasCapacity()) this.start(request);
+    if (this.hasCapacity() || this.continuesWindow(request)) this.start(request);
     else if (oldest !== undefined && oldest.request.term < request.term) {
-      this.inFlight.shift();
       this.waiting = undefined;
-      this.giveUp(oldest);
+      this.makeRoom();
       this.start(request);
     } else this.waiting = request;
   }
@@ -168,9 +169,11 @@ class Lane {
       request,
       (outcome) => {
         this.remove(entry);
-        const { waiting } = this;
-        this.waiting = undefined;
         const isAnswered = 'response' in outcome;
+        // The core discards the rest of the window, whose failures it would take for those of its next append.
+        if (!isAnswered) this.makeRoom();
+        const waiting = this.hasCapacity() ? this.waiting : undefined;
+        if (waiting !== undefined) this.waiting = undefined;
         this.listener.requestEnded?.(entry, isAnswered ? 'answered' : 'failed');
         if (isAnswered) this.reports.answered(request, outcome.response);
         else this.reports.failed(request, outcome.failure);
@@ -184,6 +187,20 @@ class Lane {
     const entry: InFlight = { request, giveUp, startedAt: 0 };
     this.inFlight.push(entry);
     this.listener.requestSent?.(entry);
+  }
+
+  private continuesWindow(request: RequestMessage): boolean {
+    const last = this.inFlight.at(-1)?.request;
+    if (request.type !== 'appendEntries' || last?.type !== 'appendEntries') return false;
+    const isNext =
+      request.term === last.term && request.prevLogIndex === last.prevLogIndex + last.entries.length;
+    return isNext && this.waiting === undefined && this.inFlight.length < APPEND_WINDOW_MAX;
+  }
+
+  /** Abandons the oldest requests until another one may start. */
+  private makeRoom(): void {
+    const count = Math.max(0, this.inFlight.length + 1 - this.inFlightMax);
+    for (const sent of this.inFlight.splice(0, count)) this.giveUp(sent);
   }
 
   private giveUp(sent: InFlight): void {

@@ -1,4 +1,4 @@
-import type { ReplyAfter, RequestNumber } from '../raft/output.js';
+import type { ProposalReply, RequestNumber } from '../raft/output.js';
 import type { EntryId } from '../raft/types.js';
 import { ServiceError } from '../protocol/errors.js';
 import type { NodeListener, WaitingCall } from './listener.js';
@@ -23,7 +23,7 @@ export function waitFor<T>({ promise, cancel }: PendingCall<T>, caller: Caller):
 }
 
 interface OpenCall<Result> extends WaitingCall {
-  readonly replyAfter: ReplyAfter;
+  readonly replyAfter: ProposalReply;
   /** The state capacity, in bytes, that is reserved for this call until it ends. */
   heldBytes: number;
   /** Whether it is a write whose entry the core has appended. */
@@ -91,7 +91,7 @@ export class PendingRequests<Result> {
    * @throws ServiceError `overloaded` when the limit of waiting calls is reached
    */
   openWrite(
-    replyAfter: ReplyAfter = 'commit',
+    replyAfter: ProposalReply = 'commit',
     heldBytes = 0,
     extraCalls = 0,
   ): PendingCall<Result> & { request: RequestNumber } {
@@ -184,7 +184,7 @@ export class PendingRequests<Result> {
 
   private open<T = undefined>(
     kind: OpenCall<Result>['kind'],
-    replyAfter: ReplyAfter = 'commit',
+    replyAfter: ProposalReply = 'commit',
     heldBytes = 0,
     extraCalls = 0,
   ): PendingCall<T> & { request: RequestNumber } {

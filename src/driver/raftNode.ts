@@ -10,6 +10,8 @@ import {
   type Input,
   type Output,
   type Proposal,
+  type ProposalReply,
+  type ReadConfirmation,
   type ReadRequest,
 } from '../raft/output.js';
 import { initialStatus, type CoreStatus } from '../raft/status.js';
@@ -139,6 +141,11 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return this.core?.knownLeader ?? null;
   }
 
+  /** See `RaftCore.readConfirmation`. It confirms only the reads that have begun before it is taken. */
+  get readConfirmation(): ReadConfirmation | undefined {
+    return this.core?.readConfirmation;
+  }
+
   /** @throws ServiceError when this server is down, for any reason, or has no state to serve its clients from */
   requireRunning(): void {
     this.lifecycle.requireRunning();
@@ -225,7 +232,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
    */
   propose(
     command: string,
-    replyAfter = this.options.replyAfter,
+    replyAfter: ProposalReply = this.options.replyAfter,
     urgency: Urgency = 'none',
   ): PendingCall<Result> {
     return this.publishRefusal('write', () => {
@@ -281,13 +288,17 @@ export class RaftNode<Result> implements PeerRequestHandler {
    * Resolves when the local state machine may be read: it then holds everything that was acknowledged before
    * this call, and a majority has confirmed it. Waits without a limit for that majority.
    * @param follower the follower that requests the read index, in order to serve the read from its own state
+   * @param confirmation that follower's {@link readConfirmation}
    * @throws ServiceError at once or as a rejection
    */
-  read(follower?: NodeId): PendingCall<void> {
+  read(follower?: NodeId, confirmation?: ReadConfirmation): PendingCall<void> {
     return this.publishRefusal('read', () => {
       this.requireOpen();
       const call = this.pending.openRead('read');
-      this.reads.add({ request: call.request, follower });
+      const read = { request: call.request, follower, confirmation };
+      // A confirmed read sends no message, so it has nothing to share with a group.
+      if (confirmation === undefined) this.reads.add(read);
+      else this.post({ type: 'read', reads: [read] });
       return call;
     });
   }

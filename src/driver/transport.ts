@@ -8,6 +8,7 @@ export interface Transport {
   /**
    * Sends `request` to its recipient. `done` is called exactly once, never before `send` returns, within a timeout that
    * grows with the size of the request. The returned function cancels the request, after which `done` is not called.
+   * Concurrent appends to one peer should arrive in their order; otherwise some of them have to be sent again.
    *
    * @param late receives at most one response that arrives, within a limited time, after `done` has reported a failure:
    * a vote that was delayed by a slow disk still counts in its term

@@ -73,6 +73,12 @@ export interface RaftConfig {
   readonly appendEntriesMax: number;
   readonly appendBytesMax: number;
   /**
+   * How many appends may be in flight to a follower, from 1 to {@link APPEND_WINDOW_MAX}. See `Progress.hasRoomIn`.
+   *
+   * @default 1
+   */
+  readonly appendWindow?: (peer: NodeId) => number;
+  /**
    * The longest tail of the log, in entries and in bytes, that is kept for followers which lag slightly behind a
    * snapshot.
    */
@@ -107,6 +113,8 @@ export const defaultRaftConfig = {
   tailBytesMax: 4 * 1024 * 1024,
   uncommittedBytesMax: 64 * 1024 * 1024,
 } as const satisfies Omit<RaftConfig, 'id' | 'servers'>;
+
+export const APPEND_WINDOW_MAX = 8;
 
 /**
  * A message more than this many terms ahead is invalid and is ignored: at one election per 600 ms it would take 80

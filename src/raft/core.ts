@@ -5,7 +5,7 @@ import { LeadershipTransfer } from './leadershipTransfer.js';
 import { Invariants } from './invariants.js';
 import { RaftLog, type LogTail, type ReleasedEntries } from './log.js';
 import { Membership } from './membership/membership.js';
-import { NOTHING, type Input, type Output, type RequestNumber } from './output.js';
+import { NOTHING, type Input, type Output, type ReadConfirmation, type RequestNumber } from './output.js';
 import { Roles } from './roles.js';
 import { adoptSnapshot, diskShort, installSnapshot } from './snapshot.js';
 import { RaftState } from './state.js';
@@ -125,6 +125,15 @@ export class RaftCore {
   /** The `leader` of {@link status}, which every call needs. */
   get knownLeader(): CoreStatus['leader'] {
     return this.state.leaderId;
+  }
+
+  /** What this follower sends with a request for a read index; undefined if the leader needs a round in any case. */
+  get readConfirmation(): ReadConfirmation | undefined {
+    const { role, leaderId, majority, term } = this.state;
+    const { identity, isVoter, rollback } = this.membership;
+    if (role !== 'follower' || leaderId === null || majority > 2) return undefined;
+    if (!isVoter || rollback.mayBeRolledBack) return undefined;
+    return { term, directory: identity?.directory ?? '', run: identity?.run ?? '' };
   }
 
   /** Ends the wait of rule F1, as a restart without `--join` would. */

@@ -3,7 +3,7 @@ import { entryBytes } from './log.js';
 import { MembershipChanges } from './membership/changes.js';
 import { memberOf, names } from './membership/configuration.js';
 import type { Membership } from './membership/membership.js';
-import type { Proposal, ReadRequest, ReplyAfter } from './output.js';
+import type { Proposal, ProposalReply, ReadConfirmation, ReadRequest } from './output.js';
 import { Pacing } from './pacing.js';
 import { Progress } from './progress.js';
 import { ReadIndex } from './readIndex.js';
@@ -124,13 +124,14 @@ export class Leader {
   }
 
   /** Leader Append-Only (figure 3): a leader adds one entry of its own term at the end. */
-  append(kind: Entry['kind'], command: string, replyAfter: ReplyAfter = 'majority'): Entry {
+  append(kind: Entry['kind'], command: string, replyAfter: ProposalReply = 'majority'): Entry {
     const { state } = this;
     const entry: Entry = { term: state.term, index: state.log.lastIndex + 1, kind, command };
     state.append([entry]);
     if (kind === 'configuration') this.followConfiguration(entry.index);
     this.uncommittedBytes += entryBytes(entry);
     if (replyAfter === 'majority') this.pacing.awaitedIndex = entry.index;
+    if (replyAfter !== 'commit') this.pacing.storedFirstIndex = entry.index;
     return entry;
   }
 
@@ -139,9 +140,26 @@ export class Leader {
    * It also waits for conditionally committed entries, which a follower may already have served to a reader before the
    * leader learns of their commit.
    */
-  read({ request, follower }: ReadRequest): void {
-    this.reads.add(request, Math.max(this.termStartIndex, this.conditionalCommitIndex));
+  read({ request, follower, confirmation }: ReadRequest): void {
+    const index = Math.max(this.termStartIndex, this.conditionalCommitIndex);
     if (follower !== undefined) this.followers.get(follower)?.awaited();
+    if (follower !== undefined && this.isConfirmedBy(follower, confirmation))
+      this.state.draft.readable.push({ request, index });
+    else this.reads.add(request, index);
+  }
+
+  /**
+   * Whether a follower's read needs no round. A round shows that a majority was still in this term after the read began.
+   * If this leader and the follower are a majority, the follower's own statement shows the same. It counts only if it
+   * comes from the process whose responses count (rule C1).
+   */
+  private isConfirmedBy(follower: NodeId, confirmation: ReadConfirmation | undefined): boolean {
+    const { term, majority, commitIndex } = this.state;
+    const progress = this.followers.get(follower);
+    if (confirmation?.term !== term || majority > 2 || commitIndex < this.termStartIndex) return false;
+    if (progress?.isVoter !== true || progress.contactTicks === undefined) return false;
+    const run = this.membership.identity?.met[follower]?.run ?? '';
+    return confirmation.directory === (progress.directory ?? '') && confirmation.run === run;
   }
 
   /** Rule C1: records which data directory a response came from. Another one may lack what the previous one stored. */
@@ -173,6 +191,8 @@ export class Leader {
     switch (response.type) {
       case 'appendEntriesResponse':
         if (response.success) this.handleMatch(progress, response, inFlight?.lastIndex ?? 0);
+        // It may only have overtaken an earlier append. If the logs really differ, the repetition is rejected too.
+        else if (inFlight?.isPipelined === true) progress.discardWindow();
         else if (response.conflict !== null && inFlight !== null)
           this.handleConflict(response.from, progress, response.conflict);
         break;
@@ -365,19 +385,38 @@ export class Leader {
    */
   private sendAppends(): void {
     const { pacing } = this;
-    const { commitIndex } = this.state;
+    const { commitIndex, config } = this.state;
     for (const [peer, progress] of this.followers) {
-      if (!progress.isReady) continue;
+      const window = config.appendWindow?.(peer) ?? 1;
+      if (!progress.isReady) {
+        if (window > 1 && this.extendsWindow(progress, window)) this.sendAppend(peer, progress);
+        continue;
+      }
       if (this.waitsForEntries(progress)) {
         this.state.draft.entriesWanted.push(progress.nextIndex);
         continue;
       }
-      const isAwaited =
-        this.hasWork(progress) || progress.mayNotKnow(Math.min(commitIndex, pacing.awaitedIndex));
+      const isAwaited = this.isAwaited(progress);
       if (!isAwaited && !progress.mayNotKnow(commitIndex)) continue;
-      if (pacing.mayWait(peer, progress, isAwaited, this.acknowledged)) this.isAppendDeferred = true;
+      // A distant follower answers its clients a round trip earlier if it has the entries, so it is never spare.
+      const mayWait =
+        (window === 1 || !isAwaited) && pacing.mayWait(peer, progress, isAwaited, this.acknowledged);
+      if (mayWait) this.isAppendDeferred = true;
       else this.sendAppend(peer, progress);
     }
+  }
+
+  /** Whether an append is due although others are in flight. Its entries must still be in memory. */
+  private extendsWindow(progress: Progress, window: number): boolean {
+    if (!progress.hasRoomIn(window, this.membership.identity?.met)) return false;
+    const { firstIndex, releasedIndex } = this.state.log;
+    return progress.unsentIndex > Math.max(firstIndex, releasedIndex) && this.isAwaited(progress);
+  }
+
+  /** Whether an append would carry entries, confirm a read, or announce a commit that a client waits for. */
+  private isAwaited(progress: Progress): boolean {
+    const awaitedCommit = Math.min(this.state.commitIndex, this.pacing.awaitedIndex);
+    return this.hasWork(progress) || progress.mayNotKnow(awaitedCommit);
   }
 
   /**
@@ -394,7 +433,7 @@ export class Leader {
   private hasWork(progress: Progress): boolean {
     return (
       progress.transfer !== null ||
-      progress.nextIndex <= this.sendableTo(progress) ||
+      progress.unsentIndex <= this.sendableTo(progress) ||
       (this.reads.isWaiting && progress.sentRound < this.reads.round)
     );
   }
@@ -411,7 +450,7 @@ export class Leader {
   private sendAppend(to: NodeId, progress: Progress): void {
     const { state } = this;
     const { log, config } = state;
-    const prevLogIndex = progress.nextIndex - 1;
+    const prevLogIndex = progress.unsentIndex - 1;
     const prevLogTerm = log.termAt(prevLogIndex);
     if (progress.transfer !== null || prevLogTerm === undefined) {
       this.sendChunk(to, progress);
@@ -419,7 +458,7 @@ export class Leader {
     }
     const entriesMax = progress.isProbing ? PROBE_ENTRIES_MAX : config.appendEntriesMax;
     const sendable = this.sendableTo(progress);
-    const entries = log.batch(progress.nextIndex, sendable, entriesMax, config.appendBytesMax);
+    const entries = log.batch(prevLogIndex + 1, sendable, entriesMax, config.appendBytesMax);
     const known = this.metadataForNextLeader(progress, entries);
     const lastIndex = prevLogIndex + entries.length;
     progress.isBehind = lastIndex < sendable;

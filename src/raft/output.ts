@@ -21,12 +21,18 @@ export type RequestNumber = number;
  */
 export type ReplyAfter = 'majority' | 'commit';
 
+/**
+ * `followerCommit` is for a forwarded write. The leader answers it at the commit, but the follower that has the client
+ * answers as soon as it knows of the commit itself, which may be earlier.
+ */
+export type ProposalReply = ReplyAfter | 'followerCommit';
+
 /** A command that a client wants to have in the log. */
 export interface Proposal {
   readonly request: RequestNumber;
   readonly command: string;
   /** @default 'majority' */
-  readonly replyAfter?: ReplyAfter;
+  readonly replyAfter?: ProposalReply;
 }
 
 /** A ReadIndex request: it asks for a commit index that is confirmed by a majority. */
@@ -34,6 +40,15 @@ export interface ReadRequest {
   readonly request: RequestNumber;
   /** The follower that will serve the read once it has applied that index; undefined for a read on the leader. */
   readonly follower?: NodeId | undefined;
+  readonly confirmation?: ReadConfirmation | undefined;
+}
+
+/** A follower's statement, made after its read began, that it still follows the leader of this term. */
+export interface ReadConfirmation {
+  readonly term: number;
+  /** The follower's data directory and incarnation; both are empty in memory. */
+  readonly directory: string;
+  readonly run: string;
 }
 
 /** An operator's request for a membership change. It is answered like a proposal. */

@@ -10,6 +10,8 @@ import type { NodeId } from './types.js';
 export class Pacing {
   /** The newest entry whose client waits until a majority knows that it is committed. */
   awaitedIndex = 0;
+  /** The newest entry whose client waits for a follower to know that: the above, or a forwarded write. */
+  storedFirstIndex = 0;
   /** Entries up to here are sent even while the leader is still storing them. */
   private overdueIndex: number;
   /** The last index of the log at the last tick. */
@@ -48,12 +50,14 @@ export class Pacing {
    *     follower    commits 7: commit 7
    *     leader      replies
    *
+   * A follower that has forwarded the write answers its client in the second line, a whole round trip earlier.
+   *
    * With a slow disk, two sequential writes cost more than a round trip. In that case all servers persist the entry in
    * parallel, and the conditional commit index follows in a heartbeat (`Leader.persisted`).
    */
   get sendableIndex(): number {
     const { majority, isDiskSlow, log } = this.state;
-    return majority > 2 || isDiskSlow || this.awaitedIndex <= log.stableIndex
+    return majority > 2 || isDiskSlow || this.storedFirstIndex <= log.stableIndex
       ? log.lastIndex
       : Math.max(log.stableIndex, this.overdueIndex);
   }

@@ -29,13 +29,14 @@ interface InFlight {
   /** 0 for a chunk. */
   readonly lastIndex: number;
   /** The conditional commit index: the follower commits up to here once it has persisted the entries. */
-  conditionalCommit: number;
-  ticks: number;
+  readonly conditionalCommit: number;
+  /** Whether it was sent while another append was in flight, which it may overtake. */
+  readonly isPipelined: boolean;
 }
 
 /**
- * A leader's view of one follower (figure 2, "Volatile state on leaders"), and the append in flight to it. At most one
- * append is in flight, so entries are batched naturally in the meantime; heartbeats are sent alongside it.
+ * A leader's view of one follower (figure 2, "Volatile state on leaders"), and the appends in flight to it. Usually
+ * at most one is in flight, so entries are batched naturally in the meantime; heartbeats are sent alongside it.
  */
 export class Progress {
   /** Highest index known to be replicated there; always below `nextIndex`. */
@@ -65,7 +66,9 @@ export class Progress {
   private ackedIncarnations: Incarnations | null = null;
 
   private replication: Replication = { mode: 'probe', isPaused: false };
-  private inFlight: InFlight | null = null;
+  /** The window, oldest first, and the ticks for which its oldest request has been the next one to be answered. */
+  private inFlight: readonly InFlight[] = [];
+  private inFlightTicks = 0;
   private sequence = 0;
   private hasAnswered = false;
   /** Whether appends have been sent since the last tick, and in the tick before. */
@@ -84,12 +87,18 @@ export class Progress {
     return Math.min(this.reportedCommit, this.matchIndex);
   }
 
+  /** The newest one, if there are several. */
   get appendInFlight(): Pick<InFlight, 'lastIndex' | 'conditionalCommit'> {
-    return this.inFlight ?? { lastIndex: 0, conditionalCommit: 0 };
+    return this.inFlight.at(-1) ?? { lastIndex: 0, conditionalCommit: 0 };
   }
 
   get nextIndex(): number {
     return this.next;
+  }
+
+  /** The first index that is neither acknowledged nor in flight. */
+  get unsentIndex(): number {
+    return Math.max(this.next, this.appendInFlight.lastIndex + 1);
   }
 
   /** Whether the logs are not known to agree. */
@@ -99,7 +108,23 @@ export class Progress {
 
   /** Whether an append may be sent now. */
   get isReady(): boolean {
-    return this.inFlight === null && !this.replication.isPaused;
+    return this.inFlight.length === 0 && !this.replication.isPaused;
+  }
+
+  /**
+   * Whether an append may follow those in flight (dissertation, section 10.2.2). Probes, snapshots and the full appends
+   * of a follower that is catching up never overlap.
+   *
+   * Safety does not depend on the window. The follower checks each append against its own log, so a success proves a match
+   * whatever has become of the other appends. Only a success raises `matchIndex`, and a conditional commit takes effect
+   * only after that check. The network may lose, repeat or reorder the appends; that costs a rejection, after which
+   * {@link discardWindow} sends the entries again.
+   *
+   * @param incarnations a follower that lacks them gets them in an append of its own, whose response acknowledges them
+   */
+  hasRoomIn(window: number, incarnations: Incarnations | undefined): boolean {
+    if (this.isProbing || this.isPaused || this.isBehind) return false;
+    return this.inFlight.length < window && (incarnations ?? null) === this.ackedIncarnations;
   }
 
   /**
@@ -165,27 +190,38 @@ export class Progress {
   /** Records that a heartbeat carries this conditional commit index for the append in flight. */
   sentConditionalCommit(index: number): void {
     this.sentCommit = Math.max(this.sentCommit, index);
-    if (this.inFlight !== null) this.inFlight.conditionalCommit = index;
+    const newest = this.inFlight.at(-1);
+    if (newest !== undefined) this.inFlight = this.inFlight.with(-1, { ...newest, conditionalCommit: index });
   }
 
-  /** Records a response. Returns the request in flight if the response belongs to it, otherwise null. */
-  answered(sequence: number): Pick<InFlight, 'lastIndex'> | null {
+  /**
+   * Records a response. Returns the request in flight to which it belongs, or null. The response also settles the earlier
+   * appends: a success covers their entries, and a rejection ends the window.
+   */
+  answered(sequence: number): Pick<InFlight, 'lastIndex' | 'isPipelined'> | null {
     this.silentTicks = 0;
     this.hasAnswered = true;
-    const { inFlight } = this;
-    if (sequence !== inFlight?.sequence) return null;
-    this.inFlight = null;
+    const inFlight = this.inFlight.find((each) => each.sequence === sequence);
+    if (inFlight === undefined) return null;
+    this.inFlight = this.inFlight.filter((each) => each.sequence > sequence);
+    this.inFlightTicks = 0;
     this.ackedIncarnations = this.incarnationsInFlight ?? this.ackedIncarnations;
     this.resume();
     return inFlight;
   }
 
-  /** The append in flight or its response was lost. Appends stay small until one succeeds. */
+  /** An append in flight or its response was lost. Appends stay small until one succeeds. */
   unreachable(): void {
-    this.inFlight = null;
-    this.incarnationsInFlight = null;
+    this.discardWindow();
     if (this.replication.mode === 'snapshot') this.replication = { ...this.replication, isPaused: true };
     else this.replication = { mode: 'probe', isPaused: true };
+  }
+
+  /** Forgets what is in flight, so that it is sent again. Later rejections of those appends are ignored. */
+  discardWindow(): void {
+    this.inFlight = [];
+    this.inFlightTicks = 0;
+    this.incarnationsInFlight = null;
     this.sentCommit = this.commitIndex;
     this.sentRound = this.ackedRound;
   }
@@ -197,9 +233,9 @@ export class Progress {
     this.wasInUse = this.isInUse;
     this.isInUse = false;
     this.awaitedTicks = Math.max(0, this.awaitedTicks - 1);
-    if (this.inFlight === null) return;
-    this.inFlight.ticks += 1;
-    if (this.inFlight.ticks >= inFlightTicksMax) this.unreachable();
+    if (this.inFlight.length === 0) return;
+    this.inFlightTicks += 1;
+    if (this.inFlightTicks >= inFlightTicksMax) this.unreachable();
   }
 
   /**
@@ -279,10 +315,11 @@ export class Progress {
   }
 
   /**
-   * The append in flight failed the consistency check. At or below `matchIndex` this means that the follower
+   * An append that was not pipelined failed the consistency check. At or below `matchIndex` this means that the follower
    * has lost entries it had acknowledged (a server restarted without its storage): start over from `nextIndex`.
    */
   rejected(nextIndex: number): void {
+    if (this.inFlight.length > 0) this.discardWindow();
     if (nextIndex <= this.matchIndex) {
       this.matchIndex = 0;
       this.reportedCommit = 0;
@@ -307,7 +344,11 @@ export class Progress {
     this.sequence += 1;
     this.isInUse = true;
     this.sentRound = readRound;
-    this.inFlight = { sequence: this.sequence, lastIndex, conditionalCommit, ticks: 0 };
+    const isPipelined = this.inFlight.length > 0;
+    this.inFlight = [
+      ...this.inFlight,
+      { sequence: this.sequence, lastIndex, conditionalCommit, isPipelined },
+    ];
     return this.sequence;
   }
 }

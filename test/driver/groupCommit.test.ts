@@ -11,6 +11,7 @@ class Groups {
   /** While this process is busy no idle time passes. */
   isBusy = false;
   private idleMs = 0;
+  intervalMs = Infinity;
   readonly commit = new GroupCommit<number>(
     {
       clock: {
@@ -22,6 +23,7 @@ class Groups {
         },
       },
       idleMs: () => this.idleMs,
+      groupIntervalMs: () => this.intervalMs,
     },
     ({ length }) => {
       this.sent.push(length);
@@ -75,6 +77,16 @@ class Groups {
 }
 
 describe('group commit', () => {
+  it('sends groups at the given interval while earlier ones are in flight', () => {
+    const groups = new Groups();
+    groups.intervalMs = 3;
+    groups.ask(3);
+    groups.pass(2);
+    expect(groups.sent).to.deep.equal([1]);
+    groups.pass(1);
+    expect(groups.sent).to.deep.equal([1, 2]);
+  });
+
   it('a single client never waits', () => {
     const groups = new Groups();
     groups.ask(1);

@@ -4,8 +4,9 @@ import { PeerChannel, PeerHealth, Peers } from '../../src/driver/peers.js';
 import type { RequestMessage, ResponseMessage } from '../../src/raft/types.js';
 import type { SendOutcome, Transport } from '../../src/driver/transport.js';
 
-function request(sequence: number, term = 1): RequestMessage {
-  const entries = { prevLogIndex: 0, prevLogTerm: 0, entries: [], leaderCommit: 0 };
+/** By default, no request continues another. */
+function request(sequence: number, term = 1, prevLogIndex = sequence): RequestMessage {
+  const entries = { prevLogIndex, prevLogTerm: 0, entries: [], leaderCommit: 0 };
   return { type: 'appendEntries', from: 0, to: 1, term, ...entries, hasQuorum: true, sequence, readRound: 0 };
 }
 
@@ -31,6 +32,7 @@ function nameOf(message: RequestMessage): number | string {
 class TestTransport implements Transport {
   readonly sent: (number | string)[] = [];
   givenUp = 0;
+  readonly finishes: ((outcome: SendOutcome) => void)[] = [];
   finish: (outcome: SendOutcome) => void = () => undefined;
   late: (response: ResponseMessage) => void = () => undefined;
 
@@ -41,6 +43,7 @@ class TestTransport implements Transport {
   ): () => void {
     this.sent.push(nameOf(message));
     this.finish = done;
+    this.finishes.push(done);
     this.late = late;
     return () => {
       this.givenUp += 1;
@@ -66,6 +69,42 @@ function channel(): { transport: TestTransport; channel: PeerChannel; events: st
   });
   return { transport, channel: peerChannel, events };
 }
+
+describe('a window of appends on the channel to a peer', () => {
+  /** The first `count` appends of a window are in flight. */
+  function withWindow(count: number): ReturnType<typeof channel> {
+    const parts = channel();
+    for (let sequence = 1; sequence <= count; sequence += 1) parts.channel.send(request(sequence, 1, 0));
+    return parts;
+  }
+
+  it('is in flight at once, up to eight appends', () => {
+    expect(withWindow(9).transport.sent).to.deep.equal([1, 2, 3, 4, 5, 6, 7, 8]);
+  });
+
+  it('ends before an append that does not continue it is sent', () => {
+    const { transport, channel } = withWindow(2);
+    channel.send(request(3));
+    transport.finishes[0]?.({ response: response(1) });
+    expect(transport.sent).to.deep.equal([1, 2]);
+    transport.finishes[1]?.({ response: response(2) });
+    expect(transport.sent).to.deep.equal([1, 2, 3]);
+  });
+
+  it('is abandoned after one failure', () => {
+    const { transport, channel, events } = withWindow(3);
+    transport.finishes[0]?.({ failure: 'lost' });
+    expect([events, transport.givenUp]).to.deep.equal([['failed 1: lost'], 2]);
+    channel.send(request(4));
+    expect(transport.sent.at(-1)).to.equal(4);
+  });
+
+  it('is abandoned for an append of a newer term', () => {
+    const { transport, channel } = withWindow(3);
+    channel.send(request(4, 2, 0));
+    expect([transport.sent.at(-1), transport.givenUp]).to.deep.equal([4, 3]);
+  });
+});
 
 describe('channel to a peer', () => {
   it('sends at once when nothing is in flight', () => {

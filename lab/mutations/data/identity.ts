@@ -92,8 +92,8 @@ export const identityMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/raft/progress.ts',
-        find: 'if (sequence !== inFlight?.sequence) return null;',
-        replace: 'if (inFlight === null) return null;',
+        find: 'this.inFlight.find((each) => each.sequence === sequence)',
+        replace: 'this.inFlight.find((each) => each.sequence <= sequence)',
       },
     ],
   },

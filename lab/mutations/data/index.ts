@@ -4,6 +4,7 @@ import type { Mutation } from '../mutation.js';
 import { accessMutations } from './access.js';
 import { commit } from './commit.js';
 import { crashes } from './crashes.js';
+import { distantFollowers } from './distantFollowers.js';
 import { earlyCommits } from './earlyCommits.js';
 import { elections } from './elections.js';
 import { handOverMutations } from './leadershipTransfer.js';
@@ -27,6 +28,7 @@ export const allMutations: readonly Mutation[] = [
   ...replication,
   ...commit,
   ...earlyCommits,
+  ...distantFollowers,
   ...elections,
   ...readsAndClients,
   ...nodes,

@@ -172,7 +172,7 @@ export const readsAndClients: readonly Mutation[] = [
     edits: [
       {
         file: 'src/raft/progress.ts',
-        find: '    if (this.inFlight.ticks >= inFlightTicksMax) this.unreachable();\n',
+        find: '    if (this.inFlightTicks >= inFlightTicksMax) this.unreachable();\n',
         replace: '',
       },
     ],
@@ -184,8 +184,8 @@ export const readsAndClients: readonly Mutation[] = [
     edits: [
       {
         file: 'src/raft/progress.ts',
-        find: '    this.inFlight = null;\n    this.incarnationsInFlight = null;\n    if',
-        replace: '    if',
+        find: '    this.inFlight = [];\n',
+        replace: '',
       },
     ],
   },

@@ -155,9 +155,8 @@ export const sessionMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/api/xmlrpc/peerMethods.ts',
-        find: 'heard(from, () => log.readAsLeader(caller, from).then(() => node.lastApplied)),',
-        replace:
-          'heard(from, () => Promise.resolve(caller === undefined ? 0 : node.status.core.commitIndex)),',
+        find: 'log.readAsLeader(caller, from, confirmationOf(caller)).then(() => node.lastApplied)',
+        replace: 'Promise.resolve(caller === undefined ? 0 : node.status.core.commitIndex)',
       },
     ],
   },

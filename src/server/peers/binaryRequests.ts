@@ -1,25 +1,34 @@
 // A request that carries attachments travels as `base64`: its JSON in UTF-8, a line feed, and then each command or chunk
-// that has attachments. The JSON has their lengths in their place.
+// that has attachments, and each command with escapes. The JSON has their lengths in their place.
 import type { Message, RequestMessage } from '../../raft/types.js';
 import { hasAttachments } from '../../util/bytes/attachments.js';
 import { type ByteString, encodeUtf8, toByteString } from '../../util/bytes/byteStrings.js';
 import { PrebuiltXml } from '../../wire/xmlrpc/index.js';
+import { isEscapedAscii } from '../stateMachine/entry/head.js';
 import { sentEntry } from '../upgrade/entryKinds.js';
 import { MessageError, parseFields, requestOf } from './messageCodec.js';
 
 /** Its length is a multiple of three, and its Base64 is short enough for V8's young generation. */
 const block = Buffer.allocUnsafeSlow(48 * 1024);
 
-/** Undefined for a message without attachments. */
-export function encodeBinaryRequest(message: Message): PrebuiltXml | undefined {
+/**
+ * Undefined for a message that has nothing to send beside its JSON.
+ * @param isAllowed whether the recipient is known to read this form, even if the message has no attachments
+ */
+export function encodeBinaryRequest(message: Message, isAllowed = false): PrebuiltXml | undefined {
   if (message.type === 'installSnapshot' && hasAttachments(message.data))
     return joinRequest({ ...message, data: message.data.length }, [message.data]);
-  if (message.type !== 'appendEntries' || !message.entries.some(({ command }) => hasAttachments(command)))
-    return undefined;
+  if (message.type !== 'appendEntries') return undefined;
+  const beside = message.entries.map(
+    (entry) =>
+      hasAttachments(entry.command) ||
+      (isAllowed && entry.kind === 'command' && isEscapedAscii(entry.command)),
+  );
+  if (!beside.includes(true)) return undefined;
   const commands: ByteString[] = [];
-  const entries = message.entries.map((entry) => {
+  const entries = message.entries.map((entry, at) => {
     const { term, index, kind, command } = entry;
-    if (!hasAttachments(command)) return sentEntry(entry);
+    if (beside[at] !== true) return sentEntry(entry);
     commands.push(command);
     return { term, index, kind, command: command.length };
   });

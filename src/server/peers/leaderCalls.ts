@@ -3,6 +3,7 @@ import { inSlices, whenReady } from '../../util/slices/inSlices.js';
 import { errorKindOf, errorTable, ServiceError, storeLimitIn } from '../../protocol/errors.js';
 import { LeaderBusyError, type LeaderCalls, REFUSAL_MS } from '../../driver/leaderRouter.js';
 import type { PendingCall } from '../../driver/pendingRequests.js';
+import type { ReadConfirmation } from '../../raft/output.js';
 import type { Urgency } from '../../driver/urgency.js';
 import { hasAttachments } from '../../util/bytes/attachments.js';
 import { partsOfText, SLICE_CHARS } from '../../util/slices/sliced.js';
@@ -20,7 +21,14 @@ import {
 import type { BlockReport } from '../blocks/removalCheck.js';
 import { reasonOf } from '../../health/sampleAnswers.js';
 import { base64OfParts } from './binaryRequests.js';
-import { LinkCutError, unknownAddressText, type PeerClient, type PeerClients } from './peerClient.js';
+import { confirmationHeaders } from './confirmationHeader.js';
+import {
+  LinkCutError,
+  unknownAddressText,
+  waitHeaders,
+  type PeerClient,
+  type PeerClients,
+} from './peerClient.js';
 import type { PeerState } from './peerWatch.js';
 import { ProposalBatches } from './proposalBatches.js';
 import { MISDIRECTED } from './recipient.js';
@@ -83,7 +91,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
       if (isCancelled) throw new ServiceError('noLeader', 'the call was given up');
       const timeoutMs = ATTEMPT_MS + Math.ceil(command.length / CHARS_PER_MS);
       const call = this.forwardTo(leader, (client) =>
-        client.call('forwarded', 'surfstore.propose', [xml, this.self], timeoutMs, waitMs()),
+        client.call('forwarded', 'surfstore.propose', [xml, this.self], timeoutMs, waitHeaders(waitMs())),
       );
       ({ cancel } = call);
       return call.promise;
@@ -91,13 +99,18 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     return { promise, cancel: () => cancel() };
   }
 
-  readIndex(leader: number): PendingCall<number> {
+  readIndex(leader: number, confirmation?: ReadConfirmation): PendingCall<number> {
     const readIndex = (value: ParsedValue): number => {
       const index = typeof value === 'bigint' ? Number(value) : value;
       if (typeof index !== 'number') throw new ServiceError('noLeader', `server ${leader} gave no index`);
       return index;
     };
-    return this.call(leader, 'surfstore.readIndex', [this.self], ATTEMPT_MS, readIndex);
+    const headers = confirmationHeaders(confirmation);
+    return this.ask(
+      leader,
+      (client) => client.call('urgent', 'surfstore.readIndex', [this.self], ATTEMPT_MS, headers),
+      readIndex,
+    );
   }
 
   /** Probes a peer over a new connection. An unknown id is reported as `silent`, because callers can send any id. */

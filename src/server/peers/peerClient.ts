@@ -16,6 +16,10 @@ export const peerHeaders = { [PEER_HEADER]: '1' };
 /** How many milliseconds a forwarded write may wait for memory. Releases up to 0.8 neither send nor obey it. */
 export const WAIT_HEADER = 'surfstore-wait-ms';
 
+export function waitHeaders(waitMsMax: number): Readonly<Record<string, string>> {
+  return { [WAIT_HEADER]: String(Math.floor(waitMsMax)) };
+}
+
 /**
  * One each for the dashboard page, a button action, the comparison of disk space, the readiness probe, a relayed sample
  * and a relayed restart check.
@@ -83,8 +87,6 @@ export class PeerClient {
   private readonly refresh: PeerClientOptions['refresh'];
   /** Names the peer and its cluster, for requests that carry data. */
   private readonly recipient: Readonly<Record<string, string>>;
-  /** The headers of the next forwarded call. */
-  private readonly forwardedHeaders: Record<string, string>;
   private reconnectedAt = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -101,7 +103,6 @@ export class PeerClient {
     this.failed = failed;
     this.refresh = refresh;
     this.recipient = headersFor(address.id, cluster);
-    this.forwardedHeaders = headersFor(address.id, cluster);
     this.raft = new XmlRpcClient({ ...to, headers: peerHeaders });
     this.dashboard = new XmlRpcClient({
       ...to,
@@ -109,7 +110,7 @@ export class PeerClient {
       bodyBytesMax: DASHBOARD_BODY_BYTES_MAX,
     });
     this.pools = {
-      forwarded: new XmlRpcClient({ ...to, headers: this.forwardedHeaders, maxSockets: forwardedMax }),
+      forwarded: new XmlRpcClient({ ...to, headers: this.recipient, maxSockets: forwardedMax }),
       urgent: new XmlRpcClient({
         ...to,
         headers: headersFor(address.id, cluster, peerHeaders),
@@ -123,22 +124,26 @@ export class PeerClient {
 
   /**
    * Calls a method of the peer; rejects with XmlRpcFault, XmlRpcTransportError or LinkCutError.
-   * @param waitMsMax for the pool `forwarded`: how long the call may wait for memory on the peer
+   * @param headers in addition to those of the pool
    */
   call(
     pool: keyof PeerClient['pools'],
     method: string,
     params: readonly XmlRpcValue[],
     timeoutMs: number,
-    waitMsMax = timeoutMs,
+    headers?: Readonly<Record<string, string>>,
   ): PendingCall<ParsedValue> {
-    if (pool === 'forwarded') this.forwardedHeaders[WAIT_HEADER] = String(Math.floor(waitMsMax));
     let cancel = (): void => undefined;
     const promise = new Promise<ParsedValue>((resolve, reject) => {
-      const request = this.pools[pool].request(method, params, { timeoutMs }, (error, value = null) => {
-        if (error !== null) this.failed?.(this.id, error);
-        this.deliver(() => (error === null ? resolve(value) : reject(error)), reject);
-      });
+      const request = this.pools[pool].request(
+        method,
+        params,
+        { timeoutMs, headers },
+        (error, value = null) => {
+          if (error !== null) this.failed?.(this.id, error);
+          this.deliver(() => (error === null ? resolve(value) : reject(error)), reject);
+        },
+      );
       cancel = () => request.abort();
     });
     return { promise, cancel };

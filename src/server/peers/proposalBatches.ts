@@ -7,7 +7,7 @@ import {
   type ParsedValue,
   type XmlRpcValue,
 } from '../../wire/xmlrpc/index.js';
-import type { PeerClient } from './peerClient.js';
+import { type PeerClient, waitHeaders } from './peerClient.js';
 
 /** After this time, the held commands join the pool's queue, so that the pool opens another connection when it may. */
 const HOLD_MS_MAX = 50;
@@ -28,13 +28,15 @@ interface Proposal {
 }
 
 /**
- * Forwards short commands to one leader. A connection carries one request at a time, and TLS connections are opened
- * slowly, so the commands that would have to wait for a connection are held and then sent in one request.
+ * Forwards short commands to one leader. The commands of one event-loop iteration share a request. A connection carries
+ * one request at a time, and TLS connections are opened slowly, so commands that would have to wait for a connection are
+ * held and then share a request too.
  */
 export class ProposalBatches {
   private readonly held = new Set<Proposal>();
   private timer: NodeJS.Timeout | undefined;
   private unbatchedUntil = 0;
+  private endOfTurn: NodeJS.Immediate | undefined;
 
   constructor(
     private readonly leader: Pick<PeerClient, 'call' | 'wouldWait'>,
@@ -57,7 +59,10 @@ export class ProposalBatches {
       if (performance.now() < this.unbatchedUntil) this.sendAlone(proposal);
       else this.held.add(proposal);
     });
-    this.sendUnlessWaiting();
+    this.endOfTurn ??= setImmediate(() => {
+      this.endOfTurn = undefined;
+      this.sendUnlessWaiting();
+    });
     return { promise, cancel: () => proposal.cancel() };
   }
 
@@ -115,7 +120,7 @@ export class ProposalBatches {
     proposals: readonly Proposal[],
   ): PendingCall<ParsedValue> {
     const waitMsMax = Math.min(...proposals.map((proposal) => proposal.waitMsMax()));
-    const call = this.leader.call('forwarded', method, params, this.timeoutMs, waitMsMax);
+    const call = this.leader.call('forwarded', method, params, this.timeoutMs, waitHeaders(waitMsMax));
     call.promise.then(this.sendUnlessWaiting, this.sendUnlessWaiting);
     return call;
   }

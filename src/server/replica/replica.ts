@@ -21,6 +21,8 @@ import { BackupRecord } from './backupRecord.js';
 import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
 import { PeerPause } from './peerPause.js';
 import { ElectionLog } from '../../health/electionLog.js';
+import { LinkTimes } from './linkTimes.js';
+import { LocalResults } from './localResults.js';
 import type { MemoryLimit } from '../admission/memoryLimit.js';
 import { MembershipLog } from './membershipLog.js';
 import { snapshotChunkChars } from './snapshotChunkSize.js';
@@ -49,6 +51,7 @@ export interface Replica {
     'canDowngrade' | 'tooLow' | 'fencedPeers' | 'risesOnDemandTo' | 'allowsPacking' | 'allowsAttachments'
   >;
   readonly wallClock: Pick<WallClock, 'now'>;
+  readonly linkTimes: Pick<LinkTimes, 'windowOf'>;
   /** See {@link LevelGate.raiseIfDue}. */
   readonly raiseIfDue: () => void;
   /** Forwards calls to the current leader. */
@@ -110,6 +113,7 @@ export function buildReplica(
   const trace = new TraceRing(TRACED_EVENTS_MAX, options.tickMs, Date.now);
   const elections = new ElectionLog();
   const slowDisks = new SlowDisks(options.electionMaxMs);
+  const linkTimes = new LinkTimes(() => performance.now());
   const peerPause = new PeerPause(options, state, systemClock);
   const followers = [(): void => gate.raiseIfBootstrapping(), (): void => router.reconsider()];
   const changed = (): void => followers.forEach((follow) => follow());
@@ -122,6 +126,7 @@ export function buildReplica(
       trace,
       elections,
       slowDisks,
+      linkTimes,
       peerPause,
       stored.listener,
       {
@@ -138,7 +143,7 @@ export function buildReplica(
     ],
     (error) => log.error({ err: error }, 'an observer threw'),
   );
-  const raft = raftConfig(setup, stored, peerPause);
+  const raft = { ...raftConfig(setup, stored, peerPause), appendWindow: linkTimes.windowOf };
   const levels = levelsOf(setup, raft, state);
   const checksums = new ChecksumComparison(state.results, log);
   const wallClock = new WallClock();
@@ -156,6 +161,7 @@ export function buildReplica(
     endOfTurn: systemDefer,
     clock: systemClock,
     idleMs: () => performance.eventLoopUtilization().idle,
+    groupIntervalMs: linkTimes.groupIntervalMs,
     snapshots: {
       entriesMax: options.snapshotEntries,
       get bytesMax() {
@@ -179,7 +185,7 @@ export function buildReplica(
   );
   const { node } = gate;
   peers.attach(node);
-  const router = new LeaderRouter(node, gate, peers.leaderCalls, systemClock, {
+  const router = new LeaderRouter(node, gate, new LocalResults(peers.leaderCalls, state), systemClock, {
     callsMax: options.waitingCallsMax,
     charsMax: options.uncommittedBytesMax,
   });
@@ -206,6 +212,7 @@ export function buildReplica(
       disk,
       diskLimit,
       wallClock,
+      linkTimes,
     },
     raiseIfDue: () => gate.raiseIfDue(),
     salt: randomSessionDigits(),

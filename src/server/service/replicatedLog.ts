@@ -7,7 +7,7 @@ import { ClientSessions, type NumberedCall } from '../../protocol/clientSessions
 import { type CommandResult, type RequestId, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { InputError } from '../../protocol/inputError.js';
-import type { ReplyAfter } from '../../raft/output.js';
+import type { ReadConfirmation, ReplyAfter } from '../../raft/output.js';
 import type { NodeId } from '../../raft/types.js';
 import { whenReady } from '../../util/slices/inSlices.js';
 import type { Command, ClientChange } from '../stateMachine/commandTable.js';
@@ -36,6 +36,8 @@ interface LogParts {
   readonly opensByEntry?: () => boolean;
   /** Whether a peer runs a version below the cluster's feature level. @default never */
   readonly isFenced?: (peer: NodeId) => boolean;
+  /** Whether a peer's forwarded writes end sooner with an early commit. @default never */
+  readonly gainsFromEarlyCommit?: (peer: NodeId) => boolean;
   /** For the ids of the sessions that clients open here: see `encodeOpenSession`. */
   readonly salt?: string;
 }
@@ -156,8 +158,8 @@ export class ReplicatedLog {
   // The methods below work only on the leader, and wait without a limit, as the course assignment demands.
 
   /** @param follower the server on whose behalf the leader reads */
-  readAsLeader(caller: Caller, follower?: NodeId): Promise<unknown> {
-    return waitFor(this.parts.node.read(follower), caller);
+  readAsLeader(caller: Caller, follower?: NodeId, confirmation?: ReadConfirmation): Promise<unknown> {
+    return waitFor(this.parts.node.read(follower, confirmation), caller);
   }
 
   /** @throws TooLargeError */
@@ -189,11 +191,12 @@ export class ReplicatedLog {
     caller: Caller,
     deliver: (propose: () => Promise<CommandResult>) => Promise<CommandResult>,
   ): Promise<CommandResult> | CommandResult {
-    const { gate, proposals, isFenced, admission } = this.parts;
+    const { gate, proposals, isFenced, admission, gainsFromEarlyCommit } = this.parts;
+    const replyAfter = gainsFromEarlyCommit?.(from) === true ? 'followerCommit' : 'commit';
     return unlessAbandoned(caller, () =>
       whenReady(proposals.forwarded(text, isFenced?.(from), caller), (checked) => {
         const propose = (): Promise<CommandResult> =>
-          waitFor(gate.propose(checked.text, 'commit', checked.urgency), caller);
+          waitFor(gate.propose(checked.text, replyAfter, checked.urgency), caller);
         // The follower ends the wait, by hanging up.
         return deliver(() => admission?.byLength(checked, caller, () => false, propose) ?? propose());
       }),

@@ -81,6 +81,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     lastApplied: () => state.lastApplied,
     opensByEntry: () => levels.canDowngrade,
     isFenced: (peer) => levels.fencedPeers.includes(peer),
+    gainsFromEarlyCommit: (peer) => replica.linkTimes.windowOf(peer) > 1,
     salt,
   });
   const keys = new KeyValueService(log, state.keys, node);

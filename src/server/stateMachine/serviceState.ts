@@ -57,6 +57,8 @@ export class ServiceState implements StateMachine<CommandResult> {
    * change the replicated state.
    */
   onApplied: (() => void) | undefined;
+  /** Called with the text and the result of each command that has a request id. The same restriction holds. */
+  onRequestResult: ((command: string, result: CommandResult) => void) | undefined;
   /** True from {@link drop} until a snapshot is installed. */
   isDropped = false;
   /** The length of the long commands that were decoded ahead and have not been applied. Refused ones never are. */
@@ -221,9 +223,11 @@ export class ServiceState implements StateMachine<CommandResult> {
     const printLike = this.level.has('attachments')
       ? (known: number) => this.decoded.takePrintLike(known, command, entry.command)
       : undefined;
-    return this.sessions.once({ request: command.request, print, printLike, index }, () =>
+    const result = this.sessions.once({ request: command.request, print, printLike, index }, () =>
       definitionOf(command).apply(this.commandTarget, command, index),
     );
+    this.onRequestResult?.(entry.command, result);
+    return result;
   }
 
   snapshot(chunkChars: number): SnapshotReader {

@@ -3,7 +3,7 @@ import type { PendingCall } from '../../driver/pendingRequests.js';
 import { RaftNode } from '../../driver/raftNode.js';
 import type { Urgency } from '../../driver/urgency.js';
 import type { RequestedChange } from '../../raft/membership/configuration.js';
-import type { ReplyAfter } from '../../raft/output.js';
+import type { ProposalReply } from '../../raft/output.js';
 import type { CommandResult } from '../../protocol/command.js';
 import { openerOf, withoutOpening } from '../stateMachine/entry/opening.js';
 import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
@@ -77,7 +77,7 @@ export class LevelGate {
    * request, and the server then opens a session with a separate entry. That does not work for a client that chose its
    * own name, so its request raises the feature level to 1 at once, unless a peer runs a level-0 version.
    */
-  propose(given: string, replyAfter?: ReplyAfter, urgency?: Urgency): PendingCall<CommandResult> {
+  propose(given: string, replyAfter?: ProposalReply, urgency?: Urgency): PendingCall<CommandResult> {
     const author = this.state?.recordsAuthors === true ? undefined : authorIn(given);
     const command = author === undefined ? given : withoutAuthor(given);
     const append: Append = (text) =>
@@ -110,7 +110,7 @@ export class LevelGate {
   private appendWithAuthor(
     command: string,
     author: AuthorText,
-    replyAfter?: ReplyAfter,
+    replyAfter?: ProposalReply,
     urgency?: Urgency,
   ): PendingCall<CommandResult> {
     const { state } = this;
@@ -134,7 +134,7 @@ export class LevelGate {
     return { promise, cancel: () => cancel() };
   }
 
-  private append(command: string, replyAfter?: ReplyAfter, urgency?: Urgency): PendingCall<CommandResult> {
+  private append(command: string, replyAfter?: ProposalReply, urgency?: Urgency): PendingCall<CommandResult> {
     const call = this.node.propose(command, replyAfter, urgency);
     if (!MAY_START_RECORDING.has(typeOf(command))) return call;
     const starting = Promise.allSettled([this.starting, call.promise]).then(() => {

@@ -47,6 +47,14 @@ describe('model checker: the search', function () {
     });
   });
 
+  for (const fault of ['losses', 'duplicates'] as const)
+    it(`exhausts two writes in a window of appends, with ${fault}`, async () => {
+      const model = { start: 'leader', terms: 0, entries: 2, servers: 2, [fault]: 1 } as const;
+      const pipelined = await search({ ...model, window: 2 });
+      expect(pipelined).to.include({ end: 'exhausted' });
+      expect(pipelined.states).to.be.above((await search(model)).states);
+    });
+
   for (const model of [
     { terms: 1, disks: 'instant' },
     { ...write, losses: 1, kills: 1, directories: true, disks: 'instant' },

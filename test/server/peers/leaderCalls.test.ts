@@ -1,6 +1,7 @@
 import { createServer, type AddressInfo } from 'node:net';
 import { expect } from 'chai';
 import { CutLinks } from '../../../src/driver/cutLinks.js';
+import { confirmationOf } from '../../../src/server/peers/confirmationHeader.js';
 import { RpcLeaderCalls } from '../../../src/server/peers/leaderCalls.js';
 import { errorTable, ServiceError, type ErrorKind } from '../../../src/protocol/errors.js';
 import type { PendingCall } from '../../../src/driver/pendingRequests.js';
@@ -90,6 +91,18 @@ describe('peers: calls to the leader', () => {
     const sent = got[0]?.[1][0];
     if (typeof sent !== 'string') throw new Error('the command is a string');
     expect(decodeCommand(sent)).to.deep.equal(decodeCommand(command));
+  });
+
+  it('readIndex carries the confirmation of the read, in no parameter', async () => {
+    const got: unknown[] = [];
+    const calls = await answeredBy((_name, params, call) => got.push([params, confirmationOf(call)]));
+    const confirmations = [
+      { term: 7, directory: 'd1', run: 'r2' },
+      { term: 1, directory: '', run: '' },
+      undefined,
+    ];
+    for (const confirmation of confirmations) await calls.readIndex(1, confirmation).promise;
+    expect(got).to.deep.equal(confirmations.map((confirmation) => [[0], confirmation]));
   });
 
   for (const index of [0, 17, 2 ** 40]) {

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { AppendEntries, Entry, RequestMessage } from '../../../src/raft/types.js';
+import { decodeBinaryRequest } from '../../../src/server/peers/binaryRequests.js';
 import { decodeRequest } from '../../../src/server/peers/messageCodec.js';
 import { messageXml } from '../../../src/server/peers/messageXml.js';
 import { parseMethodCall, serializeValuePieces } from '../../../src/wire/xmlrpc/index.js';
@@ -41,6 +42,19 @@ async function shared(message: AppendEntries): Promise<Uint8Array[]> {
 }
 
 describe('messages as parameters', () => {
+  it('carry commands with escapes as bytes, but only ASCII, and only to a peer that reads them', async () => {
+    const escaped = JSON.stringify({ value: '"a"\n'.repeat(100) });
+    const parameterOf = async (command: string, readsBinary: boolean) => {
+      const xml = await messageXml(appendOf(1, entriesOf([command, 'é'])), readsBinary);
+      return parseMethodCall(Buffer.concat(methodCallBody('m', [xml])).toString()).params[0];
+    };
+    const bytes = Buffer.from((await parameterOf(escaped, true)) as Uint8Array);
+    expect(bytes.toString('latin1').endsWith(escaped)).to.equal(true);
+    expect(decodeBinaryRequest(bytes)).to.deep.equal(appendOf(1, entriesOf([escaped, 'é'])));
+    expect(await parameterOf(escaped, false)).to.be.a('string');
+    for (const other of ['é', '中']) expect(await parameterOf(escaped + other, true)).to.be.a('string');
+  });
+
   it('arrive as they were sent, whatever is in their commands and however large these are', async () => {
     const command = fc
       .tuple(fc.string({ unit: anyCodePoint }), fc.boolean())

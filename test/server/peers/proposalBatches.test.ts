@@ -55,6 +55,13 @@ describe('peers: commands that would wait for a connection to the leader', () =>
     expect(requests).to.deep.equal(['surfstore.propose first', 'surfstore.proposeAll a,b,c']);
   });
 
+  it('share a request with the others of their event-loop iteration, even if a connection is free', async () => {
+    const propose = await occupied(echo);
+    await outcomesOf([propose('a')]);
+    expect(await outcomesOf(['b', 'c'].map(propose))).to.deep.equal(['b', 'c']);
+    expect(requests.at(-1)).to.equal('surfstore.proposeAll b,c');
+  });
+
   it('all get the fault of the whole request', async () => {
     const propose = await occupied(() => Promise.reject(new XmlRpcFault(2, 'isCrashed: yes')));
     expect(await outcomesOf(['a', 'b'].map(propose))).to.deep.equal([2, 2]);

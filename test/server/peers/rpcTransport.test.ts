@@ -8,7 +8,8 @@ import { HttpListener, ListenError } from '../../../src/server/listener/listener
 import { ServiceError } from '../../../src/protocol/errors.js';
 import type { RequestMessage, ResponseMessage } from '../../../src/raft/types.js';
 import { answerPeer } from '../../../src/server/peers/raftReceiver.js';
-import { methodOfRequest, RpcTransport } from '../../../src/server/peers/rpcTransport.js';
+import { methodOfRequest } from '../../../src/server/peers/raftLink.js';
+import { RpcTransport } from '../../../src/server/peers/rpcTransport.js';
 import type { PeerRequestHandler, SendOutcome } from '../../../src/driver/transport.js';
 import {
   handleXmlRpc,

@@ -6,6 +6,7 @@ import type { MethodsForPeers } from './surfstoreMethods.js';
 import { flag, serverId, textOrBytes } from './validate.js';
 import type { Replica } from '../../replica/replica.js';
 import type { DashboardCalls } from '../../peers/dashboardCalls.js';
+import { confirmationOf } from '../../peers/confirmationHeader.js';
 import type { PeerResolver } from '../../peers/peerResolver.js';
 
 type PeerReplica = Pick<Replica, 'node' | 'receiver'>;
@@ -108,7 +109,10 @@ function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Me
       'int',
       'Only for the servers of this cluster: an index up to which the log is committed, confirmed by a majority since ' +
         'the call. On the leader only.',
-      ([from], { caller }) => heard(from, () => log.readAsLeader(caller, from).then(() => node.lastApplied)),
+      ([from], { caller }) =>
+        heard(from, () =>
+          log.readAsLeader(caller, from, confirmationOf(caller)).then(() => node.lastApplied),
+        ),
     ),
     appendEntries,
     raftMethod('surfstore.installSnapshot', receiver),
