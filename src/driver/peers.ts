@@ -133,11 +133,11 @@ interface InFlight extends RequestInFlight {
 /**
  * A bounded number of requests in flight. Only the newest waiting request is kept, since it supersedes the older ones.
  * A request from a newer term does not wait: the oldest request in flight is abandoned to make way for it. The appends
- * of one window count as one request.
+ * of one window count as one request, also while they wait: without its first append, the others would be rejected.
  */
 class Lane {
   private readonly inFlight: InFlight[] = [];
-  private waiting: RequestMessage | undefined;
+  private waiting: RequestMessage[] = [];
   private epoch = 0;
 
   constructor(
@@ -148,19 +148,22 @@ class Lane {
   ) {}
 
   send(request: RequestMessage): void {
-    const oldest = this.inFlight[0];
-    if (this.hasCapacity() || this.continuesWindow(request)) this.start(request);
-    else if (oldest !== undefined && oldest.request.term < request.term) {
-      this.waiting = undefined;
+    const { inFlight, waiting } = this;
+    const isOfNewerTerm = (inFlight[0]?.request.term ?? Infinity) < request.term;
+    if (continuesWindow(request, waiting.at(-1), waiting.length)) waiting.push(request);
+    else if (waiting.length === 0 && continuesWindow(request, inFlight.at(-1)?.request, inFlight.length))
+      this.start(request);
+    else if (this.hasCapacity() || isOfNewerTerm) {
+      this.waiting = [];
       this.makeRoom();
       this.start(request);
-    } else this.waiting = request;
+    } else this.waiting = [request];
   }
 
   reset(): void {
     this.epoch += 1;
     for (const sent of this.inFlight.splice(0)) this.giveUp(sent);
-    this.waiting = undefined;
+    this.waiting = [];
   }
 
   private start(request: RequestMessage): void {
@@ -172,13 +175,11 @@ class Lane {
         const isAnswered = 'response' in outcome;
         // The core discards the rest of the window, whose failures it would take for those of its next append.
         if (!isAnswered) this.makeRoom();
-        const waiting = this.hasCapacity() ? this.waiting : undefined;
-        if (waiting !== undefined) this.waiting = undefined;
         this.listener.requestEnded?.(entry, isAnswered ? 'answered' : 'failed');
         if (isAnswered) this.reports.answered(request, outcome.response);
         else this.reports.failed(request, outcome.failure);
-        // The answer may have caused a newer request, which is then sent instead.
-        if (waiting !== undefined && this.hasCapacity()) this.start(waiting);
+        // The answer may have caused a newer request, which has then been sent instead.
+        if (this.hasCapacity()) for (const waiting of this.waiting.splice(0)) this.start(waiting);
       },
       (response) => {
         if (epoch === this.epoch) this.reports.late(response);
@@ -189,18 +190,9 @@ class Lane {
     this.listener.requestSent?.(entry);
   }
 
-  private continuesWindow(request: RequestMessage): boolean {
-    const last = this.inFlight.at(-1)?.request;
-    if (request.type !== 'appendEntries' || last?.type !== 'appendEntries') return false;
-    const isNext =
-      request.term === last.term && request.prevLogIndex === last.prevLogIndex + last.entries.length;
-    return isNext && this.waiting === undefined && this.inFlight.length < APPEND_WINDOW_MAX;
-  }
-
   /** Abandons the oldest requests until another one may start. */
   private makeRoom(): void {
-    const count = Math.max(0, this.inFlight.length + 1 - this.inFlightMax);
-    for (const sent of this.inFlight.splice(0, count)) this.giveUp(sent);
+    while (!this.hasCapacity()) for (const oldest of this.inFlight.splice(0, 1)) this.giveUp(oldest);
   }
 
   private giveUp(sent: InFlight): void {
@@ -216,6 +208,13 @@ class Lane {
   private hasCapacity(): boolean {
     return this.inFlight.length < this.inFlightMax;
   }
+}
+
+/** Whether an append begins where the last one of a window of this size ends, and that window has room. */
+function continuesWindow(request: RequestMessage, last: RequestMessage | undefined, size: number): boolean {
+  if (request.type !== 'appendEntries' || last?.type !== 'appendEntries' || size >= APPEND_WINDOW_MAX)
+    return false;
+  return request.term === last.term && request.prevLogIndex === last.prevLogIndex + last.entries.length;
 }
 
 /** Whether the core must be told that this request failed. Heartbeats and pre-votes are repeated anyway. */

@@ -91,6 +91,19 @@ describe('a window of appends on the channel to a peer', () => {
     expect(transport.sent).to.deep.equal([1, 2, 3]);
   });
 
+  it('waits as a whole for the end of a discarded window, also if it grows with the last answer', () => {
+    const transport = new TestTransport();
+    const sending: PeerChannel = new PeerChannel(transport, {
+      answered: (message) => (nameOf(message) === 2 ? sending.send(request(5, 1, 0)) : undefined),
+      failed: () => undefined,
+      late: () => undefined,
+    });
+    for (const sequence of [1, 2]) sending.send(request(sequence, 1, 7));
+    for (const sequence of [3, 4]) sending.send(request(sequence, 1, 0));
+    for (const sequence of [1, 2]) transport.finishes[sequence - 1]?.({ response: response(sequence) });
+    expect(transport.sent).to.deep.equal([1, 2, 3, 4, 5]);
+  });
+
   it('is abandoned after one failure', () => {
     const { transport, channel, events } = withWindow(3);
     transport.finishes[0]?.({ failure: 'lost' });

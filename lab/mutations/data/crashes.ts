@@ -37,8 +37,8 @@ export const crashes: readonly Mutation[] = [
     edits: [
       {
         file: 'src/driver/peers.ts',
-        find: 'else this.waiting = request;',
-        replace: 'else this.waiting ??= request;',
+        find: 'else this.waiting = [request];',
+        replace: 'else if (waiting.length === 0) this.waiting = [request];',
       },
     ],
   },

@@ -109,9 +109,9 @@ export const distantFollowers: readonly Mutation[] = [
   },
   {
     id: 'aw11',
-    title: 'an append that waits for the end of a window is dropped',
+    title: 'an append replaces the waiting one that it continues, so the gap is never closed',
     source,
-    edits: [{ file: peers, find: 'this.hasCapacity() ? this.waiting : undefined', replace: 'this.waiting' }],
+    edits: [{ file: peers, find: 'waiting.push(request)', replace: 'this.waiting = [request]' }],
   },
   {
     id: 'aw12',

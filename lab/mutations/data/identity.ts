@@ -375,8 +375,8 @@ export const identityMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/driver/peers.ts',
-        find: 'oldest.request.term < request.term',
-        replace: 'oldest.request.term > request.term',
+        find: '?? Infinity) < request.term',
+        replace: '?? 0) > request.term',
       },
     ],
   },

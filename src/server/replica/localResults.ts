@@ -15,6 +15,8 @@ const COMPARED_CHARS_MAX = 16 * SLICE_CHARS;
  * Answers a forwarded write when this server applies its entry, if that happens before the leader's answer arrives. An
  * applied entry is committed, and has the same result on every server. Only a command with a request id is answered in
  * this way: any entry with its text is then an attempt of the same request, and a later attempt repeats the result.
+ *
+ * A change of a file waits for the leader, because testers then expect its version from the leader's `tester_getversion`.
  */
 export class LocalResults implements Calls {
   /** Keyed by {@link bodyOf} the text, because a leader may remove the author. */

@@ -57,7 +57,7 @@ export class ServiceState implements StateMachine<CommandResult> {
    * change the replicated state.
    */
   onApplied: (() => void) | undefined;
-  /** Called with the text and the result of each command that has a request id. The same restriction holds. */
+  /** Called with the text and the result of each command that has a request id and changes no file. The same restriction holds. */
   onRequestResult: ((command: string, result: CommandResult) => void) | undefined;
   /** True from {@link drop} until a snapshot is installed. */
   isDropped = false;
@@ -226,7 +226,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     const result = this.sessions.once({ request: command.request, print, printLike, index }, () =>
       definitionOf(command).apply(this.commandTarget, command, index),
     );
-    this.onRequestResult?.(entry.command, result);
+    if (this.filesAt !== index) this.onRequestResult?.(entry.command, result);
     return result;
   }
 

@@ -2,7 +2,11 @@ import { expect } from 'chai';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { LocalResults } from '../../../src/server/replica/localResults.js';
 import { withAuthor } from '../../../src/server/stateMachine/entry/author.js';
-import { encodeOpenSession, encodePut } from '../../../src/server/stateMachine/entry/encode.js';
+import {
+  encodeOpenSession,
+  encodePut,
+  encodeUpdateFile,
+} from '../../../src/server/stateMachine/entry/encode.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { turn, watched } from '../../driver/routerBench.js';
 
@@ -68,6 +72,13 @@ describe('a forwarded write whose entry this server applies before the leader an
     const call = forward(expired);
     await apply(expired);
     expect(call.outcome).to.equal('waits');
+  });
+
+  it('waits for the leader if it changes a file', async () => {
+    const update = encodeUpdateFile('f', 1, ['h'], request);
+    const call = forward(update);
+    await apply(update);
+    expect([call.outcome, state.files.size]).to.deep.equal(['waits', 1]);
   });
 
   it('gets nothing once it is canceled', async () => {
