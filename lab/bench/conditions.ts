@@ -21,7 +21,7 @@ export function describeConditions({ secure, allAddresses, roundTripMs }: Condit
 
 /** A relay in this process, which delays each direction by half of the round trip. */
 export async function startRelay(target: number, roundTripMs: number): Promise<TcpProxy> {
-  const relay = await TcpProxy.start(target, { delayMs: roundTripMs / 2 });
+  const relay = await TcpProxy.start(target, { delayMs: roundTripMs / 2, isNeverEarly: true });
   atEnd(() => relay.close());
   return relay;
 }

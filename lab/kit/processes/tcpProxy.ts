@@ -7,11 +7,15 @@ interface ProxyOptions {
   readonly port?: number;
   /** The latency in each direction. @default 0 */
   readonly delayMs?: number;
+  /** A timer may fire up to a millisecond early. With this option, the process sleeps for the rest of the delay. */
+  readonly isNeverEarly?: boolean;
   /** Limits the bandwidth: each chunk is held until the returned promise resolves. */
   readonly throttle?: (bytes: number, isRequest: boolean) => Promise<void>;
   /** Sees each chunk when it is forwarded. */
   readonly onChunk?: (chunk: Buffer, isRequest: boolean, connection: ProxyConnection) => void;
 }
+
+const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4));
 
 /** Sees each chunk before it is forwarded, and returns the bytes to forward in its place. */
 type Filter = (chunk: Buffer, isRequest: boolean, connection: ProxyConnection) => Buffer;
@@ -65,10 +69,14 @@ export class ProxyConnection {
 
   private forward(from: Socket, to: Socket): Promise<void> {
     const isRequest = from === this.caller;
-    const { delayMs = 0, throttle, onChunk } = this.options;
+    const { delayMs = 0, isNeverEarly = false, throttle, onChunk } = this.options;
     const afterHold = (action: () => void): unknown => (this.held ? this.held.push(action) : action());
+    const notBefore = (dueAtMs: number, action: () => void): void => {
+      if (isNeverEarly) Atomics.wait(NEVER_NOTIFIED, 0, 0, Math.max(0, dueAtMs - performance.now()));
+      action();
+    };
     const afterDelay = (action: () => void): unknown =>
-      delayMs > 0 ? setTimeout(action, delayMs) : action();
+      delayMs > 0 ? setTimeout(notBefore, delayMs, performance.now() + delayMs, action) : action();
     const link = new Transform({
       transform: (chunk: Buffer, _encoding, next): void => {
         const send = (): void => {

@@ -5,9 +5,10 @@ import type { NodeId } from '../../raft/types.js';
 
 /** A minimum covers between one and two periods of this length, which include many heartbeats. */
 const PERIOD_MS = 10_000;
-/** With a shorter round trip, servers wait for their processors rather than for the link, and more appends only cost. */
-const LONG_ROUND_TRIP_MS = 2;
-/** Appends follow each other at no shorter intervals, nor faster than a disk can sync them. */
+/**
+ * Appends follow each other at no shorter intervals, nor faster than a disk can sync them. Within such a round trip,
+ * servers wait for their processors rather than for the link, and more appends only cost time.
+ */
 const INTERVAL_MS_MIN = 1;
 
 /** Load only adds to a duration, so the shortest recent one is that of the link or the disk itself. */
@@ -56,7 +57,7 @@ export class LinkTimes implements NodeListener {
       if (!members.some(({ id }) => id === peer)) this.roundTrips.delete(peer);
   }
 
-  /** More than 1 only if the round trip is long, and longer than a write to this server's disk. */
+  /** More than 1 only if the round trip takes longer than a millisecond, and longer than a write to this server's disk. */
   readonly windowOf = (peer: NodeId): number => this.windowFor(this.roundTrips.get(peer)?.ms ?? 0);
 
   /** The interval at which groups fill the window of the most distant follower that a majority needs. */
@@ -68,7 +69,7 @@ export class LinkTimes implements NodeListener {
   };
 
   private windowFor(roundTripMs: number): number {
-    if (roundTripMs < LONG_ROUND_TRIP_MS) return 1;
-    return Math.min(APPEND_WINDOW_MAX, Math.ceil(roundTripMs / Math.max(INTERVAL_MS_MIN, this.disk.ms)));
+    const intervals = Math.ceil(roundTripMs / Math.max(INTERVAL_MS_MIN, this.disk.ms));
+    return Math.min(APPEND_WINDOW_MAX, Math.max(1, intervals));
   }
 }

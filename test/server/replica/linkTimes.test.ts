@@ -17,12 +17,12 @@ describe('the window towards a follower', () => {
     times.requestEnded({ request: { ...requests.heartbeat, to }, startedAt }, outcome);
   }
 
-  it('grows with the round trip, from 2 ms on', () => {
-    const windows = [0.3, 1.9, 2.3, 5, 20, 300].map((ms, peer) => {
+  it('grows with the round trip, beyond a millisecond', () => {
+    const windows = [0.9, 1.5, 2.3, 5, 20, 300].map((ms, peer) => {
       answer(ms, peer);
       return times.windowOf(peer);
     });
-    expect(windows).to.deep.equal([1, 1, 3, 5, 8, 8]);
+    expect(windows).to.deep.equal([1, 2, 3, 5, 8, 8]);
     expect(times.windowOf(9)).to.equal(1);
   });
 
