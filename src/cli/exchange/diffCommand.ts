@@ -4,9 +4,8 @@ import { backupPast } from '../../backup/backupPast.js';
 import { SavedBlocks } from '../../backup/savedBlocks.js';
 import { readContent } from '../../client/api/contents.js';
 import { ClientError, MetadataClient, type Moment } from '../../client/index.js';
-import { terminalLines } from '../../config/savedText.js';
 import { treatOutputAs } from '../../process/stdio.js';
-import { liveRecord, NOUNS } from '../../protocol/records.js';
+import { type FileRecord, type KeyRecord, liveRecord, NOUNS } from '../../protocol/records.js';
 import { contentOf, covers, type Scope } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
 import { counted } from '../../util/format.js';
@@ -16,6 +15,7 @@ import { clientCommand, type ClientFlags, CommandError, EXIT, print, warn } from
 import type { FileContents } from '../shared/fileContents.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { KeyFile } from './keyFile.js';
+import { type KeyFileFlags, withKeyFileFlags } from './keyFileFlags.js';
 import {
   BACKUP_HELP,
   listCluster,
@@ -25,9 +25,9 @@ import {
   selectPermanent,
   verifyBackup,
 } from './listings.js';
-import { createPatch, type Side } from './patches.js';
+import { createPatch, printPatch, type Side } from './patches.js';
 
-interface Flags extends ClientFlags {
+interface Flags extends ClientFlags, KeyFileFlags {
   readonly keys?: boolean;
   readonly at?: Moment;
   readonly fromBackup?: string;
@@ -38,6 +38,7 @@ interface Flags extends ClientFlags {
 }
 
 interface Source extends Side {
+  readonly permanent: ReadonlyMap<string, FileRecord | KeyRecord>;
   /** Whether the scope has no name, not even an expiring key. */
   readonly isEmpty: boolean;
   /** @throws if names that are equal may still lack their contents */
@@ -45,12 +46,12 @@ interface Source extends Side {
 }
 
 export function diffCommand(program: Command): void {
-  clientCommand(
+  const command = clientCommand(
     program,
     'diff',
     'list the files or keys that were added, changed or deleted since a moment, a backup or an export; exits with 1 if there are any',
   )
-    .argument('[prefix]', 'only names that begin with this', '')
+    .argument('[prefix]', 'only names that begin with this (default: that of --prefix, or all names)')
     .option('--keys', 'compare keys instead of files')
     .option('--at <when>', `compare with ${MOMENT_HELP}`, parseMoment)
     .option('--from-backup <path>', `compare with ${BACKUP_HELP}`)
@@ -58,7 +59,8 @@ export function diffCommand(program: Command): void {
       new Option('--file <file>', 'compare the keys with a file that kv import could read; - is stdin')
         .conflicts(['at', 'fromBackup'])
         .implies({ keys: true }),
-    )
+    );
+  withKeyFileFlags(command)
     .option('--patch', 'also show a unified diff of each text')
     .option('--json', 'print each difference as a line of JSON')
     .option('--fail-on-empty', 'exit with 2 if neither side has a name to compare')
@@ -74,9 +76,20 @@ function failAsDiff(error: unknown): never {
   throw hasOwnCode ? error : new CommandError(messageOf(error), EXIT.usage);
 }
 
-async function diff(config: string, prefix: string, flags: Flags, command: Command): Promise<void> {
+async function diff(
+  config: string,
+  given: string | undefined,
+  flags: Flags,
+  command: Command,
+): Promise<void> {
   if ((flags.at ?? flags.fromBackup ?? flags.file) === undefined)
     throw new CommandError('say what to compare with: --at, --from-backup or --file', EXIT.usage);
+  if (flags.file === undefined && (flags.format ?? flags.prefix ?? flags.stripPrefix) !== undefined)
+    throw new CommandError(
+      '--format, --prefix and --strip-prefix need --file; to compare only some names, give their prefix as an argument',
+      EXIT.usage,
+    );
+  const prefix = given ?? flags.prefix ?? '';
   treatOutputAs('comparison');
   const scope = prefixScope(flags.keys === true ? 'keys' : 'files', prefix);
   await withContents(config, flags, async (contents) => {
@@ -102,11 +115,8 @@ async function diff(config: string, prefix: string, flags: Flags, command: Comma
   });
 }
 
-async function readOtherSide(
-  contents: FileContents,
-  scope: Scope,
-  { at, fromBackup, file }: Flags,
-): Promise<Source> {
+async function readOtherSide(contents: FileContents, scope: Scope, flags: Flags): Promise<Source> {
+  const { at, fromBackup, file } = flags;
   if (fromBackup !== undefined) {
     const backup = await openBackup(fromBackup, scope, at);
     const past = backupPast(backup, await SavedBlocks.beside(backup.file), contents.blocks, scope);
@@ -117,7 +127,7 @@ async function readOtherSide(
     };
   }
   if (file === undefined) return readCluster(contents, scope, at);
-  const { records, title, whyIncomplete } = await KeyFile.read(file);
+  const { records, title, whyIncomplete } = await KeyFile.read(file, flags);
   if (whyIncomplete !== undefined) warn(`warning: ${whyIncomplete}`);
   for (const name of records.keys()) if (!covers(scope, name)) records.delete(name);
   return toSide(contents, records, title);
@@ -143,7 +153,6 @@ async function printDifference(name: string, before: Side, after: Side, flags: F
   if (flags.json === true) print(JSON.stringify({ change, name, patch }));
   else {
     print(`${change} ${quoteName(name)}`);
-    // `print` would pass on the escape sequences that select a colour.
-    if (patch !== undefined) print(process.stdout.isTTY ? terminalLines(patch) : patch);
+    if (patch !== undefined) printPatch(patch);
   }
 }

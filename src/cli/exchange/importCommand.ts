@@ -10,9 +10,11 @@ import { WriteLedger } from '../undo/writeLedger.js';
 import { historyBytesOf, planImport, requireSizes } from './importPlan.js';
 import { ImportRun, readHistory } from './importRun.js';
 import { KEY_FILE_MIB_MAX, KeyFile } from './keyFile.js';
+import { type KeyFileFlags, withKeyFileFlags } from './keyFileFlags.js';
 import { findCommonPrefix, selectPermanent } from './listings.js';
 
-interface Flags extends ClientFlags {
+interface Flags extends ClientFlags, KeyFileFlags {
+  readonly patch?: boolean;
   readonly dryRun?: boolean;
   readonly deleteMissing?: string;
   readonly all?: boolean;
@@ -20,10 +22,12 @@ interface Flags extends ClientFlags {
 }
 
 export function importCommand(kv: Command): void {
-  writeCommand(kv, 'import', 'write the keys of a file that differ from those in the cluster')
+  withKeyFileFlags(
+    writeCommand(kv, 'import', 'write the keys of a file that differ from those in the cluster'),
+  )
     .argument(
       '<file>',
-      `the output of kv export, kv get --prefix, consul kv export or etcdctl get --prefix -w json, up to ${KEY_FILE_MIB_MAX} MiB; - is stdin`,
+      `the output of kv export, kv get --prefix, consul kv export or etcdctl get --prefix -w json, up to ${KEY_FILE_MIB_MAX} MiB, or settings with --format; - is stdin`,
     )
     .option('--delete-missing <prefix>', 'also delete the keys with this prefix that the file lacks')
     .option('--all', "allow the empty prefix '', which covers every key")
@@ -34,6 +38,7 @@ export function importCommand(kv: Command): void {
       STEPS_MAX,
     )
     .option('--dry-run', 'only show the plan')
+    .option('--patch', 'with --dry-run: also show the values, as a unified diff from the cluster to the file')
     .action(importKeys);
 }
 
@@ -49,7 +54,13 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
       "to delete every key that the file lacks, give both --delete-missing '' and --all",
       EXIT.usage,
     );
-  const file = await KeyFile.read(path);
+  if (prefix?.startsWith(flags.prefix ?? '') === false)
+    throw new CommandError(
+      `--delete-missing cannot reach beyond --prefix; give it a prefix that begins with ${JSON.stringify(flags.prefix)}`,
+      EXIT.usage,
+    );
+  if (flags.patch === true && !dryRun) throw new CommandError('--patch needs --dry-run', EXIT.usage);
+  const file = await KeyFile.read(path, flags);
   const names = [...selectPermanent(file.records, file.title).keys()];
   requireComplete(file, names, prefix);
   await withContents(config, { timeout, note }, async ({ session, blocks }) => {
@@ -57,13 +68,13 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
     const store = revertStore(ledger.client, blocks);
     const { comparison, plan } = await planImport(store, file, prefix);
     const neighbors = spareNeighbors(plan, file, prefix ?? '');
-    if (prefix !== undefined) warnOfCoverage(plan, file, prefix);
+    if (prefix !== undefined && !file.hasSettings) warnOfCoverage(plan, file, prefix);
     await requireSizes(plan.steps, file, config);
     const history = await readHistory(store);
     if (history !== undefined) warnOfBudget(plan, comparison, history.keys);
     const unchanged = names.filter((name) => !plan.steps.has(name) && !plan.skipped.has(name)).length;
     const run = new ImportRun(store, plan, unchanged);
-    if (dryRun) run.show();
+    if (dryRun) await run.show(flags.patch === true ? comparison : undefined);
     else await ledger.run(() => run.write(comparison, ledger, history, flags.transactionKeys));
     const folder = JSON.stringify(`${prefix ?? ''}/`);
     for (const name of neighbors)

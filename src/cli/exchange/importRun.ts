@@ -1,5 +1,7 @@
 // Shows or writes the plan of an import, and prints the outcome.
 import type { HistoryStatus } from '../../protocol/history.js';
+import type { Listing } from '../../protocol/pagedReads.js';
+import { liveRecord } from '../../protocol/records.js';
 import type { Comparison, Plan } from '../../revert/plan.js';
 import { CONCURRENT_WRITE, Report } from '../../revert/report.js';
 import { StepWriter } from '../../revert/steps.js';
@@ -10,6 +12,7 @@ import { withProgress } from '../shared/progress.js';
 import type { WriteLedger } from '../undo/writeLedger.js';
 import { orderSteps } from './importPlan.js';
 import { findCommonPrefix, quoteName } from './listings.js';
+import { createPatch, printPatch, type Side } from './patches.js';
 
 type Verb = 'add' | 'change' | 'delete';
 
@@ -31,9 +34,19 @@ export class ImportRun {
       );
   }
 
-  show(): void {
+  /** @param patched the values of the plan, if they are to be shown */
+  async show(patched?: Comparison): Promise<void> {
     const names = [...this.plan.steps.keys()];
-    for (const name of names) print(`${this.verbOf(name)} ${quoteName(name)}`);
+    for (const name of names) {
+      print(`${this.verbOf(name)} ${quoteName(name)}`);
+      if (patched === undefined) continue;
+      const { present, past } = patched;
+      const sideOf = ({ records }: Listing): Side => ({
+        find: (key) => liveRecord(records.get(key)),
+        read: (record) => past.read(record),
+      });
+      printPatch(await createPatch(name, sideOf(present), sideOf(past)));
+    }
     print(`dry run: ${this.summarize(names, (verb) => `to ${verb}`)}; nothing was written`);
     if (names.length > 0) warn('a dry run does not check the permission to write, or the room in the store');
   }

@@ -1,8 +1,9 @@
-// Reads and checks a whole file of keys, in any format of `keyFormats.ts`.
+// Reads and checks a whole file of keys, in any format of `keyFormats.ts` or of `settings`.
 import { shown } from '../../config/savedText.js';
 import { processHeap } from '../../process/heap.js';
 import { InputError } from '../../protocol/inputError.js';
-import type { KeyRecord } from '../../protocol/records.js';
+import { checkAnyKey, checkKey } from '../../protocol/keyInput.js';
+import { CLUSTER_KEY, type KeyRecord } from '../../protocol/records.js';
 import { findSyntaxError, notJson } from '../../protocol/valueInput.js';
 import { contentOf } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
@@ -10,6 +11,7 @@ import { counted } from '../../util/format.js';
 import { CommandError, EXIT, terminalText, warn } from '../shared/command.js';
 import { warnOfRounding } from '../shared/givenValues.js';
 import { nameOf, readLongInput } from '../shared/inputFile.js';
+import type { KeyFileFlags } from './keyFileFlags.js';
 import {
   END_LINE,
   isEtcdAnswer,
@@ -19,11 +21,16 @@ import {
   readOwnEntry,
   withConsulExportNames,
 } from './keyFormats.js';
+import { LineError, type SettingsFormat } from './settings/setting.js';
+import { guessFormat, readSettings, SETTINGS_MIB_MAX } from './settings/settingsFile.js';
 
 /** The file, its keys and their present values are in memory together. */
 export const KEY_FILE_MIB_MAX = 256;
 
+/** The heap that a key takes besides its name and value. */
+const RECORD_BYTES = 256;
 const MIB = 1024 * 1024;
+const ENDS_IN_WORD = /[\p{L}\p{N}]$/u;
 const LINE_END = /\r\n|\r|\n/;
 
 export class KeyFile {
@@ -39,17 +46,33 @@ export class KeyFile {
   private charsSinceHeapCheck = 0;
 
   /** @param file a path, or `-` for stdin @throws CommandError, which names the line */
-  static async read(file: string): Promise<KeyFile> {
-    const keys = new KeyFile(nameOf(file));
-    const text = await readLongInput(file, KEY_FILE_MIB_MAX, 'export and import one prefix at a time');
-    // The output of Consul is indented, and so is that of etcd after jq.
-    const isDocument = /^\s*(?:\[|\{\s*[\r\n])/.test(text);
-    for (const [at, part] of (isDocument ? [text] : text.split(LINE_END)).entries())
-      if (part.trim() !== '') keys.addJson(isDocument ? part : part.trim(), at + 1);
+  static async read(file: string, flags: KeyFileFlags): Promise<KeyFile> {
+    const keys = new KeyFile(nameOf(file), flags);
+    const { format, prefix = '', stripPrefix = '' } = flags;
+    const text = await readLongInput(
+      file,
+      keys.hasSettings ? SETTINGS_MIB_MAX : KEY_FILE_MIB_MAX,
+      keys.adviceOnSize,
+    );
+    if (format === undefined) keys.addExport(text);
+    else await keys.addSettings(text, format);
+    const [first] = keys.records.keys();
+    if (first !== undefined && ENDS_IN_WORD.test(prefix) && !ENDS_IN_WORD.test(stripPrefix))
+      warn(
+        `warning: --prefix does not end with a separator such as /, so the names are like ${shown(first)}`,
+      );
     return keys;
   }
 
-  private constructor(readonly title: string) {}
+  private constructor(
+    readonly title: string,
+    private readonly flags: KeyFileFlags,
+  ) {}
+
+  /** Whether the file was read with `--format`. Unlike an export, it is not a part of something larger. */
+  get hasSettings(): boolean {
+    return this.flags.format !== undefined;
+  }
 
   /** Undefined if the file shows that it has all the keys of its source. */
   get whyIncomplete(): string | undefined {
@@ -66,6 +89,48 @@ export class KeyFile {
 
   refuseKey(name: string, reason: string): CommandError {
     return this.refuseLine(this.lines.get(name) ?? 1, `the key ${shown(name)} ${reason}`);
+  }
+
+  private get adviceOnSize(): string {
+    return this.hasSettings ? 'split the file' : 'export and import one prefix at a time';
+  }
+
+  private async addSettings(text: string, format: SettingsFormat): Promise<void> {
+    let line = 1;
+    try {
+      for (const setting of await readSettings(text, format, (bytes) => this.requireHeap(bytes))) {
+        ({ line } = setting);
+        this.requireHeap(setting.name.length + setting.value.length + RECORD_BYTES);
+        const record = this.renamed({ name: checkKey(setting.name), value: setting.value, revision: 0 });
+        const earlier = this.lines.get(record.name);
+        if (earlier !== undefined)
+          throw new InputError(
+            `line ${earlier} also gives the key ${shown(record.name)}; remove or rename one of them`,
+          );
+        this.records.set(record.name, record);
+        this.lines.set(record.name, line);
+      }
+    } catch (error) {
+      if (error instanceof LineError) throw this.refuseLine(error.line, error.message);
+      throw error instanceof InputError ? this.refuseLine(line, error.message) : error;
+    }
+    if (this.records.size === 0) throw this.refuseLine(1, 'the file has no key');
+  }
+
+  private addExport(text: string): void {
+    // The output of Consul is indented, and so is that of etcd after jq.
+    const isDocument = /^\s*(?:\[|\{\s*[\r\n])/.test(text);
+    try {
+      for (const [at, part] of (isDocument ? [text] : text.split(LINE_END)).entries())
+        if (part.trim() !== '') this.addJson(isDocument ? part : part.trim(), at + 1);
+    } catch (error) {
+      const format =
+        this.records.size === 0 && text.length <= SETTINGS_MIB_MAX * MIB ? guessFormat(text) : undefined;
+      if (format === undefined || !(error instanceof CommandError)) throw error;
+      // The error of the JSON parser would quote a value.
+      const reason = format === 'json' ? error.message : `${this.title} is not an export of keys`;
+      throw new CommandError(`${reason}; to read a file of settings, add --format ${format}`, EXIT.usage);
+    }
   }
 
   private addJson(text: string, line: number): void {
@@ -92,7 +157,7 @@ export class KeyFile {
     }
   }
 
-  /** V8 would abort the process. @param chars the length of the text that is parsed next */
+  /** V8 would abort the process. @param chars about as many bytes as the next step takes */
   private requireHeap(chars: number): void {
     if ((this.charsSinceHeapCheck += chars) < MIB) return;
     this.charsSinceHeapCheck = 0;
@@ -104,7 +169,7 @@ export class KeyFile {
     if (!lacksRoom()) return;
     const mib = Math.round(processHeap.bytesMax / MIB);
     throw new CommandError(
-      `${this.title} does not fit into the heap of ${mib} MiB: export and import one prefix at a time, or set NODE_OPTIONS=--max-old-space-size=${4 * mib}`,
+      `${this.title} does not fit into the heap of ${mib} MiB: ${this.adviceOnSize}, or set NODE_OPTIONS=--max-old-space-size=${4 * mib}`,
       EXIT.usage,
     );
   }
@@ -130,7 +195,7 @@ export class KeyFile {
   private add(entry: unknown, read: typeof readOwnEntry, line: number): void {
     try {
       if (typeof entry !== 'object' || entry === null) throw new InputError('a key must be a JSON object');
-      const record = read(entry as JsonObject);
+      const record = this.renamed(read(entry as JsonObject));
       const { name } = record;
       const earlier = this.records.get(name);
       if (earlier !== undefined && contentOf(earlier) !== contentOf(record))
@@ -142,6 +207,18 @@ export class KeyFile {
     } catch (error) {
       throw error instanceof InputError ? this.refuseLine(line, error.message) : error;
     }
+  }
+
+  /** The id of a cluster keeps its name, by which it is left out. @throws InputError */
+  private renamed(record: KeyRecord): KeyRecord {
+    const { prefix = '', stripPrefix = '', format } = this.flags;
+    const { name } = record;
+    if (prefix + stripPrefix === '' || (name === CLUSTER_KEY && format === undefined)) return record;
+    if (!name.startsWith(stripPrefix))
+      throw new InputError(
+        `the key ${shown(name)} does not begin with ${shown(stripPrefix)}, which --strip-prefix should remove`,
+      );
+    return { ...record, name: checkAnyKey(prefix + name.slice(stripPrefix.length)) };
   }
 
   private parse(text: string, line: number): unknown {

@@ -2,8 +2,10 @@
 import { isUtf8 } from 'node:buffer';
 import { FILE_HEADERS_ONLY, createTwoFilesPatch } from 'diff';
 import { ContentError } from '../../client/api/contents.js';
+import { terminalLines } from '../../config/savedText.js';
 import type { FileRecord, KeyRecord } from '../../protocol/records.js';
 import { bytesOf, type Past, RevertError } from '../../revert/store.js';
+import { print } from '../shared/command.js';
 
 const TEXT_BYTES_MAX = 8 * 1024 * 1024;
 /** The time of a comparison grows with the square of this number. */
@@ -11,7 +13,6 @@ const CHANGED_LINES_MAX = 5_000;
 
 /** One side of a comparison. */
 export interface Side extends Pick<Past, 'read'> {
-  readonly permanent: ReadonlyMap<string, FileRecord | KeyRecord>;
   /** Also finds an expiring key, which may be permanent on the other side. */
   find(name: string): FileRecord | KeyRecord | undefined;
 }
@@ -38,6 +39,11 @@ export async function createPatch(name: string, before: Side, after: Side): Prom
     options,
   );
   return patch?.slice(0, -1) ?? `(no patch: more than ${CHANGED_LINES_MAX} lines differ)`;
+}
+
+export function printPatch(patch: string): void {
+  // `print` would pass on the escape sequences that select a colour.
+  print(process.stdout.isTTY ? terminalLines(patch) : patch);
 }
 
 /** JSON values are indented, so that a patch shows only the members that differ. @throws RevertError */

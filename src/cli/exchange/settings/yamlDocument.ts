@@ -1,0 +1,79 @@
+// Parses YAML within limits, which the package `yaml` does not have.
+import { Composer, type CST, isScalar, Lexer, LineCounter, type ParsedNode, Parser } from 'yaml';
+import { LineError, type RequireHeap } from './setting.js';
+
+/** The package composes a document by recursion. */
+export const DEPTH_MAX = 100;
+export const TOO_DEEP = `the file is nested more than ${DEPTH_MAX} levels deep`;
+/** The stack of the parser also holds the document and a scalar. */
+const STACK_MAX = DEPTH_MAX + 2;
+/** Names, values and punctuation. A key on a line of its own has about six. */
+const TOKENS_MAX = 4_000_000;
+const TOKENS_PER_HEAP_CHECK = 10_000;
+/** Upper bounds for the heap that composing takes. Quoted text is joined one character at a time. */
+const BYTES_PER_TOKEN = 150;
+const BYTES_PER_QUOTED_CHAR = 32;
+
+const OPTIONS = {
+  // Every scalar is text.
+  schema: 'failsafe',
+  resolveKnownTags: false,
+  merge: false,
+  // The package compares each name with all earlier ones.
+  uniqueKeys: false,
+} as const;
+
+interface YamlDocument {
+  /** Undefined if the text has no content. */
+  readonly root: ParsedNode | undefined;
+  readonly lineOf: (node: Pick<ParsedNode, 'range'>) => number;
+}
+
+/** The only document that has any content. Its tags and aliases are not checked yet. @throws LineError */
+export function parseYaml(text: string, requireHeap: RequireHeap): YamlDocument {
+  const lines = new LineCounter();
+  const lineAt = (offset: number): number => lines.linePos(offset).line;
+  let root: ParsedNode | undefined;
+  for (const { errors, contents, range } of new Composer(OPTIONS).compose(
+    readTokens(text, lines, requireHeap),
+  )) {
+    const [error] = errors;
+    // The rest of a message may quote the text.
+    if (error !== undefined)
+      throw new LineError(
+        lineAt(error.pos[0]),
+        `this is not valid YAML: ${error.message.replace(/: .*/s, '')}`,
+      );
+    if (contents === null || (isScalar(contents) && contents.source === '')) continue;
+    if (root !== undefined)
+      throw new LineError(
+        lineAt(range[0]),
+        'a second YAML document begins here; put each document into a file of its own',
+      );
+    root = contents;
+  }
+  return { root, lineOf: ({ range }) => lineAt(range[0]) };
+}
+
+function readTokens(text: string, lines: LineCounter, requireHeap: RequireHeap): CST.Token[] {
+  const parser = new Parser(lines.addNewLine);
+  const refusal = (reason: string): LineError => new LineError(lines.linePos(parser.offset).line, reason);
+  const tokens: CST.Token[] = [];
+  let count = 0;
+  let bytes = 0;
+  lines.addNewLine(0);
+  try {
+    for (const lexeme of new Lexer().lex(text)) {
+      for (const token of parser.next(lexeme)) tokens.push(token);
+      if (parser.stack.length > STACK_MAX) throw refusal(TOO_DEEP);
+      if ((count += 1) > TOKENS_MAX) throw refusal(`the file has more than ${TOKENS_MAX} tokens; split it`);
+      bytes += BYTES_PER_TOKEN + (lexeme.startsWith('"') ? BYTES_PER_QUOTED_CHAR * lexeme.length : 0);
+      if (count % TOKENS_PER_HEAP_CHECK === 0) requireHeap(bytes);
+    }
+  } catch (error) {
+    // The lexer reads a series of anchors or tags by recursion.
+    throw error instanceof RangeError ? refusal(TOO_DEEP) : error;
+  }
+  requireHeap(bytes);
+  return [...tokens, ...parser.end()];
+}
