@@ -96,6 +96,8 @@ describe('settings in YAML', () => {
     ['a: [!Sub [secret]]', 1, 'unknown tag'],
     ['a: *secret', 1, 'no earlier anchor'],
     ['a: &x 1\nb: &x [*x]', 2, 'inside the value'],
+    ['a:\n\u00a0\u00a0b: secret', 2, 'no-break space'],
+    ['a:\u00a0secret\nb: 1', 1, 'no-break space'],
     ['a: |secret', 1, 'not valid YAML'],
     ['a:\n\tb: secret', 2, 'Tabs'],
     ['a: 1\nb: {{ .Values.secret }}', 2, 'a name must be text'],

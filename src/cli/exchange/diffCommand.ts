@@ -51,7 +51,7 @@ export function diffCommand(program: Command): void {
     'diff',
     'list the files or keys that were added, changed or deleted since a moment, a backup or an export; exits with 1 if there are any',
   )
-    .argument('[prefix]', 'only names that begin with this (default: that of --prefix, or all names)')
+    .argument('[prefix]', 'only names that begin with this; --prefix changes the default', '')
     .option('--keys', 'compare keys instead of files')
     .option('--at <when>', `compare with ${MOMENT_HELP}`, parseMoment)
     .option('--from-backup <path>', `compare with ${BACKUP_HELP}`)
@@ -76,12 +76,7 @@ function failAsDiff(error: unknown): never {
   throw hasOwnCode ? error : new CommandError(messageOf(error), EXIT.usage);
 }
 
-async function diff(
-  config: string,
-  given: string | undefined,
-  flags: Flags,
-  command: Command,
-): Promise<void> {
+async function diff(config: string, given: string, flags: Flags, command: Command): Promise<void> {
   if ((flags.at ?? flags.fromBackup ?? flags.file) === undefined)
     throw new CommandError('say what to compare with: --at, --from-backup or --file', EXIT.usage);
   if (flags.file === undefined && (flags.format ?? flags.prefix ?? flags.stripPrefix) !== undefined)
@@ -89,7 +84,7 @@ async function diff(
       '--format, --prefix and --strip-prefix need --file; to compare only some names, give their prefix as an argument',
       EXIT.usage,
     );
-  const prefix = given ?? flags.prefix ?? '';
+  const prefix = command.args.length > 1 ? given : (flags.prefix ?? '');
   treatOutputAs('comparison');
   const scope = prefixScope(flags.keys === true ? 'keys' : 'files', prefix);
   await withContents(config, flags, async (contents) => {

@@ -10,8 +10,9 @@ export const SETTINGS_MIB_MAX = 16;
 const PARSED_BYTES_PER_CHAR = 8;
 /** A line of equal signs alone may be part of a value. */
 const CONFLICT_MARKER = /^(?:<{7}|>{7})(?: |$)/m;
-/** V8 quotes the text around an error. */
-const QUOTED_TEXT = / '.+?', (?:\.{3})?".*|^".*/s;
+/** These messages of V8 quote the text around the error. */
+const QUOTES_TEXT = /is not valid JSON$/;
+const UNEXPECTED = 'expected text in double quotes, a number, true, false, null, [ or {';
 
 /** The names are not checked. @throws LineError, also while the result is read */
 export async function readSettings(
@@ -40,11 +41,7 @@ function requireJson(text: string, requireHeap: RequireHeap): void {
     JSON.parse(text);
   } catch (error) {
     const message = messageOf(error);
-    const reason = notJson(
-      'the text',
-      text,
-      new Error(message.replace(QUOTED_TEXT, '') || 'Unexpected word'),
-    );
+    const reason = notJson('the text', text, new Error(QUOTES_TEXT.test(message) ? UNEXPECTED : message));
     throw new LineError(lineAt(text, findSyntaxError(text, message)), reason);
   }
 }

@@ -1,10 +1,21 @@
 // Parses YAML within limits, which the package `yaml` does not have.
-import { Composer, type CST, isScalar, Lexer, LineCounter, type ParsedNode, Parser } from 'yaml';
+import {
+  Composer,
+  type CST,
+  isScalar,
+  Lexer,
+  LineCounter,
+  type ParsedNode,
+  Parser,
+  type YAMLError,
+} from 'yaml';
 import { LineError, type RequireHeap } from './setting.js';
 
 /** The package composes a document by recursion. */
 export const DEPTH_MAX = 100;
 export const TOO_DEEP = `the file is nested more than ${DEPTH_MAX} levels deep`;
+export const NO_BREAK_SPACE =
+  'a no-break space, as in text from a web page, is no blank in YAML; replace it by an ordinary space';
 /** The stack of the parser also holds the document and a scalar. */
 const STACK_MAX = DEPTH_MAX + 2;
 /** Names, values and punctuation. A key on a line of its own has about six. */
@@ -38,12 +49,7 @@ export function parseYaml(text: string, requireHeap: RequireHeap): YamlDocument 
     readTokens(text, lines, requireHeap),
   )) {
     const [error] = errors;
-    // The rest of a message may quote the text.
-    if (error !== undefined)
-      throw new LineError(
-        lineAt(error.pos[0]),
-        `this is not valid YAML: ${error.message.replace(/: .*/s, '')}`,
-      );
+    if (error !== undefined) throw new LineError(lineAt(error.pos[0]), explain(error, text));
     if (contents === null || (isScalar(contents) && contents.source === '')) continue;
     if (root !== undefined)
       throw new LineError(
@@ -53,6 +59,12 @@ export function parseYaml(text: string, requireHeap: RequireHeap): YamlDocument 
     root = contents;
   }
   return { root, lineOf: ({ range }) => lineAt(range[0]) };
+}
+
+function explain({ message, pos: [from, to] }: YAMLError, text: string): string {
+  if (text.slice(from, to).includes(':\u00a0')) return NO_BREAK_SPACE;
+  // The rest of a message may quote the text.
+  return `this is not valid YAML: ${message.replace(/: .*/s, '')}`;
 }
 
 function readTokens(text: string, lines: LineCounter, requireHeap: RequireHeap): CST.Token[] {

@@ -2,7 +2,7 @@
 import { isAlias, isMap, isScalar, type ParsedNode, type YAMLMap } from 'yaml';
 import { shown } from '../../../config/savedText.js';
 import { LineError, type RequireHeap, type Setting } from './setting.js';
-import { DEPTH_MAX, parseYaml, TOO_DEEP } from './yamlDocument.js';
+import { DEPTH_MAX, NO_BREAK_SPACE, parseYaml, TOO_DEEP } from './yamlDocument.js';
 
 /** What all aliases together may add to a file. */
 const ALIASED_MAX = { values: 100_000, chars: 16 * 1024 * 1024 };
@@ -143,6 +143,7 @@ class TreeBuilder {
           line,
           'a name must be text; put a value that begins with {{ in quotes, or render the template first',
         );
+      if (name.isPlain && name.text.startsWith('\u00a0')) throw new LineError(line, NO_BREAK_SPACE);
       const tree = this.build(value);
       if (name.isPlain && name.text === '<<') {
         if (hasMerged)
