@@ -98,6 +98,11 @@ describe('settings in YAML', () => {
     ['a: &x 1\nb: &x [*x]', 2, 'inside the value'],
     ['a:\n\u00a0\u00a0b: secret', 2, 'no-break space'],
     ['a:\u00a0secret\nb: 1', 1, 'no-break space'],
+    ['b:\n  c: "one\n  secret"', 2, 'indent its further lines'],
+    ['a: !secret!', 1, 'unknown tag'],
+    ['a: "\\Usecret12"', 1, 'this escape is not valid'],
+    ['a: &secret', 1, 'has no value'],
+    ['a: 1\n] secret', 2, 'not valid YAML'],
     ['a: |secret', 1, 'not valid YAML'],
     ['a:\n\tb: secret', 2, 'Tabs'],
     ['a: 1\nb: {{ .Values.secret }}', 2, 'a name must be text'],
@@ -154,6 +159,7 @@ describe('settings in a .env file', () => {
       "# note\n\nA=1.10\n  export B = x y  # note\nC=\nD=a#b=c\nE= # note\nF=${A}/$B\nG=it's\nexport=1\nH=#fff",
       { A: '1.10', B: 'x y', C: '', D: 'a#b=c', E: '', F: '${A}/$B', G: "it's", export: '1', H: '#fff' },
     ],
+    'values in backticks': ['A=`x # "y"\nB=\\n`', { A: 'x # "y"\nB=\\n' }],
     'quoted values': [
       'A="a\\n\\"b\\" \\\\ \\d # c" # note\nB=\' \\n$x\\\'\nC="1\n# 2\nD=3"\nE=""',
       { A: 'a\n"b" \\ \\d # c', B: ' \\n$x\\', C: '1\n# 2\nD=3', E: '' },
@@ -161,6 +167,10 @@ describe('settings in a .env file', () => {
   });
   itRefuses('env', [
     ['A="1\n2"\nsecret', 3, 'neither NAME=VALUE nor a comment'],
+    ['A=-----BEGIN\nsecret==', 2, 'neither NAME=VALUE'],
+    ['A=one \\\n  -Dsecret=two', 2, 'neither NAME=VALUE'],
+    [';A=secret', 1, 'a comment with #'],
+    ['//A=secret', 1, 'a comment with #'],
     ['A: secret', 1, 'neither NAME=VALUE'],
     ['A=1\nB="secret\nC=2', 2, 'lacks its closing quote'],
     ['A="secret\nB="2"', 1, 'text follows the closing quote'],
@@ -176,6 +186,7 @@ describe('the format that a refused file seems to have', () => {
     ['{\n  "name": "shop",\n  "port": 1\n}', 'json'],
     ['{"key":"a","value":"1","other":2}', undefined],
     ['app/key\nvalue', undefined],
+    ['Error: context deadline exceeded', undefined],
     ['[{"a": 1}]', undefined],
   ] as const)
     it(`is ${format ?? 'none'} for ${JSON.stringify(text)}`, () =>

@@ -95,7 +95,8 @@ describe('kv import and diff with settings and prefixes', function () {
 
   it('warn of a prefix without a separator, and use it as it is', async () => {
     expect((await imported('a: 1', '--format', 'yaml', '--prefix', 'app')).stderr).to.include('"appa"');
-    expect(await keys()).to.deep.equal({ appa: '1' });
+    expect((await imported('s: { a: 1 }', ...yaml, '--strip-prefix', 's')).stderr).to.include('"app//a"');
+    expect(await keys()).to.deep.equal({ appa: '1', 'app//a': '1' });
   });
 
   for (const [text, flags, reason] of [
@@ -106,6 +107,8 @@ describe('kv import and diff with settings and prefixes', function () {
     ['s: { a: 1 }\nb: 2', [...yaml, '--strip-prefix', 's/'], 'line 2: the key "b" does not begin with "s/"'],
     ['a: 1', [...yaml, '--delete-missing', 'app'], 'cannot reach beyond --prefix'],
     ['a: 1', [...yaml, '--delete-missing', '', '--all'], 'cannot reach beyond --prefix'],
+    ['a: 1', ['--format', 'yaml', '--prefix', '--dry-run'], 'needs a prefix as its value'],
+    ['a: 1', ['--format', 'yaml', '--prefix', 'app', '--delete-missing', 'app'], 'add the slash'],
     ['db:\n  port: 1', [], 'add --format yaml'],
     ['{ "db": { "port": 1 } }', [], 'add --format json'],
     ['PORT=1', [], 'add --format env'],
@@ -119,6 +122,25 @@ describe('kv import and diff with settings and prefixes', function () {
   it('refuse the flags of a file in a diff without one', async () => {
     const { status, stderr } = await run('diff', '--keys', '--at', '1', '--prefix', 'app/');
     expect([status, stderr.includes('need --file')]).to.deep.equal([2, true]);
+  });
+
+  it('refuse a diff whose prefix excludes the whole file', async () => {
+    const { status, stderr } = await run('diff', 'db/', '--file', saved('db: { a: 1 }'), ...yaml);
+    expect([status, stderr.includes('no name of the file')]).to.deep.equal([2, true]);
+  });
+
+  it('name the first of very many errors, in a small heap', async () => {
+    const args = [
+      'kv',
+      'import',
+      cluster.configFile,
+      saved(`a: "${'\\q'.repeat(600_000)}"`),
+      '--format',
+      'yaml',
+    ];
+    const program = surfstore(args, { nodeFlags: ['--max-old-space-size=128'] });
+    expect(await program.closed, program.stderr).to.equal(2);
+    expect(program.stderr).to.include('line 1: this escape is not valid');
   });
 
   it('refuse a file that does not fit into the heap, instead of aborting', async () => {

@@ -85,6 +85,11 @@ async function diff(config: string, given: string, flags: Flags, command: Comman
       EXIT.usage,
     );
   const prefix = command.args.length > 1 ? given : (flags.prefix ?? '');
+  if (!prefix.startsWith(flags.prefix ?? '') && flags.prefix?.startsWith(prefix) === false)
+    throw new CommandError(
+      `no name of the file can begin with ${JSON.stringify(prefix)}, because --prefix is put in front of them first`,
+      EXIT.usage,
+    );
   treatOutputAs('comparison');
   const scope = prefixScope(flags.keys === true ? 'keys' : 'files', prefix);
   await withContents(config, flags, async (contents) => {

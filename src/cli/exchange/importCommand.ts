@@ -10,7 +10,7 @@ import { WriteLedger } from '../undo/writeLedger.js';
 import { historyBytesOf, planImport, requireSizes } from './importPlan.js';
 import { ImportRun, readHistory } from './importRun.js';
 import { KEY_FILE_MIB_MAX, KeyFile } from './keyFile.js';
-import { type KeyFileFlags, withKeyFileFlags } from './keyFileFlags.js';
+import { findFlagWithoutSeparator, type KeyFileFlags, withKeyFileFlags } from './keyFileFlags.js';
 import { findCommonPrefix, selectPermanent } from './listings.js';
 
 interface Flags extends ClientFlags, KeyFileFlags {
@@ -57,6 +57,12 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
   if (prefix?.startsWith(flags.prefix ?? '') === false)
     throw new CommandError(
       `--delete-missing cannot reach beyond --prefix; give it a prefix that begins with ${JSON.stringify(flags.prefix)}`,
+      EXIT.usage,
+    );
+  const flag = prefix === undefined ? undefined : findFlagWithoutSeparator(flags);
+  if (flag !== undefined)
+    throw new CommandError(
+      `${flag} does not end with a separator, so --delete-missing would delete the keys that the file means; add the slash`,
       EXIT.usage,
     );
   if (flags.patch === true && !dryRun) throw new CommandError('--patch needs --dry-run', EXIT.usage);

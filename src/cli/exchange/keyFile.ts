@@ -11,7 +11,7 @@ import { counted } from '../../util/format.js';
 import { CommandError, EXIT, terminalText, warn } from '../shared/command.js';
 import { warnOfRounding } from '../shared/givenValues.js';
 import { nameOf, readLongInput } from '../shared/inputFile.js';
-import type { KeyFileFlags } from './keyFileFlags.js';
+import { findFlagWithoutSeparator, type KeyFileFlags } from './keyFileFlags.js';
 import {
   END_LINE,
   isEtcdAnswer,
@@ -30,7 +30,6 @@ export const KEY_FILE_MIB_MAX = 256;
 /** The heap that a key takes besides its name and value. */
 const RECORD_BYTES = 256;
 const MIB = 1024 * 1024;
-const ENDS_IN_WORD = /[\p{L}\p{N}]$/u;
 const LINE_END = /\r\n|\r|\n/;
 
 export class KeyFile {
@@ -48,7 +47,7 @@ export class KeyFile {
   /** @param file a path, or `-` for stdin @throws CommandError, which names the line */
   static async read(file: string, flags: KeyFileFlags): Promise<KeyFile> {
     const keys = new KeyFile(nameOf(file), flags);
-    const { format, prefix = '', stripPrefix = '' } = flags;
+    const { format } = flags;
     const text = await readLongInput(
       file,
       keys.hasSettings ? SETTINGS_MIB_MAX : KEY_FILE_MIB_MAX,
@@ -57,10 +56,9 @@ export class KeyFile {
     if (format === undefined) keys.addExport(text);
     else await keys.addSettings(text, format);
     const [first] = keys.records.keys();
-    if (first !== undefined && ENDS_IN_WORD.test(prefix) && !ENDS_IN_WORD.test(stripPrefix))
-      warn(
-        `warning: --prefix does not end with a separator such as /, so the names are like ${shown(first)}`,
-      );
+    const flag = findFlagWithoutSeparator(flags);
+    if (first !== undefined && flag !== undefined)
+      warn(`warning: ${flag} does not end with a separator such as /, so the names are like ${shown(first)}`);
     return keys;
   }
 
@@ -128,7 +126,10 @@ export class KeyFile {
         this.records.size === 0 && text.length <= SETTINGS_MIB_MAX * MIB ? guessFormat(text) : undefined;
       if (format === undefined || !(error instanceof CommandError)) throw error;
       // The error of the JSON parser would quote a value.
-      const reason = format === 'json' ? error.message : `${this.title} is not an export of keys`;
+      const reason =
+        format === 'json'
+          ? error.message
+          : `${this.title}, line 1: this is not an export of keys; etcdctl needs -w json`;
       throw new CommandError(`${reason}; to read a file of settings, add --format ${format}`, EXIT.usage);
     }
   }

@@ -1,6 +1,8 @@
 // The flags with which `kv import` and `diff --file` read a file of keys.
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { SETTINGS_FORMATS, type SettingsFormat } from './settings/setting.js';
+
+const ENDS_IN_WORD = /[\p{L}\p{N}]$/u;
 
 export interface KeyFileFlags {
   /** @default one of the exports that `keyFormats.ts` reads */
@@ -16,6 +18,21 @@ export function withKeyFileFlags(command: Command): Command {
         SETTINGS_FORMATS,
       ),
     )
-    .option('--strip-prefix <prefix>', 'remove this from the beginning of each name in the file')
-    .option('--prefix <prefix>', 'then put this in front of each name');
+    .option('--strip-prefix <prefix>', 'remove this from the beginning of each name in the file', parsePrefix)
+    .option('--prefix <prefix>', 'then put this in front of each name', parsePrefix);
+}
+
+/** Other commands have a `--prefix` without a value, and `--prefix --dry-run` must not write. */
+function parsePrefix(text: string): string {
+  if (!text.startsWith('--')) return text;
+  throw new InvalidArgumentError('This flag needs a prefix as its value, such as app/.');
+}
+
+/** The flag whose final slash seems to be forgotten, so that two words are joined or two slashes meet. */
+export function findFlagWithoutSeparator({
+  prefix = '',
+  stripPrefix = '',
+}: KeyFileFlags): string | undefined {
+  if (ENDS_IN_WORD.test(prefix) === ENDS_IN_WORD.test(stripPrefix)) return undefined;
+  return ENDS_IN_WORD.test(prefix) ? '--prefix' : '--strip-prefix';
 }

@@ -2,7 +2,9 @@
 import { shown } from '../../../config/savedText.js';
 import { lineAt, LineError, type Setting } from './setting.js';
 
-const ASSIGNMENT = /^\s*(?:export\s+)?([^\s=#"']+)\s*=\s*/;
+/** Neither a comment of another language, nor a flag or the end of Base64 that continues the line before. */
+const ASSIGNMENT = /^\s*(?:export\s+)?(?![;-]|\/\/)([^\s=#"'`+]+)\s*=(?!=\s*$)\s*/;
+const QUOTES = ['"', "'", '`'];
 const BLANK_OR_COMMENT = /^\s*(?:#|$)/;
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '"': '"', '\\': '\\' };
 
@@ -19,10 +21,10 @@ export function* readEnv(text: string): Generator<Setting, void, undefined> {
     if (opening === undefined || name === undefined)
       throw new LineError(
         line,
-        'this line is neither NAME=VALUE nor a comment; put a value of several lines in quotes',
+        'this line is neither NAME=VALUE nor a comment with #; put a value of several lines in quotes',
       );
-    const quote = row[opening.length];
-    if (quote !== '"' && quote !== "'") {
+    const quote = row.charAt(opening.length);
+    if (!QUOTES.includes(quote)) {
       yield { name, line, value: withoutComment(row.slice(row.indexOf('=') + 1)).trim() };
       continue;
     }
@@ -33,7 +35,7 @@ export function* readEnv(text: string): Generator<Setting, void, undefined> {
     if (!BLANK_OR_COMMENT.test(text.slice(to + 1, at)))
       throw new LineError(
         line,
-        `text follows the closing quote of the value of ${shown(name)}; put the whole value in double quotes, and write \\" for a quote inside it`,
+        `text follows the closing quote of the value of ${shown(name)}; inside double quotes, write \\" for a quote and \\\\ for a backslash`,
       );
     const quoted = text.slice(from, to);
     const value =

@@ -9,9 +9,9 @@ export const SETTINGS_MIB_MAX = 16;
 
 const PARSED_BYTES_PER_CHAR = 8;
 /** A line of equal signs alone may be part of a value. */
-const CONFLICT_MARKER = /^(?:<{7}|>{7})(?: |$)/m;
-/** These messages of V8 quote the text around the error. */
-const QUOTES_TEXT = /is not valid JSON$/;
+const CONFLICT_MARKER = /(?<![^\n])(?:<{7}|>{7})(?![^ \n])/;
+/** The messages of V8 with this ending quote the text around the error. */
+const QUOTING_END = 'is not valid JSON';
 const UNEXPECTED = 'expected text in double quotes, a number, true, false, null, [ or {';
 
 /** The names are not checked. @throws LineError, also while the result is read */
@@ -41,7 +41,7 @@ function requireJson(text: string, requireHeap: RequireHeap): void {
     JSON.parse(text);
   } catch (error) {
     const message = messageOf(error);
-    const reason = notJson('the text', text, new Error(QUOTES_TEXT.test(message) ? UNEXPECTED : message));
+    const reason = notJson('the text', text, new Error(message.endsWith(QUOTING_END) ? UNEXPECTED : message));
     throw new LineError(lineAt(text, findSyntaxError(text, message)), reason);
   }
 }
@@ -51,11 +51,13 @@ const FIRST_LINES: readonly (readonly [SettingsFormat, RegExp])[] = [
   ['yaml', /^(?:---|%YAML|[^\s[{][^:]*:(?:\s|$))/],
 ];
 /** Members that show an object to be an export, or a part of one. */
-const EXPORT_MEMBERS = ['value', 'Value', 'kvs', 'mod_revision', 'end', 'error'];
+const EXPORT_MEMBERS = ['key', 'value', 'Value', 'kvs', 'mod_revision', 'end', 'error'];
 
 /** The format that a text seems to have, for the advice when it was refused as an export. */
 export function guessFormat(text: string): SettingsFormat | undefined {
   const firstLine = /^[ \t]*([^\s#].{0,200})/m.exec(text)?.[1] ?? '';
+  // A command before the pipe may have printed its error in place of its output.
+  if (/^(?:Error|surfstore): /.test(firstLine)) return undefined;
   if (!firstLine.startsWith('{')) return FIRST_LINES.find(([, pattern]) => pattern.test(firstLine))?.[0];
   try {
     const members = JSON.parse(text) as object;

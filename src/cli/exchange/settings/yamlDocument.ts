@@ -7,7 +7,7 @@ import {
   LineCounter,
   type ParsedNode,
   Parser,
-  type YAMLError,
+  type ErrorCode,
 } from 'yaml';
 import { LineError, type RequireHeap } from './setting.js';
 
@@ -16,6 +16,8 @@ export const DEPTH_MAX = 100;
 export const TOO_DEEP = `the file is nested more than ${DEPTH_MAX} levels deep`;
 export const NO_BREAK_SPACE =
   'a no-break space, as in text from a web page, is no blank in YAML; replace it by an ordinary space';
+export const UNKNOWN_TAG =
+  'this value has an unknown tag; if the word that begins with ! is text, put the value in quotes';
 /** The stack of the parser also holds the document and a scalar. */
 const STACK_MAX = DEPTH_MAX + 2;
 /** Names, values and punctuation. A key on a line of its own has about six. */
@@ -34,6 +36,8 @@ const OPTIONS = {
   uniqueKeys: false,
 } as const;
 
+type ErrorSource = number | readonly [number, ...number[]] | { readonly offset: number };
+
 interface YamlDocument {
   /** Undefined if the text has no content. */
   readonly root: ParsedNode | undefined;
@@ -44,12 +48,19 @@ interface YamlDocument {
 export function parseYaml(text: string, requireHeap: RequireHeap): YamlDocument {
   const lines = new LineCounter();
   const lineAt = (offset: number): number => lines.linePos(offset).line;
+  let first: LineError | undefined;
+  // The composer would collect millions of errors. It catches this one at each level, and reports another.
+  const onError = (source: ErrorSource, code: ErrorCode, message: string, isWarning = false): void => {
+    if (isWarning) return;
+    const at = typeof source === 'number' ? source : 'offset' in source ? source.offset : source[0];
+    throw (first ??= new LineError(
+      lineAt(at),
+      explain(code, message, text.slice(at, text.indexOf('\n', at) >>> 0)),
+    ));
+  };
+  const composer: Composer = Object.assign(new Composer(OPTIONS), { onError } as object);
   let root: ParsedNode | undefined;
-  for (const { errors, contents, range } of new Composer(OPTIONS).compose(
-    readTokens(text, lines, requireHeap),
-  )) {
-    const [error] = errors;
-    if (error !== undefined) throw new LineError(lineAt(error.pos[0]), explain(error, text));
+  for (const { contents, range } of composer.compose(readTokens(text, lines, requireHeap))) {
     if (contents === null || (isScalar(contents) && contents.source === '')) continue;
     if (root !== undefined)
       throw new LineError(
@@ -61,9 +72,14 @@ export function parseYaml(text: string, requireHeap: RequireHeap): YamlDocument 
   return { root, lineOf: ({ range }) => lineAt(range[0]) };
 }
 
-function explain({ message, pos: [from, to] }: YAMLError, text: string): string {
-  if (text.slice(from, to).includes(':\u00a0')) return NO_BREAK_SPACE;
-  // The rest of a message may quote the text.
+/** The messages of the package may quote the text. @param rest the line from the error on */
+function explain(code: ErrorCode, message: string, rest: string): string {
+  if (rest.includes(':\u00a0')) return NO_BREAK_SPACE;
+  if (code === 'TAG_RESOLVE_FAILED') return UNKNOWN_TAG;
+  if (code === 'BAD_DQ_ESCAPE')
+    return 'this escape is not valid; write \\\\ for a backslash, or use single quotes';
+  if (message.startsWith('Missing closing'))
+    return 'a quoted value before this point does not end; close it, and indent its further lines more than its name';
   return `this is not valid YAML: ${message.replace(/: .*/s, '')}`;
 }
 
@@ -71,12 +87,17 @@ function readTokens(text: string, lines: LineCounter, requireHeap: RequireHeap):
   const parser = new Parser(lines.addNewLine);
   const refusal = (reason: string): LineError => new LineError(lines.linePos(parser.offset).line, reason);
   const tokens: CST.Token[] = [];
+  const keep = (token: CST.Token): void => {
+    if (token.type === 'error')
+      throw new LineError(lines.linePos(token.offset).line, explain('UNEXPECTED_TOKEN', token.message, ''));
+    tokens.push(token);
+  };
   let count = 0;
   let bytes = 0;
   lines.addNewLine(0);
   try {
     for (const lexeme of new Lexer().lex(text)) {
-      for (const token of parser.next(lexeme)) tokens.push(token);
+      for (const token of parser.next(lexeme)) keep(token);
       if (parser.stack.length > STACK_MAX) throw refusal(TOO_DEEP);
       if ((count += 1) > TOKENS_MAX) throw refusal(`the file has more than ${TOKENS_MAX} tokens; split it`);
       bytes += BYTES_PER_TOKEN + (lexeme.startsWith('"') ? BYTES_PER_QUOTED_CHAR * lexeme.length : 0);
@@ -87,5 +108,6 @@ function readTokens(text: string, lines: LineCounter, requireHeap: RequireHeap):
     throw error instanceof RangeError ? refusal(TOO_DEEP) : error;
   }
   requireHeap(bytes);
-  return [...tokens, ...parser.end()];
+  for (const token of parser.end()) keep(token);
+  return tokens;
 }

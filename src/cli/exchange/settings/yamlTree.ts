@@ -2,7 +2,7 @@
 import { isAlias, isMap, isScalar, type ParsedNode, type YAMLMap } from 'yaml';
 import { shown } from '../../../config/savedText.js';
 import { LineError, type RequireHeap, type Setting } from './setting.js';
-import { DEPTH_MAX, NO_BREAK_SPACE, parseYaml, TOO_DEEP } from './yamlDocument.js';
+import { DEPTH_MAX, NO_BREAK_SPACE, parseYaml, TOO_DEEP, UNKNOWN_TAG } from './yamlDocument.js';
 
 /** What all aliases together may add to a file. */
 const ALIASED_MAX = { values: 100_000, chars: 16 * 1024 * 1024 };
@@ -90,14 +90,13 @@ class TreeBuilder {
     if (node === null) return EMPTY;
     if (isAlias(node)) return this.resolve(node, node.source);
     const { anchor, tag } = node;
-    if (tag !== undefined && !KNOWN_TAGS.has(tag))
-      throw this.refusal(
-        node,
-        'this value has an unknown tag; if the word that begins with ! is text, put the value in quotes',
-      );
+    if (tag !== undefined && !KNOWN_TAGS.has(tag)) throw this.refusal(node, UNKNOWN_TAG);
     if (anchor !== undefined) this.anchors.set(anchor, undefined);
     let tree: Tree;
     if (isScalar(node)) {
+      // A password such as &x would be an anchor without a value.
+      if (node.type === 'PLAIN' && node.source === '' && (anchor !== undefined || tag === '!'))
+        throw this.refusal(node, 'this anchor or tag has no value; if the word is text, put it in quotes');
       const isPlain = node.type === 'PLAIN' && tag !== '!' && tag !== `${STANDARD}str`;
       tree = { text: node.source, isPlain, values: 1, chars: node.source.length, depth: 0 };
     } else if (isMap(node)) tree = this.buildMapping(node);
