@@ -1,4 +1,4 @@
-"""A client of SurfStore that needs only the standard library. Copy it; teams/recipes.md shows its use."""
+"""An old client of SurfStore, kept for programs that have copied it. teams/python.md describes its successor."""
 import http.client
 import json
 import os

@@ -50,6 +50,9 @@ export async function seenOfServers(): Promise<ServerLines> {
 const BETWEEN_SERVERS =
   /^surfstore\.(appendEntries|requestVote|installSnapshot|propose|proposeAll|readIndex|sample|logTail|reached)$/;
 
+/** The server answers to these names too, but does not list them. */
+const ALIASES = ['surfstore.getfileinfo', 'surfstore.getversion'];
+
 /** The signatures as the server reports them, and the members of structs. */
 async function methodLines({ cluster, leader }: Place): Promise<string[]> {
   const client = new XmlRpcClient({ host: '127.0.0.1', port: cluster.port(leader) });
@@ -60,7 +63,7 @@ async function methodLines({ cluster, leader }: Place): Promise<string[]> {
       (name) => !BETWEEN_SERVERS.test(name),
     );
     const signatures = await Promise.all(
-      names.map(async (name) => {
+      [...names, ...ALIASES].map(async (name) => {
         const all = (await call('system.methodSignature', name)) as string[][];
         return all.map(([result = '', ...parameters]) => `${name}(${parameters.join(', ')}): ${result}`);
       }),

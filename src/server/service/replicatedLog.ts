@@ -45,7 +45,7 @@ interface LogParts {
 type RoutedCommand = RoutedResult<CommandResult>;
 
 /**
- * The only entrance to the log: every write and every linearizable read of the server passes through this class.
+ * The entrance to the log for the services: every write and every linearizable read of a client passes through it.
  * Callers check permissions and arguments first. A step whose deadline has passed is not started. Each method fails with
  * a ServiceError, whose outcome says whether a write may have taken effect.
  */
