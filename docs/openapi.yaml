@@ -15,7 +15,7 @@ info:
     The routes under `/v3/` follow the specification of etcd's JSON gateway (docs/teams/etcd.md).
 
     A server with `--tokens` answers a request without a valid token with 401, and one whose token is too low or
-    lacks the prefix with 403, each with a line of text that begins with `notAllowed` (see docs/reference/interfaces.md).
+    lacks the prefix with 403, each with a line of text that begins with `notAllowed` (see docs/reference/security.md).
 
     Only `/keys`, `/values` and `/files` evaluate `If-Match` and `If-None-Match` in a write.
     Any other such condition, and
@@ -1243,7 +1243,7 @@ paths:
             default: 10000
       responses:
         '200':
-          description: The lines of a backup (docs/reference/interfaces.md). Only the last one shows that the answer is whole.
+          description: The lines of a backup (docs/reference/backups.md). Only the last one shows that the answer is whole.
           content:
             application/jsonl:
               schema:

@@ -1,5 +1,5 @@
 /**
- * Reads [cluster files](../../docs/reference/interfaces.md#cluster-file).
+ * Reads [cluster files](../../docs/reference/server.md#cluster-file).
  *
  * @example
  * ```ts

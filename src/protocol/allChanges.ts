@@ -1,5 +1,5 @@
 // The result of `getallchanges`, and the lines in which a continuous backup stores it. Every later version must read
-// what a release has written (docs/reference/continuous-backup.md).
+// what a release has written (docs/reference/backups.md).
 import type { Attribution } from './authors.js';
 import type { NamedRecord, NameSpace } from './records.js';
 

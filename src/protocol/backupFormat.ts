@@ -1,4 +1,4 @@
-// The lines of a backup file (docs/reference/interfaces.md). Every later version must read what a release has written.
+// The lines of a backup file (docs/reference/backups.md). Every later version must read what a release has written.
 import { createHash } from 'node:crypto';
 
 export const FORMAT = 'surfstore-backup';

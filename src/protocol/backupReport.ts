@@ -1,4 +1,4 @@
-// What `backup follow` tells the servers about its backup (docs/reference/continuous-backup.md).
+// What `backup follow` tells the servers about its backup (docs/reference/backups.md).
 
 /** A header of `POST /history/changes`. Release 0.7 would refuse a further member of the body. */
 export const BACKUP_HEADER = 'surfstore-backup';

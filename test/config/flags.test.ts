@@ -10,8 +10,9 @@ function writingsOf(value: number | string): string[] {
   return [String(value), value.toLocaleString('en-US'), `${value / MIB} MiB`];
 }
 
-describe('the flags of a server in docs/reference/interfaces.md', () => {
-  const page = readFileSync(new URL('../../docs/reference/interfaces.md', import.meta.url), 'utf8');
+describe('the flags of a server in docs/reference/server.md', () => {
+  const page = readFileSync(new URL('../../docs/reference/server.md', import.meta.url), 'utf8');
+  const limits = readFileSync(new URL('../../docs/reference/limits.md', import.meta.url), 'utf8');
   const section = page.split(/^## /m).find((part) => part.startsWith('Flags of a server')) ?? '';
   /** A row may hold several flags, with their defaults in the same order. */
   const documented = section
@@ -35,7 +36,7 @@ describe('the flags of a server in docs/reference/interfaces.md', () => {
       if (value === undefined || typeof value === 'boolean' || name === 'stateBytesMax') return false;
       const quoted = `\`${spellingOf(name)}\``;
       const { byDefault } = documented.find(({ flag }) => flag.startsWith(quoted)) ?? {};
-      return !writingsOf(value).some((text) => text === byDefault || page.includes(` ${text} (${quoted})`));
+      return !writingsOf(value).some((text) => text === byDefault || limits.includes(` ${text} (${quoted})`));
     });
     expect(wrong.map(([name]) => name)).to.deep.equal([]);
   });

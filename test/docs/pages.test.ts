@@ -49,11 +49,18 @@ describe('documents: their form', () => {
       for (const [, target = ''] of text.matchAll(/\]\(([\w./-]+\.md)/g))
         seen.add(join(dirname(path), target));
     }
-    // Released programs print most of these names, so each leads to its new page.
-    const moved = ['architecture', 'for-students', 'grading', 'guarantees', 'operating', 'sync'];
+    // Released programs and manifests name these paths, so each leads to its new page.
+    const moved = ['for-students', 'grading', 'operating', 'sync'];
     expect(pages.map(({ path }) => path).filter((path) => !seen.has(path))).to.deep.equal(
       moved.map((name) => `docs/${name}.md`),
     );
+  });
+
+  it('has an index that lists every page', () => {
+    const index = pages.find(({ path }) => path === 'docs/README.md')?.text ?? '';
+    const inParts = pages.flatMap(({ path }) => /^docs\/(.+\/.+)$/.exec(path)?.[1] ?? []);
+    expect(inParts).not.to.be.empty;
+    expect(inParts.filter((path) => !index.includes(`](${path})`))).to.deep.equal([]);
   });
 
   it('has short guides, which leave the edge cases to the reference', () => {

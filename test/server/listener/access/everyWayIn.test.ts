@@ -36,7 +36,7 @@ function docs(name: string): string {
 
 /** The levels in a column of the table "Access" of the reference, by the names in its cells. */
 function documented(column: 'methods' | 'requests' | 'messages'): Map<string, AccessLevel> {
-  const rows = (docs('reference/interfaces.md').split('\n## Access\n')[1] ?? '')
+  const rows = (docs('reference/security.md').split('\n## Access\n')[1] ?? '')
     .split('\n')
     .map((line) => line.split('|'));
   const at = { methods: 2, requests: 3, messages: 4 }[column];
