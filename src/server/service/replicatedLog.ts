@@ -45,7 +45,7 @@ interface LogParts {
 type RoutedCommand = RoutedResult<CommandResult>;
 
 /**
- * The entrance to the log for the services: every write and every linearizable read of a client passes through it.
+ * The entrance to the log for the services: every command and every linearizable read of a client passes through it.
  * Callers check permissions and arguments first. A step whose deadline has passed is not started. Each method fails with
  * a ServiceError, whose outcome says whether a write may have taken effect.
  */
