@@ -24,13 +24,13 @@ interface LeaderChange {
 function reasonOf({ term, leader, previous, isHandedOver }: LeaderChange): string {
   if (previous === null) return 'no leader was known before';
   if (isHandedOver) return 'the leader transferred leadership';
-  const lost =
+  const change =
     leader === previous.leader
       ? `server ${leader} was elected again`
-      : `server ${previous.leader}, which led term ${previous.term}, was lost`;
+      : `server ${previous.leader}, which led term ${previous.term}, was replaced`;
   const between = term - previous.term - 1;
-  if (between <= 0) return lost;
-  return `${lost}; ${between === 1 ? 'one term' : `${between} terms`} in between elected nobody`;
+  if (between <= 0) return change;
+  return `${change}; ${between === 1 ? 'one term' : `${between} terms`} in between elected nobody`;
 }
 
 /** Why the winner campaigned, as reported by its Raft core. */

@@ -260,7 +260,7 @@ export function warningsOf(
   );
   if (up.length > 0 && unplanned > ELECTIONS_MAX)
     warnings.push(
-      `${unplanned} leaders were lost within ${RECENT_MINUTES} minutes: surfstore status --trace ${(leader ?? up[0])?.id ?? 0} says why`,
+      `${unplanned} elections without a leadership transfer within ${RECENT_MINUTES} minutes: surfstore status --trace ${(leader ?? up[0])?.id ?? 0} says why`,
     );
   const sharing = new Set(up.flatMap(({ concerns }) => concerns?.otherClusters ?? []));
   if (sharing.size > 0) warnings.push(sharedPrefixWarning([...sharing]));

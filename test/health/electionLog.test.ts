@@ -37,7 +37,7 @@ describe('dashboard: elections', () => {
         atMs: 1_005_120,
         leaderlessMs: 120,
         previous: 0,
-        reason: 'server 0, which led term 1, was lost',
+        reason: 'server 0, which led term 1, was replaced',
       },
     ]);
   });
@@ -104,7 +104,7 @@ describe('dashboard: elections', () => {
     log.traced([campaign, { kind: 'elected', term: 2, votes: [1, 2] }]);
     change(2, 1);
     expect(log.list().at(-1)?.reason).to.equal(
-      'server 0, which led term 1, was lost; the winner campaigned because the connections of the leader had closed, and it did not answer',
+      'server 0, which led term 1, was replaced; the winner campaigned because the connections of the leader had closed, and it did not answer',
     );
     change(3, 2);
     expect(log.list().at(-1)?.reason).not.to.contain('campaigned');

@@ -288,7 +288,7 @@ describe('the health status', () => {
         'anybody on the network can write to server 0',
         'tokens may cross the network in plain text to server 1',
         'a token of server 1 can be guessed',
-        '4 leaders were lost within 10 minutes',
+        '4 elections without a leadership transfer within 10 minutes',
       ]);
     });
 
@@ -383,7 +383,7 @@ describe('the health status', () => {
       return healthOfCluster({ servers: fiveServers(), elections, leaderlessMs: null }).warnings;
     };
     expect(warnings({ atMs: NOW_MS - 600_000 })).to.deep.equal([
-      '4 leaders were lost within 10 minutes: surfstore status --trace 2 says why',
+      '4 elections without a leadership transfer within 10 minutes: surfstore status --trace 2 says why',
     ]);
     expect(warnings({ atMs: NOW_MS - 600_001 })).to.deep.equal([]);
     expect(warnings({ isHandedOver: true })).to.deep.equal([]);
