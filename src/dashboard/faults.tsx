@@ -57,8 +57,11 @@ export function ServerButtons({ view }: { readonly view: ServerView }): JSX.Elem
   );
 }
 
-/** The faults that affect several servers at once, and the outcome of the last action. */
-export function Faults(): JSX.Element | null {
+/**
+ * The faults that affect several servers at once, and the outcome of the last action. They belong above the health
+ * banner, whose height changes with each fault.
+ */
+export function FaultButtons(): JSX.Element | null {
   if (!hasHooks.value) return null;
   const views = servers.value;
   const lead = leader.value;
@@ -66,12 +69,7 @@ export function Faults(): JSX.Element | null {
   const cut = views.filter(({ sample }) => (sample?.unreachableFrom.length ?? 0) > 0).map(({ id }) => id);
   const doomed = majorityToCrash(views, lead?.id ?? null);
   return (
-    <section class="card faults" aria-labelledby="faults-title">
-      <h2 id="faults-title">Fault injection</h2>
-      <p class="muted">
-        The crash hooks of this cluster are enabled. A crashed server keeps its state until it is restored.
-        Isolating a server cuts it off from all its peers.
-      </p>
+    <section class="fault-buttons" aria-label="Fault buttons">
       <div class="buttons">
         <button
           type="button"
@@ -106,6 +104,20 @@ export function Faults(): JSX.Element | null {
       </div>
       <p class={outcome.value?.isError === true ? 'outcome error' : 'outcome'} role="status">
         {outcome.value?.text ?? ''}
+      </p>
+    </section>
+  );
+}
+
+/** Explains the faults, and offers the chaos monkey. */
+export function Faults(): JSX.Element | null {
+  if (!hasHooks.value) return null;
+  return (
+    <section class="card faults" aria-labelledby="faults-title">
+      <h2 id="faults-title">Fault injection</h2>
+      <p class="muted">
+        The crash hooks of this cluster are enabled. A crashed server keeps its state until it is restored.
+        Isolating a server cuts it off from all its peers.
       </p>
       <Chaos />
     </section>

@@ -6,7 +6,7 @@ import { Charts, Figures } from './charts.js';
 import { DataBrowser } from './data/dataBrowser.js';
 import { LeasesPage } from './data/leasesPage.js';
 import { place, type Place, page } from './data/place.js';
-import { Faults } from './faults.js';
+import { FaultButtons, Faults } from './faults.js';
 import { clockTime } from './format.js';
 import { duration } from '../util/format.js';
 import { HistoryPage } from './history/historyPage.js';
@@ -27,6 +27,7 @@ function shownPlace(): Place | null {
 function App(): JSX.Element {
   const shown = shownPlace();
   const { id, filter = '' } = page.value ?? {};
+  const showsCluster = shown === null && id === undefined && sample.value !== null;
   return (
     <>
       <header>
@@ -39,11 +40,12 @@ function App(): JSX.Element {
         {!isLimited.value && <Connection />}
       </header>
       <main>
+        {showsCluster && <FaultButtons />}
         {isLimited.value ? <Limits /> : <HealthBanner mayShrink={shown !== null || id !== undefined} />}
         {shown !== null && <DataBrowser place={shown} />}
         {id === 'history' && <HistoryPage key={filter} initialFilter={filter} />}
         {id === 'leases' && <LeasesPage key={filter} initialFilter={filter} />}
-        {shown === null && id === undefined && sample.value !== null && (
+        {showsCluster && (
           <>
             <div class="top">
               <Ring />

@@ -101,10 +101,38 @@ describe('the dashboard in a browser', () => {
     await until('the election is listed', async () =>
       (await textOf('.elections')).includes(`server ${old}, which led term`),
     );
+    expect(await textOf('.elections')).to.match(
+      new RegExp(`server ${old}, which led term \\d+, was replaced`),
+    );
+    expect(await textOf('main')).not.to.match(/\blost\b/);
     await press(`restore server ${old}`);
     await reads(/^healthy: /);
     expect(await cluster.call(old, 'isCrashed')).to.equal(false);
   });
+
+  for (const viewport of [
+    { width: 375, height: 667 },
+    { width: 1360, height: 900 },
+  ])
+    it(`keeps the fault buttons in place on the first screen while the banner grows, at a width of ${viewport.width}`, async () => {
+      await page.setViewportSize(viewport);
+      await page.evaluate('scrollTo(0, 0)');
+      const boxes = (): Promise<({ y: number; height: number } | null)[]> =>
+        Promise.all(
+          ['Crash the leader', 'Crash a majority', 'Restore all', 'Heal all'].map((name) =>
+            page.getByRole('button', { name }).boundingBox(),
+          ),
+        );
+      const healthy = await boxes();
+      for (const box of [...healthy, await page.locator('#verdict').boundingBox()])
+        expect(box && box.y + box.height).to.be.within(1, viewport.height);
+      await press('Crash the leader');
+      await reads(/^degraded: .* 2 of 3 answer/, 'was crashed by its crash hook');
+      expect(await boxes()).to.deep.equal(healthy);
+      await press('Restore all');
+      await reads(/^healthy: /);
+      expect(await boxes()).to.deep.equal(healthy);
+    });
 
   it('crashes a majority after asking, sees a call wait, and restores all', async () => {
     await press('Crash a majority');
