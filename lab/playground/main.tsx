@@ -41,7 +41,7 @@ function Page(): JSX.Element {
           <div class="stage">
             <Ring model={model} line={line} />
           </div>
-          <Legend model={model} />
+          <Legend model={model} hasHighlight={line !== undefined} />
           <Narration model={model} line={line} />
         </div>
         <div class="side" role="region" aria-label="About the run" tabIndex={0}>

@@ -13,15 +13,15 @@ function wordsFor({ shape, hollow, no, pre }: Sign): string {
   return { append: 'AppendEntries', beat: 'heartbeat', snapshot: 'InstallSnapshot' }[shape];
 }
 
-/** The signs of the messages that have occurred. */
-export function Legend({ model }: { model: PageModel }): JSX.Element {
+/** The signs of the messages that have occurred, and the meaning of the highlight. */
+export function Legend({ model, hasHighlight }: { model: PageModel; hasHighlight: boolean }): JSX.Element {
   const { setup, world } = model;
   const signs = seen.get(setup) ?? new Map<string, Sign>();
   seen.set(setup, signs);
   for (const sign of world.flights.map(({ message }) => signOf(message)))
     if (!signs.has(wordsFor(sign))) signs.set(wordsFor(sign), sign);
   return (
-    <ul class="legend" aria-label="Signs of the messages">
+    <ul class="legend" aria-label="Signs of the picture">
       {[...signs].map(([text, sign]) => (
         <li key={text}>
           <svg viewBox="-12 -12 24 24" aria-hidden="true">
@@ -30,6 +30,12 @@ export function Legend({ model }: { model: PageModel }): JSX.Element {
           <Prose text={text} />
         </li>
       ))}
+      {hasHighlight && (
+        <li key="highlight">
+          <span class="sample highlight" />
+          <Prose text="in the current sentence" />
+        </li>
+      )}
     </ul>
   );
 }

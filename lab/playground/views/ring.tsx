@@ -144,6 +144,9 @@ function MessageInFlight(props: {
   const { message, heldMs, number, isCopy } = flight;
   const { x, y } = placeOfFlight(flight, props.count, model.shownMs);
   const sign = signOf(message);
+  const from = placeOf(message.from, props.count);
+  const to = placeOf(message.to, props.count);
+  const degrees = (Math.atan2(to.y - from.y, to.x - from.x) * 180) / Math.PI;
   const selection = model.selection.value;
   const isSelected = selection?.kind === 'message' && selection.number === number;
   return (
@@ -163,6 +166,11 @@ function MessageInFlight(props: {
         </g>
       )}
       <MessageSign {...sign} />
+      <path
+        class="direction"
+        d="M0 -4.5L4.5 0L0 4.5"
+        transform={`rotate(${degrees.toFixed(1)}) translate(${sign.shape === 'beat' ? 7 : 13} 0)`}
+      />
       {heldMs !== null && <path class="hold-mark" d="M-3 -22V-13M3 -22V-13" />}
     </g>
   );
