@@ -6,7 +6,7 @@ import type { SimProcess, SimServer } from '../../sim/simServer.js';
 import { KEY } from './calls.js';
 import { TICK_MS } from './setup.js';
 import { messageName } from './messageText.js';
-import type { RunEvent, ServerPicture, ServerState } from './view.js';
+import type { LogChange, RunEvent, ServerPicture, ServerState } from './view.js';
 import { unwrapValue } from '../../../src/server/stateMachine/longValues.js';
 
 /** The displayed state of the servers, and the event log, in which each line records what the event changed. */
@@ -14,9 +14,11 @@ export class EventLog {
   /** How often something happened that can be seen: clocks tick without it. */
   changes = 0;
   readonly events: RunEvent[] = [];
+  logChange: LogChange | undefined;
   /** The states of the servers at the end of the last event, and what has happened since. */
   private states: readonly ServerState[] = [];
   private unexplained: RunEvent[] = [];
+  private logLengths: number[] = [];
   /** The logs as they were drawn last, by server: pictures of one that has not changed share it. */
   private readonly logs: { readonly version: number; readonly entries: readonly Entry[] }[] = [];
 
@@ -89,10 +91,23 @@ export class EventLog {
         event.change = { before: was, after: is };
     }
     this.unexplained = [];
+    for (const [server, { commitIndex }] of this.states.entries())
+      if (commitIndex > (before[server]?.commitIndex ?? 0)) this.logChanged('committed', server, commitIndex);
+    this.noteAppends();
+  }
+
+  /** A follower appends without any other visible event: it replies only after the write to its disk. */
+  noteAppends(): void {
+    for (const { id, log } of this.servers) {
+      const known = Math.max(this.logLengths[id] ?? 0, this.states[id]?.commitIndex ?? 0);
+      if (log.length > known) this.logChanged('appended', id, log.length);
+      this.logLengths[id] = log.length;
+    }
   }
 
   /** The servers begin in the middle of something; one without a process cannot say its commit index. */
   beginWith(commitIndexes: readonly number[]): void {
+    this.logLengths = this.servers.map(({ log }) => log.length);
     this.states = this.servers.map((server) => {
       const state = this.stateOf(server);
       return server.process === undefined ? { ...state, commitIndex: commitIndexes[server.id] ?? 0 } : state;
@@ -101,6 +116,11 @@ export class EventLog {
 
   pictures(): ServerPicture[] {
     return this.servers.map((server) => this.picture(server));
+  }
+
+  private logChanged(kind: LogChange['kind'], server: NodeId, index: number): void {
+    const { position, nowMs: atMs } = this.now();
+    this.logChange = { kind, server, index, position, atMs };
   }
 
   private picture(server: SimServer): ServerPicture {

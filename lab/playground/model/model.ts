@@ -17,7 +17,7 @@ import type { Story } from '../lessons/storyParts.js';
 import { NO_GUESS, StoryRun } from '../lessons/storyRun.js';
 import { challenge, firstTour, tour } from '../lessons/tour.js';
 import { isElection, type Scene } from './view.js';
-import { lineAt, type NarrationLine } from './narration.js';
+import { lineAt, playedLineAt, type NarrationLine } from './narration.js';
 
 /** Free play begins with the rules that lectures teach. */
 export const FREE_PLAY: WorldSetup = { seed: 1, servers: 5, mode: 'paper' };
@@ -112,7 +112,8 @@ export class PageModel {
   }
 
   get line(): NarrationLine | undefined {
-    return lineAt(this.world, this.isStepping, this.has('logs'));
+    const hasLogs = this.has('logs');
+    return this.isStepping ? lineAt(this.world, true, hasLogs) : playedLineAt(this.world, hasLogs);
   }
 
   /** Whether the tour leads, which allows one action at a time. */

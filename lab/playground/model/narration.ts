@@ -5,7 +5,7 @@ import { seconds } from '../../../src/dashboard/format.js';
 import { messageName } from './messageText.js';
 import { reasons, type Reason } from './reasons.js';
 import { TICK_MS } from './setup.js';
-import { listedInOrder, named, type Flight, type RunEvent, type Scene } from './view.js';
+import { listedInOrder, named, type Flight, type LogChange, type RunEvent, type Scene } from './view.js';
 
 /** The weights of sentences. A detail is shown only while stepping; at a key event, a film waits for the reader. */
 const DETAIL = 0;
@@ -48,6 +48,16 @@ export function lineAt(scene: Scene, isDetailed: boolean, hasLogs = true): Narra
     .filter((line) => line !== undefined)
     .filter(isWanted)
     .sort((a, b) => b.atMs - a.atMs)[0];
+}
+
+/** Like {@link lineAt} without details, except that a later change of a log replaces the sentence of an event. */
+export function playedLineAt(scene: Scene, hasLogs: boolean): NarrationLine | undefined {
+  const line = lineAt(scene, false, hasLogs);
+  const change = scene.logChange;
+  if (!hasLogs || change === undefined || line?.weight === BROKEN) return line;
+  const told = latest(scene, ({ weight }) => weight > DETAIL);
+  if (change.position <= (told?.event?.position ?? -1)) return line;
+  return (scene.nowMs > change.atMs + QUIET_MS ? quietLine(scene) : undefined) ?? logLine(scene, change);
 }
 
 /** The sentences of these events, the oldest first. */
@@ -232,6 +242,23 @@ function quietLine(scene: Scene): NarrationLine | undefined {
   if (!isQuiet) return undefined;
   const text = `Server ${leader.id} leads term ${leader.term}. Its heartbeats restart the timers of the followers.`;
   return { text, weight: DETAIL, atMs: scene.nowMs, servers: [leader.id], reason: reasons.heartbeat };
+}
+
+/** Names all servers that the change is true of, so that the sentence keeps its form while an entry spreads. */
+function logLine(scene: Scene, { kind, server, index, atMs }: LogChange): NarrationLine {
+  const views = scene.views();
+  const term = views[server]?.log[index - 1]?.term;
+  const servers = views
+    .filter(({ log, commitIndex, condition }) =>
+      kind === 'appended' ? log[index - 1]?.term === term : condition === 'running' && commitIndex >= index,
+    )
+    .map(({ id }) => id);
+  const text =
+    kind === 'appended'
+      ? `Entry ${index} is now in the ${servers.length === 1 ? 'log' : 'logs'} of ${named(servers)}.`
+      : `Entry ${index} is now marked as committed on ${named(servers)}.`;
+  const reason = kind === 'appended' ? reasons.append : reasons.commit;
+  return { text, weight: DETAIL, atMs, servers, entry: index, reason };
 }
 
 function appliedLine({ applied }: Scene): NarrationLine | undefined {

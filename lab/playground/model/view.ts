@@ -131,6 +131,8 @@ export interface Scene {
   readonly violation: BrokenRule | undefined;
   /** The last entry that a server has applied; a recorded run does not keep it. */
   readonly applied?: { readonly server: NodeId; readonly index: number; readonly atMs: number } | undefined;
+  /** The last time that a log grew or its commit index rose; a recorded run does not keep it. */
+  readonly logChange?: LogChange | undefined;
   /** A hash of everything that has happened. */
   readonly hash: string;
   /** Whether a call got an answer that correct servers never give. A recorded run does not know. */
@@ -149,4 +151,13 @@ export function listedInOrder(numbers: readonly number[]): string {
 /** `server 2`, `servers 0 and 1` */
 export function named(servers: readonly NodeId[]): string {
   return `${new Set(servers).size === 1 ? 'server' : 'servers'} ${listedInOrder(servers)}`;
+}
+
+/** A server has appended the entries up to `index`, or has learned that they are committed. */
+export interface LogChange {
+  readonly kind: 'appended' | 'committed';
+  readonly server: NodeId;
+  readonly index: number;
+  readonly position: number;
+  readonly atMs: number;
 }

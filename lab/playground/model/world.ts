@@ -119,6 +119,10 @@ export class World implements Scene {
     return this.eventLog.changes;
   }
 
+  get logChange(): Scene['logChange'] {
+    return this.eventLog.logChange;
+  }
+
   get events(): readonly RunEvent[] {
     return this.eventLog.events;
   }
@@ -169,6 +173,7 @@ export class World implements Scene {
     this.position += 1;
     this.time.step(Number.POSITIVE_INFINITY);
     if (this.changes !== changes) this.eventLog.explain();
+    else this.eventLog.noteAppends();
   }
 
   /** Does it at this very moment; what makes no sense now has no effect, as a restore of a server that is up. */

@@ -33,14 +33,15 @@ export function Narration({
     model.isRecorded || setup.start !== undefined
       ? 'Play, or step: this line says what happens.'
       : `${setup.servers === 1 ? 'One server' : `${setup.servers} servers`}, and no leader yet.`;
+  const isLogChange = line?.entry !== undefined && line.event === undefined;
   const isOpen = whyAt.value === world.position && !isPlaying && line !== undefined;
   return (
     <section
       class={`narration ${isBroken ? 'broken' : caption === undefined ? '' : 'turn'}`}
       aria-label="What happens"
     >
-      {/* At a fixed speed the sentences come faster than they can be spoken. */}
-      <p aria-live={isPlaying && model.speed.value !== 'auto' ? 'off' : 'polite'}>
+      {/* At a fixed speed, and while an entry spreads, the sentences come faster than they can be spoken. */}
+      <p aria-live={isPlaying && (model.speed.value !== 'auto' || isLogChange) ? 'off' : 'polite'}>
         <Prose
           text={
             caption ??

@@ -25,6 +25,18 @@ function hiddenHeight(page: Page): Promise<number> {
   );
 }
 
+/** For each message in flight, its classes and the server that its arrowhead points at. */
+function arrowheads(page: Page): Promise<string[]> {
+  return page.evaluate<string[]>(`[...document.querySelectorAll('.flight')].map((flight) => {
+    const inverse = flight.querySelector('.direction').getScreenCTM().inverse();
+    const target = [...document.querySelectorAll('.server')].find((server) => {
+      const { x, y } = new DOMPoint().matrixTransform(server.getScreenCTM()).matrixTransform(inverse);
+      return x > 0 && Math.abs(y) < 1;
+    });
+    return [...flight.querySelector('.message').classList, 'to', target?.dataset.server].join(' ');
+  })`);
+}
+
 describe('the layout of the exercises', function () {
   this.timeout(240_000);
   const raft = new RaftPage();
@@ -33,6 +45,41 @@ describe('the layout of the exercises', function () {
     if (!(await raft.begin())) this.skip();
   });
   after(() => raft.end());
+
+  it('points heartbeats and replies at their receivers, and explains the highlight', async () => {
+    const page = await raft.freePlay();
+    await page.keyboard.press('e');
+    const leader = await page.locator('.server:has(.body.leader)').getAttribute('data-server');
+    const followers = ['0', '1', '2', '3', '4'].filter((id) => id !== leader);
+    const seen = new Set<string>();
+    for (let step = 0; step < 40; step += 1) {
+      await page.keyboard.press('ArrowRight');
+      for (const arrowhead of await arrowheads(page)) if (arrowhead.includes('beat')) seen.add(arrowhead);
+    }
+    expect([...seen]).to.have.members([
+      `message beat hollow to ${leader}`,
+      ...followers.map((id) => `message beat to ${id}`),
+    ]);
+    expect(await page.locator('.legend li:has(.highlight)').innerText()).to.equal('in the current sentence');
+    expect(
+      await page.evaluate(`getComputedStyle(document.querySelector('.legend .highlight')).backgroundColor`),
+    ).to.equal(await page.evaluate(`getComputedStyle(document.querySelector('.server .lit')).fill`));
+    await page.close();
+  });
+
+  it('narrates the commit of an entry on the followers while it plays', async () => {
+    const page = await raft.freePlay();
+    await page.keyboard.press('e');
+    await page.evaluate(`void (window.sentence = new Promise((resolve) => new MutationObserver(() => {
+      if (document.querySelectorAll('.entry.committed').length === 5)
+        resolve(document.querySelector('.narration p').textContent);
+    }).observe(document.body, { subtree: true, attributes: true })))`);
+    await page.keyboard.press('Space');
+    expect(await page.evaluate('window.sentence')).to.equal(
+      'Entry 1 is now marked as committed on servers 0, 1, 2, 3 and 4.',
+    );
+    await page.close();
+  });
 
   for (const viewport of [
     { width: 1280, height: 720 },

@@ -10,7 +10,7 @@ const CLICK_MS = 3000;
 /** Each is opened from a dialog, and ends with a sentence in the narration. */
 const lessons = [
   ['Stories', 'A split vote', '3 of 4, a majority. It leads term'],
-  ['Stories', 'A partition', 'replaces its log from entry 2 on'],
+  ['Stories', 'A partition', 'Entry 3 is now in the logs of servers 0, 1, 2, 3 and 4'],
   ['Stories', 'Log repair', 'deleted its two uncommitted entries'],
   ['Stories', 'Figure 8', 'server 4 overwrites it'],
   ['Break it', 'A lost write', 'client A was told that x=1 is done, but client B reads that x is not there'],

@@ -9,7 +9,7 @@ import { Script } from '../../../lab/playground/model/script.js';
 import { StoryRun } from '../../../lab/playground/lessons/storyRun.js';
 import { tour } from '../../../lab/playground/lessons/tour.js';
 import { healthOf } from '../../../lab/playground/model/health.js';
-import { lineAt, linesOf, KEY_EVENT } from '../../../lab/playground/model/narration.js';
+import { lineAt, linesOf, playedLineAt, KEY_EVENT } from '../../../lab/playground/model/narration.js';
 
 /** Five servers, of which server 0 leads. */
 function led(): Script {
@@ -75,6 +75,36 @@ describe('the narration of the page', () => {
     expect(said(script.stop(4).wait(1).request(0))).to.equal(
       'Client A asks server 0 to write x=2; servers 1, 2 and 3 must first answer the previous AppendEntries.',
     );
+  });
+
+  it('tells each change of the logs at the moment at which it is drawn', () => {
+    const script = led();
+    script.until((world) => world.views().every(({ commitIndex }) => commitIndex === 1)).request(0);
+    const logs = (): string =>
+      script.world
+        .views()
+        .map(({ log, commitIndex }) => `${log.length}/${commitIndex}`)
+        .join(' ');
+    const told: string[] = [];
+    while (script.world.views().some(({ commitIndex }) => commitIndex < 2)) {
+      const before = logs();
+      script.until(() => logs() !== before);
+      told.push(`${logs()} ${playedLineAt(script.world, true)?.text}`);
+    }
+    expect(told).to.deep.equal([
+      '2/1 2/1 1/1 1/1 1/1 Entry 2 is now in the logs of servers 0 and 1.',
+      '2/1 2/1 2/1 1/1 1/1 Entry 2 is now in the logs of servers 0, 1 and 2.',
+      '2/1 2/1 2/1 1/1 2/1 Entry 2 is now in the logs of servers 0, 1, 2 and 4.',
+      '2/1 2/1 2/1 2/1 2/1 Entry 2 is now in the logs of servers 0, 1, 2, 3 and 4.',
+      '2/2 2/1 2/1 2/1 2/1 Server 0 knows that 3 of 5 have entry 2, a majority: it is committed. Server 0 tells client A that x=1 is done.',
+      '2/2 2/1 2/2 2/1 2/1 Entry 2 is now marked as committed on servers 0 and 2.',
+      '2/2 2/2 2/2 2/1 2/1 Entry 2 is now marked as committed on servers 0, 1 and 2.',
+      '2/2 2/2 2/2 2/2 2/1 Entry 2 is now marked as committed on servers 0, 1, 2 and 3.',
+      '2/2 2/2 2/2 2/2 2/2 Entry 2 is now marked as committed on servers 0, 1, 2, 3 and 4.',
+    ]);
+    expect(playedLineAt(script.world, false)?.entry, 'before the tour shows logs').to.equal(undefined);
+    expect(playedLineAt(script.wait(500).world, true)?.text).to.match(/^Server 0 leads term 1\./);
+    expect(playedLineAt(script.stop(4).world, true)?.text).to.match(/^Server 4 is stopped/);
   });
 
   it('names messages and their arguments as figure 2 does', () => {
