@@ -12,8 +12,9 @@
  * or that the answer did not come from a SurfStore server. The lower-level clients ignore an unknown option or an
  * extra argument, with a process warning of the type `SurfStoreWarning`.
  *
- * A client follows [membership changes](../../docs/teams/members.md#add-and-remove-servers). It learns of a change from
- * its next call, and an idle client asks once a minute, so one of the servers that it knows must still run by then.
+ * A client follows [membership changes](../../docs/teams/members.md#add-and-remove-servers). It learns of a change
+ * during its next call or, while it is idle, by asking once a minute. At least one of the servers that the client knows
+ * must still be running at that time.
  *
  * A subclass of a client may give its own members any names that are not documented here, and a client works behind a
  * `Proxy`.

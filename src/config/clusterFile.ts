@@ -58,7 +58,10 @@ export interface ClusterConfig {
   readonly warnings?: readonly string[];
 }
 
-/** The largest number of servers in a cluster file. A larger M is a typo: each server talks to every other one. */
+/**
+ * The largest number of servers in a cluster file. A larger M is treated as a typo: every server talks to every other
+ * server, so a larger cluster is impractical.
+ */
 export const clusterSizeMax = 100;
 
 /** Invisible characters that come along when text is pasted from a page or a chat, and the DOS end-of-file mark. */
@@ -69,9 +72,9 @@ const UNSEEN = /\p{Default_Ignorable_Code_Point}|\cZ/gu;
  *
  * Servers are numbered by the **order of their lines**, as the assignment's starter programs do, whatever the numbers
  * in their labels. Case, byte order mark, line ends, blanks, blank lines and `#` comments do not matter. Lines with
- * other labels are skipped with a warning, `block: host:port` of older files without one. Metadata lines beyond the
- * first N are ignored: the starters read N lines and stop, so changing M alone makes the cluster smaller. An IPv6
- * address is written in brackets: `[::1]:9001`.
+ * other labels are skipped with a warning, except that the `block: host:port` line of older files is skipped silently.
+ * Metadata lines beyond the first N are ignored: the starters read N lines and stop, so changing M alone makes the
+ * cluster smaller. An IPv6 address is written in brackets: `[::1]:9001`.
  *
  * @param text the contents of the file
  * @param name what to call the file in messages
@@ -179,7 +182,7 @@ export function readClusterFile(path: string): ClusterConfig {
 }
 
 /**
- * The server that a command line means by its id.
+ * Returns the server whose id was given on a command line.
  *
  * @param idText the id as it was typed
  * @throws {@link ConfigError} when it is not the id of a server of this cluster

@@ -73,7 +73,7 @@ export const serverFlags = {
     placeholder: 'characters',
     choices: ['all', 'bmp'],
     default: 'all',
-    text: 'characters allowed in file names and hashes: bmp suits clients on libxmlrpc-c, which cannot read others',
+    text: 'characters allowed in file names and hashes; use bmp (Basic Multilingual Plane) for clients built on libxmlrpc-c, which cannot read other characters',
   },
   bind: {
     kind: 'text',
@@ -88,13 +88,13 @@ export const serverFlags = {
     placeholder: 'moment',
     choices: ['majority', 'commit'],
     default: 'majority',
-    text: 'updatefile replies when a majority knows of its commit, or at its commit',
+    text: 'when updatefile replies: once a majority knows that the update is committed, or as soon as the leader commits it',
   },
   tokens: {
     kind: 'text',
     placeholder: 'file',
     complaint: (value) => (value === '' ? 'the path of a file' : undefined),
-    text: 'serve only callers with a token of this file, which is read every 5 s: lines of LEVEL TOKEN NAME',
+    text: 'serve only callers that present a token from this file; each line is LEVEL TOKEN NAME, and the file is reread every 5 s',
   },
   allowOrigins: {
     kind: 'text',
@@ -115,7 +115,7 @@ export const serverFlags = {
     kind: 'text',
     placeholder: 'dir',
     complaint: (value) => (value === '' ? 'the path of a directory' : undefined),
-    text: 'offer TLS with tls.crt, tls.key and ca.crt of this directory, which may change; see the command certs',
+    text: 'offer TLS with tls.crt, tls.key and ca.crt from this directory; the files may be replaced while the server runs; see the command certs',
   },
   tlsOnly: {
     kind: 'switch',
@@ -158,11 +158,15 @@ export const serverFlags = {
     max: DURATION_MS_MAX,
     text: 'a peer that is silent for this time counts as unreachable; kept below --election-min-ms',
   },
-  waitingCallsMax: { kind: 'number', default: 10_000, text: 'calls that may wait for a majority' },
+  waitingCallsMax: {
+    kind: 'number',
+    default: 10_000,
+    text: 'maximum number of calls that may wait for a majority',
+  },
   uncommittedBytesMax: {
     kind: 'number',
     default: 64 * MIB,
-    text: 'bytes of the log that may wait for a majority',
+    text: 'maximum size of the uncommitted log entries, in bytes',
   },
   stateBytesMax: {
     kind: 'number',
@@ -204,7 +208,11 @@ export const serverFlags = {
     default: 20_000,
     text: 'take a snapshot when the log has grown by this many entries',
   },
-  snapshotBytes: { kind: 'number', default: 8 * MIB, text: 'or by this many bytes of entries' },
+  snapshotBytes: {
+    kind: 'number',
+    default: 8 * MIB,
+    text: 'also take a snapshot when the log has grown by this many bytes',
+  },
   // Checked by `blockLocationOf`, together with the credentials.
   blocks: {
     kind: 'text',

@@ -16,14 +16,20 @@ export type BurstKind = 'created' | 'overwritten' | 'deleted' | 'attributes' | '
 /** A longer pause ends a burst. */
 export const PAUSE_MS = 3_500;
 
-/** Changes of one kind, author and note that followed each other closely. Other bursts may overlap them. */
+/**
+ * A group of changes that were made in quick succession and have the same kind, author and note. Bursts may overlap in
+ * time.
+ */
 export interface Burst extends Attribution {
   readonly kind: BurstKind;
   /** The revision before the first change. A revert to it undoes the burst. */
   readonly before: number;
   /** The revision of the last change. */
   readonly revision: number;
-  /** The timestamps of the first and the last change, in ISO 8601. A change has none for about a second. */
+  /**
+   * The timestamps of the first and the last change, in ISO 8601. A change gets its timestamp about a second after it
+   * is made.
+   */
   readonly first_time?: string;
   readonly last_time?: string;
   readonly changes: number;
@@ -31,7 +37,10 @@ export interface Burst extends Attribution {
   readonly folder: string;
   /** Up to five different names. */
   readonly names: readonly string[];
-  /** With an author: the newest revision in the history that one of these changes has replaced, or 0. */
+  /**
+   * The highest revision among the versions that these changes replaced; 0 if there is none, or if that revision is
+   * older than the history. Present only if the burst has an author.
+   */
   readonly replaced?: number;
 }
 

@@ -13,7 +13,7 @@ export interface Author {
 export interface Attribution {
   /** Absent if the cluster did not record authors yet, and for a version that is older than the history. */
   readonly author?: Author;
-  /** A claim of the client, such as the name of its host. Nothing verifies it. */
+  /** Text supplied by the client, such as the name of its host. The servers do not verify it. */
   readonly note?: string;
 }
 

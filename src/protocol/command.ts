@@ -6,8 +6,8 @@ export type JsonValue =
   null | boolean | number | string | readonly JsonValue[] | { readonly [name: string]: JsonValue };
 
 /**
- * A hash list, kept exactly as the client sent it: opaque to the service. Types that JSON lacks are tagged objects;
- * `base64`, `i8` and `double` hold text, `struct` the members in order.
+ * A hash list, kept exactly as the client sent it: opaque to the service. XML-RPC types that JSON lacks are represented
+ * as tagged objects: `base64`, `i8` and `double` hold the value as text, and `struct` holds the members in order.
  */
 export type HashList =
   | string

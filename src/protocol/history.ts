@@ -16,7 +16,10 @@ export type Moment = number | string;
 
 /** A page of the versions of one name, newest first. A removed key appears as a record with `removed`. */
 export interface VersionPage<R extends NamedRecord = NamedRecord> {
-  /** `time` is about a second after the write, in ISO 8601. It is absent until then, and for a write before `oldest`. */
+  /**
+   * `time` is a timestamp in ISO 8601, taken about a second after the write. It is absent until then, and for a write
+   * before the revision `oldest`.
+   */
   readonly versions: readonly (R & { readonly time?: string })[];
   /** Whether older versions follow. Pass the last revision of this page as `before` to get them. */
   readonly more: boolean;
@@ -76,7 +79,7 @@ export interface GrantedLease {
 
 /** A lease in a listing. */
 export interface LeaseInfo extends GrantedLease {
-  /** The time until the lease expires, by the count of the server that answers. */
+  /** The time until the lease expires, as measured by the server that answers. */
   readonly left_ms: number;
   readonly key_count: number;
   /** Present if the lease was asked for by its id. */

@@ -45,7 +45,10 @@ export function plainTextOf(value: JsonValue): string {
   return typeof value === 'string' ? value : JSON.stringify(value);
 }
 
-/** A name that does not exist. Its revision is 0 in a read by name, and that of its removal in a change feed. */
+/**
+ * A name that does not exist. In a read by name, its revision is 0. In a change feed, it is the revision at which the
+ * name was removed.
+ */
 export interface RemovedRecord extends NamedChange {
   readonly removed: true;
 }
@@ -58,7 +61,10 @@ export interface Records {
   readonly revision: number;
   readonly files: readonly (FileRecord | RemovedRecord)[];
   readonly keys: readonly (KeyRecord | RemovedRecord)[];
-  /** Present if `at` is a time, and the timestamps leave a doubt about the version of a selected name. */
+  /**
+   * Present if `at` is a time, and the timestamps do not show which version of a selected name was current at that
+   * time.
+   */
   readonly warning?: string;
 }
 

@@ -3,11 +3,11 @@ import type { RevertRequest } from './reverter.js';
 
 /** The flags of `surfstore revert` that the library has too. */
 export interface RevertFlags {
-  /** Also deletes the names that did not exist then. */
+  /** Also deletes the files or keys that did not exist at the target revision. */
   readonly deleteNewer?: boolean;
-  /** Also restores permanent keys that have since got a lease or a time to live. */
+  /** Also restores keys that were permanent at the target revision, but now have a lease or a time to live. */
   readonly overwriteExpiring?: boolean;
-  /** Restores what is left, if the history no longer reaches the revision. */
+  /** If the target revision is older than the history, restores the versions that are still available. */
   readonly partial?: boolean;
   /** Makes the plan, and changes nothing. */
   readonly dryRun?: boolean;

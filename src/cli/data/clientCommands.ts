@@ -88,7 +88,11 @@ export function fileCommands(program: Command): void {
         throw new CommandError(`version ${version} is not one above the stored version${advice}`);
       }),
     );
-  clientCommand(program, 'version', 'show the committed version of a file, 0 for one never written')
+  clientCommand(
+    program,
+    'version',
+    'show the committed version of a file, or 0 if the file was never written',
+  )
     .argument('<name>', 'file name')
     .option('--server <id>', 'ask this server, crashed or not (default: the leader)')
     .action((config: string, name: string, flags: { timeout: number; server?: string }) =>

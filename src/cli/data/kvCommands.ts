@@ -185,7 +185,7 @@ function timeToLive(): Option {
 function condition(): Option {
   return new Option(
     '--if-revision <revision>',
-    'only if the key has this revision, or with 0 does not exist; prints the new revision',
+    'change the key only if it has this revision (0: only if it does not exist), and print the new revision',
   ).argParser((text) => {
     if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
     throw new InvalidArgumentError('Write the revision that kv get --revision prints, or 0.');

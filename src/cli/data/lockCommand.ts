@@ -38,7 +38,7 @@ export function lockCommand(program: Command): void {
     .argument('<command...>', 'after --: the command; SURFSTORE_REVISION holds its fencing token')
     .option('--fair', "serve waiters in order, and also exclude etcd's clients (recommended)")
     .addOption(
-      new Option('--ttl <duration>', 'how long the lock outlives a holder that has failed')
+      new Option('--ttl <duration>', 'how long the lock remains held after its holder has failed')
         .argParser(parseTimeToLive)
         .default(10_000, '10s'),
     )

@@ -37,7 +37,10 @@ export function revisionCommands(program: Command): void {
     .argument('[prefix]', 'only names that begin with this', '')
     .option('--keys', 'watch keys instead of files')
     .option('--cursor <cursor>', 'continue after this cursor, instead of listing')
-    .option('--every-change', 'skip no intermediate value, and fail if the history no longer has a change')
+    .option(
+      '--every-change',
+      'print every intermediate value, and fail if a change has already been discarded from the history',
+    )
     .option('--binary-names', 'include the keys whose names are not valid UTF-8')
     .action(
       (

@@ -98,7 +98,7 @@ export function syncCommand(program: Command): void {
     .addOption(
       new Option(
         '--allow <what...>',
-        `sync even if this safety check fails; ${RELEASE}[=PATH] uploads what rules from the store no longer ignore`,
+        `sync even if this safety check fails; ${RELEASE}[=PATH] uploads local files that are no longer ignored because the ignore rules changed in the store`,
       )
         .choices(ALLOW_CHOICES)
         .argParser(parseAllow)

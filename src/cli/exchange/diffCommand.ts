@@ -51,7 +51,11 @@ export function diffCommand(program: Command): void {
     'diff',
     'list the files or keys that were added, changed or deleted since a moment, a backup or an export; exits with 1 if there are any',
   )
-    .argument('[prefix]', 'only names that begin with this; --prefix changes the default', '')
+    .argument(
+      '[prefix]',
+      'only names that begin with this; with --prefix, the default is the value of that flag',
+      '',
+    )
     .option('--keys', 'compare keys instead of files')
     .option('--at <when>', `compare with ${MOMENT_HELP}`, parseMoment)
     .option('--from-backup <path>', `compare with ${BACKUP_HELP}`)

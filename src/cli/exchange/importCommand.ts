@@ -23,7 +23,11 @@ interface Flags extends ClientFlags, KeyFileFlags {
 
 export function importCommand(kv: Command): void {
   withKeyFileFlags(
-    writeCommand(kv, 'import', 'write the keys of a file that differ from those in the cluster'),
+    writeCommand(
+      kv,
+      'import',
+      'import keys from a file, writing only those that differ from the keys in the cluster',
+    ),
   )
     .argument(
       '<file>',
@@ -33,7 +37,7 @@ export function importCommand(kv: Command): void {
     .option('--all', "allow the empty prefix '', which covers every key")
     .option(
       '--transaction-keys <count>',
-      'the most keys in one revision; a mirror to etcd needs 128 or fewer',
+      'the maximum number of keys in one transaction; use 128 or fewer while the cluster is mirrored to etcd',
       parseTransactionKeys,
       STEPS_MAX,
     )

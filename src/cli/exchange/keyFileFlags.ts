@@ -14,12 +14,17 @@ export interface KeyFileFlags {
 export function withKeyFileFlags(command: Command): Command {
   return command
     .addOption(
-      new Option('--format <format>', 'the file has settings, whose nested names are joined with /').choices(
-        SETTINGS_FORMATS,
-      ),
+      new Option(
+        '--format <format>',
+        'read the file as a configuration file in this format, and join nested names with / to form the keys',
+      ).choices(SETTINGS_FORMATS),
     )
     .option('--strip-prefix <prefix>', 'remove this from the beginning of each name in the file', parsePrefix)
-    .option('--prefix <prefix>', 'then put this in front of each name', parsePrefix);
+    .option(
+      '--prefix <prefix>',
+      'add this to the beginning of each name in the file, after applying --strip-prefix',
+      parsePrefix,
+    );
 }
 
 /** Other commands have a `--prefix` without a value, and `--prefix --dry-run` must not write. */

@@ -20,7 +20,8 @@ import { CommandError, terminalText, warn } from '../shared/command.js';
 import { withProgress } from '../shared/progress.js';
 import { isExported } from './keyFormats.js';
 
-export const BACKUP_HELP = 'a backup file, or the latest moment or --at in a directory of backups';
+export const BACKUP_HELP =
+  'a backup file or a directory of backups; a directory is read at its latest moment, or at the moment given by --at';
 
 export function prefixScope(of: NameSpace, name: string): Scope {
   return { of, name, isPrefix: true, deletesNewer: true };

@@ -79,27 +79,31 @@ export function backupCommand(program: Command): void {
         .argParser(parseDuration)
         .default(30_000, '30s'),
     )
-    .option('--allow-missing-blocks', 'leave out blocks that only a server which is down may have')
+    .option('--allow-missing-blocks', 'skip blocks whose only copy may be on a server that is down')
     .action((config: string, folder: string, flags: SaveFlags) =>
       explained(`cannot save to ${folder}`, () => save(config, folder, flags)),
     );
   backup
     .command('follow')
-    .description('record every change in a directory until stopped, so that any moment can be restored')
+    .description(
+      'record every change of the cluster into a backup directory until stopped, so that any moment can be restored',
+    )
     .argument('<config>', CLUSTER_HELP)
     .argument('<folder>', 'directory of the backups')
     .addOption(
-      new Option('--base-every <age>', 'save a new base at least this often')
+      new Option('--base-every <age>', 'save a new base (a full backup) at least this often')
         .argParser(parseAge)
         .default(86_400_000, '1d'),
     )
-    .option('--allow-missing-blocks', 'leave out blocks that only a server which is down may have')
+    .option('--allow-missing-blocks', 'skip blocks whose only copy may be on a server that is down')
     .action((config: string, folder: string, flags: { baseEvery: number; allowMissingBlocks?: boolean }) =>
       explained(`cannot record in ${folder}`, () => followCluster(config, folder, flags)),
     );
   backup
     .command('retire')
-    .description('tell the servers that backup follow has been stopped for good, which ends their warning')
+    .description(
+      'tell the servers that backup follow has been stopped permanently, so that they stop warning that the backup is behind',
+    )
     .argument('<config>', CLUSTER_HELP)
     .action((config: string) => retireFollower(config));
   backup
@@ -108,10 +112,13 @@ export function backupCommand(program: Command): void {
     .argument('<backup>', 'its .jsonl file, or the directory of backup follow')
     .option(
       '--max-age <duration>',
-      'also fail if the last moment, or the newest backup in a directory, is older, such as 5m',
+      'also fail if the last restorable moment, or the newest backup in a directory, is older than this, such as 5m',
       parseDuration,
     )
-    .option('--quick', 'only list the periods of backup follow, without reading bases and blocks')
+    .option(
+      '--quick',
+      'only list the periods that backup follow has recorded, without reading the full backups and their blocks',
+    )
     .action((path: string, flags: CheckFlags) => explained(`cannot check ${path}`, () => check(path, flags)));
   backup
     .command('extract')
@@ -129,11 +136,15 @@ export function backupCommand(program: Command): void {
   backup
     .command('prune')
     .description(
-      'delete old backups, except the last of each cluster, and the blocks that no other backup needs',
+      'delete old backups, and the blocks that no remaining backup needs; the latest backup of each cluster is always kept',
     )
     .argument('<folder>', 'directory of the backups')
     .option('--keep-last <count>', 'keep this many of the latest backups', parseCount)
-    .option('--keep-within <duration>', 'keep every backup and moment up to this age, such as 30d', parseAge)
+    .option(
+      '--keep-within <duration>',
+      'keep every backup and every restorable moment up to this age, such as 30d',
+      parseAge,
+    )
     .option('--dry-run', 'only print what would be deleted')
     .action((folder: string, flags: PruneFlags) =>
       explained(`cannot prune ${folder}`, () => prune(folder, flags)),
@@ -148,8 +159,14 @@ export function backupCommand(program: Command): void {
       '--data-dir <dir>',
       'an empty or new directory; with "all", server N gets serverN inside it',
     )
-    .option('--blocks <url>', 'put the blocks into an object store, as for a server')
-    .option('--reuse-prefix', 'with --blocks: it may hold blocks, and no other cluster will use it again')
+    .option(
+      '--blocks <url>',
+      'put the blocks into an object store; the URL is the same as for server --blocks',
+    )
+    .option(
+      '--reuse-prefix',
+      'with --blocks: accept a prefix that already holds blocks; use this only if no other cluster will use that prefix again',
+    )
     .option('--allow-missing-blocks', 'restore even if blocks of the backup are missing or damaged')
     .addOption(firstRevisionOption())
     .addOption(momentOption())
@@ -159,13 +176,15 @@ export function backupCommand(program: Command): void {
 }
 
 function momentOption(): Option {
-  return new Option('--at <when>', `instead of the latest moment: ${MOMENT_HELP}`).argParser(parseMoment);
+  return new Option('--at <when>', `use an earlier moment instead of the latest: ${MOMENT_HELP}`).argParser(
+    parseMoment,
+  );
 }
 
 export function firstRevisionOption(): Option {
   return new Option(
     '--first-revision <number>',
-    'continue with this revision, which must exceed all of the lost cluster (default: derived from the clock)',
+    'the first revision of the new cluster, which must be higher than every revision of the lost cluster (default: derived from the clock)',
   ).argParser((text) => {
     if (/^[1-9]\d*$/.test(text) && Number(text) <= FIRST_REVISION_MAX) return Number(text);
     throw new InvalidArgumentError(`Write a whole number from 1 to ${FIRST_REVISION_MAX}.`);

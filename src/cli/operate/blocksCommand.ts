@@ -69,11 +69,11 @@ export function blocksCommand(program: Command): void {
   addOutputFlags(blocks.command('gc'))
     .description('remove the blocks that no file needs, on all servers that answer')
     .argument('<config>', CLUSTER_HELP)
-    .option('--dry-run', 'only count them, and change nothing')
+    .option('--dry-run', 'only count the unused blocks, and change nothing')
     .addOption(
       new Option(
         '--grace <duration>',
-        'keep blocks that were stored or requested within this period, such as 90m or 24h: clients that do not send the epoch may rely on them',
+        'keep blocks that were stored or requested within this period, such as 90m or 24h; this protects uploads in progress by clients that do not send the garbage collection epoch',
       )
         .argParser(parseDuration)
         .default(GRACE_MS, '24h'),
@@ -83,14 +83,14 @@ export function blocksCommand(program: Command): void {
     clientCommand(
       blocks,
       'verify',
-      'read every copy of every block that a file needs; exit code 1 when one is lost',
+      'read every copy of every block that a file needs; exit code 1 when a block is lost',
     ),
   )
     .option('--repair', 'restore the copies that a server has lost')
     .option('--from <dir>', 'with --repair: take lost blocks from the files in this folder')
     .option(
       '--block-size <bytes>',
-      'the size of the blocks of those files; if not given, those of sync are tried, too',
+      'the block size with which the files of --from are split; without this flag, the block sizes that sync uses are also tried',
       blockSize,
       VERIFY_BLOCK_BYTES,
     )

@@ -59,7 +59,10 @@ export function healthCommand(program: Command): void {
     .argument('<config>', CLUSTER_HELP)
     .option('--server <id>', 'check only this server: whether it is a voter and has caught up')
     .option('--wait <duration>', 'wait until it is healthy, at most this time, such as 60s', parseDuration)
-    .option('--allow-full', 'count a full store or heap as healthy, for a restart that enlarges the heaps')
+    .option(
+      '--allow-full',
+      'count a full store or heap as healthy, so that the servers can be restarted with larger heaps',
+    )
     .action((config: string, flags: HealthFlags) => reportHealth(config, flags));
 }
 

@@ -58,7 +58,10 @@ export function memberCommand(program: Command): void {
     .description('list, add, remove and move the servers of a running cluster that has data directories');
   addOutputFlags(clientCommand(member, 'list', 'show the voters and learners'))
     .addOption(
-      new Option('--file', 'print a cluster file; an unused number gets a placeholder').conflicts('output'),
+      new Option(
+        '--file',
+        'print the members as a cluster file, with a placeholder line for each unused server id',
+      ).conflicts('output'),
     )
     .action(list);
   clientCommand(member, 'add', 'add servers at their addresses in the cluster file, and wait until they vote')
@@ -68,9 +71,13 @@ export function memberCommand(program: Command): void {
   clientCommand(member, 'remove', 'remove a server, and wait until the others have copied its blocks')
     .argument('<id>', 'number of the server', parseId)
     .option('--accept-loss', 'remove the server even if it may hold the only copy of a block')
-    .addOption(waitOption('for the blocks, before and after the removal'))
+    .addOption(waitOption('for blocks to be copied, before and after the removal'))
     .action(remove);
-  clientCommand(member, 'move', 'give a server its address in the cluster file, and wait until it votes')
+  clientCommand(
+    member,
+    'move',
+    "change a server's address to the one listed in the cluster file, and wait until the server votes",
+  )
     .argument('<id>', 'number of the server; stop its old process first', parseId)
     .addOption(waitOption('until the server votes'))
     .action(move);

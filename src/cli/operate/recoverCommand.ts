@@ -24,16 +24,20 @@ export function recoverCommand(program: Command): void {
   program
     .command('recover')
     .description(
-      'make a new cluster from the directory of this server, when a majority of the directories is permanently lost',
+      'make a new cluster from the data directory of one surviving server, when a majority of the data directories is permanently lost',
     )
     .argument('<config>', 'cluster file')
     .argument('<id>', 'number of the server whose directory is kept')
-    .requiredOption('--data-dir <dir>', 'its data directory; the server must not run')
-    .option('--accept-loss', 'recover, and accept the loss of what only the lost directories held')
+    .requiredOption('--data-dir <dir>', 'the data directory of the surviving server, which must be stopped')
+    .option(
+      '--accept-loss',
+      'perform the recovery, and accept that data held only by the lost directories is gone; without this flag, nothing is changed',
+    )
     .addOption(
-      new Option('--cluster-name <name>', 'as for its server, if the servers have moved').env(
-        'SURFSTORE_CLUSTER_NAME',
-      ),
+      new Option(
+        '--cluster-name <name>',
+        'the --cluster-name that the server runs with; needed if the addresses of the servers have changed',
+      ).env('SURFSTORE_CLUSTER_NAME'),
     )
     .addOption(firstRevisionOption())
     .action((config: string, id: string, flags: RecoverFlags) =>

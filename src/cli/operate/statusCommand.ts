@@ -61,7 +61,7 @@ interface StatusFlags {
 
 export function statusCommand(program: Command): void {
   addOutputFlags(program.command('status'))
-    .description('show all servers of a cluster; exit code 3 when none leads a majority')
+    .description('show all servers of a cluster; exit code 3 when there is no leader with a majority')
     .argument('<config>', CLUSTER_HELP)
     .option('-w, --watch', 'refresh every second, until Ctrl-C')
     .option(

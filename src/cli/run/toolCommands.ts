@@ -29,7 +29,8 @@ export function chaosCommand(program: Command): void {
 }
 
 export function gradeCommand(program: Command): void {
-  const what = "grade anybody's server of the assignment, or those of a whole course (grade --help)";
+  const what =
+    "grade any implementation of the assignment's server, or the submissions of a whole course (grade --help)";
   delegate(
     program.command('grade').description(what),
     'how a server is started, and flags of the grader',
@@ -65,7 +66,7 @@ export function simCommand(program: Command): void {
   program
     .command('sim')
     .description(
-      'run simulated clusters under faults (sim --help), or play a link of raft.html (sim --open LINK)',
+      'run simulated clusters under faults (sim --help), or replay a scenario from a raft.html link (sim --open LINK)',
     )
     .argument('[args...]', 'flags of the simulator, or --open and a link')
     .helpOption(false)

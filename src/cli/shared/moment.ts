@@ -14,7 +14,7 @@ const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?) ?(Z
 const CLOCK_SKEW_MS = 60_000;
 
 export function atOption(): Option {
-  return new Option('--at <when>', `read the past: ${MOMENT_HELP}`).argParser(parseMoment);
+  return new Option('--at <when>', `read the state at a past moment: ${MOMENT_HELP}`).argParser(parseMoment);
 }
 
 /** @throws InvalidArgumentError */

@@ -13,8 +13,14 @@ import { table } from '../shared/table.js';
 export function addAuthorFlags(command: Command): Command {
   return command
     .option('--by <name>', 'only the changes made with the token or certificate of this name', requireText)
-    .addOption(new Option('--by-kind <kind>', 'only the changes of such authors').choices(AUTHOR_KINDS))
-    .option('--by-note <text>', 'only the changes with this note; sync gives its host name', requireText);
+    .addOption(
+      new Option('--by-kind <kind>', 'only the changes made by this kind of author').choices(AUTHOR_KINDS),
+    )
+    .option(
+      '--by-note <text>',
+      'only the changes with this note; by default, sync uses the host name as its note',
+      requireText,
+    );
 }
 
 /** An unset variable must not select everybody, or nobody. */

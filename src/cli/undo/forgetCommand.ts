@@ -18,8 +18,12 @@ interface ForgetFlags {
 
 export function forgetCommand(program: Command): void {
   clientCommand(program, 'forget', 'remove the names of files that were deleted long ago from the map')
-    .requiredOption('--older-than <duration>', 'how long ago at least, such as 90d', parseAge)
-    .option('--dry-run', 'only count them')
+    .requiredOption(
+      '--older-than <duration>',
+      'remove only the names that were deleted at least this long ago, such as 90d',
+      parseAge,
+    )
+    .option('--dry-run', 'only count the names that would be removed')
     .action((config: string, { olderThan, dryRun = false, timeout }: ForgetFlags) =>
       withClientOf(SurfStoreClient, config, { timeout }, async ({ client, connection }) => {
         const { versions, retained } = await preview(new MetadataClient(connection), olderThan);

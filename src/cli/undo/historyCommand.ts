@@ -59,10 +59,14 @@ export function historyCommand(program: Command): void {
       'the retention time of files and keys, such as 30d or 0s; turns their history on',
       parseRetention,
     )
-    .option('--files-for <age>', 'the retention time of files alone, which blocks gc obeys', parseRetention)
+    .option(
+      '--files-for <age>',
+      'the retention time of files only; blocks gc keeps the content of replaced versions for this long',
+      parseRetention,
+    )
     .option(
       '--keys-for <age>',
-      'the retention time of keys alone, which compactions by clients of etcd obey',
+      'the retention time of keys only; a compaction through the etcd API keeps replaced versions for this long',
       parseRetention,
     )
     .action(async (config: string, flags: KeepFlags) => {

@@ -41,7 +41,7 @@ export function revertCommands(program: Command): void {
     .action((config: string, name: string, flags: Flags) =>
       withReverter(config, requestOf(name, flags), flags, (reverter) => reverter.undelete()),
     );
-  const to = new Option('--to <when>', `${MOMENT_HELP}; log --prefix finds the revision`).argParser(
+  const to = new Option('--to <when>', `${MOMENT_HELP}; use log --prefix to find the revision`).argParser(
     parseMoment,
   );
   const description = 'restore files or keys to a past moment, by writing new versions';
@@ -56,19 +56,19 @@ export function revertCommands(program: Command): void {
         .argParser(parseRevisions)
         .conflicts('fromBackup'),
     )
-    .option('--delete-newer', 'also delete the names that did not exist then')
+    .option('--delete-newer', 'also delete the files or keys that did not exist at the target revision')
     .option(
       '--overwrite-expiring',
-      'also restore permanent keys that have since got a lease or a time to live',
+      'also restore keys that were permanent at the target revision, but now have a lease or a time to live',
     )
     .option(
       '--from-backup <path>',
-      'restore from a backup file, or from the moment --to in a directory of backups',
+      'restore from a backup file, or from a directory of backups at the moment given by --to',
     )
     .addOption(
       new Option(
         '--partial',
-        'if the history no longer reaches that revision, restore what it still has',
+        'if the target revision is older than the history, restore the versions that are still available',
       ).conflicts('fromBackup'),
     )
     .option('--dry-run', 'only show the plan')

@@ -47,7 +47,7 @@ interface Timed {
   readonly time: string | undefined;
 }
 
-/** Says that the changes so far add up to the state of the store at `revision`. */
+/** Indicates that the changes yielded so far, applied in order, give the state of the store at `revision`. */
 export interface Progress {
   readonly type: 'progress';
   readonly revision: number;
@@ -94,7 +94,10 @@ export abstract class Collection<Entry> {
   watch(prefix: string, options?: WatchOptions): AsyncIterableIterator<Change<Entry> & Attribution>;
   /** @hidden The released signature. */
   watch(prefix: string, options?: WatchOptions): AsyncIterableIterator<Change<Entry>>;
-  /** With `progress`, also marks the end of the current entries, and of each later group of whole transactions. */
+  /**
+   * With `progress`, the watch also yields a progress event after the current entries, and after each later group of
+   * complete transactions.
+   */
   watch(
     prefix: string,
     options: WatchOptions & { readonly progress: true },

@@ -18,8 +18,8 @@ import { described } from '../cluster/values.js';
 export type FileContent = string | Uint8Array | AsyncIterable<string | Uint8Array>;
 
 /**
- * The files of a cluster, which are those of `put`, `cat`, `sync` and `/files`. `deadlineMs` applies to each request, so
- * a large file may take longer; `signal` limits the whole call.
+ * The files of a cluster. The commands `put`, `cat` and `sync` and the HTTP path `/files` work on the same files.
+ * `deadlineMs` applies to each request, so a large file may take longer; `signal` limits the whole call.
  *
  * @group The client
  */
@@ -36,10 +36,10 @@ export class Files extends Collection<FileRecord> {
    * Replaces a file atomically, and returns its new revision. If the stream or the upload fails, the old version stays.
    * A stream of more than 3 GiB needs the option `size`, its approximate length in bytes.
    *
-   * Give each call a new stream or generator, also when you repeat a write: a generator that your program has
-   * already run to its end cannot be told from an empty one. A paused stream is stored from its current
-   * position. The `stdout` of a child process ends normally even if the process fails, so check its exit code in a
-   * generator that first yields the output.
+   * Pass a new stream or generator to each call, even when you retry a write, because the client cannot distinguish an
+   * exhausted generator from an empty one. A paused stream is stored from its current position. The `stdout` of a child
+   * process ends normally even if the process fails, so wrap the stream in a generator that yields the output and then
+   * throws if the exit code is not 0.
    *
    * @throws TypeError if another write, a `data` listener or a pipe has read from the stream, or if the stream has
    *   been read to its end
@@ -95,7 +95,10 @@ export class Files extends Collection<FileRecord> {
     return stream.once('close', onAbort(signal, abort));
   }
 
-  /** Renames a file atomically, and returns its new revision. If the new name is in use, see {@link isConflict}. */
+  /**
+   * Renames a file atomically, and returns its new revision. If the new name is in use, the call rejects with an error
+   * for which {@link isConflict} is true.
+   */
   async move(from: string, to: string, options: WriteOptions = {}): Promise<number> {
     return moveFile(this.client, this.blocks, requireName(from, 'files'), requireName(to, 'files'), options);
   }

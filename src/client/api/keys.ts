@@ -69,10 +69,12 @@ export class Keys extends Collection<KeyEntry> {
   /**
    * Replaces a value atomically, and returns the new value. If another client writes the key first, `change` is called
    * again, so it should have no side effects. The key keeps its lease, and its time to live begins again.
-   * The deadline and the signal also end the wait for `change`, and no write is sent without time for its answer.
+   * The deadline and the signal also apply while the call waits for `change`. If too little time remains to receive the
+   * answer to the write, the call fails without sending the write.
    *
    * @param change gets the current text and entry, which are undefined if the key does not exist
-   * @throws {@link ClientError} for which {@link isConflict} is true if other writers were faster until the deadline
+   * @throws {@link ClientError} for which {@link isConflict} is true if other clients kept changing the key until the
+   * deadline
    */
   async update<Value extends string | Uint8Array>(
     key: string,

@@ -10,11 +10,11 @@ import { forRenewal, type OperationOptions } from '../cluster/operation.js';
 import type { WithMembers } from './withMembers.js';
 
 /**
- * A lease that is renewed, and keeps the process alive, until it is revoked or lost. `await using` revokes it;
- * TypeScript knows that for the result of {@link Client.lease}.
+ * A lease that is renewed, and keeps the process alive, until it is revoked or lost. `await using` revokes it.
+ * TypeScript accepts `await using` for the result of {@link Client.lease}, whose type declares this support.
  */
 export interface Lease<Extra extends object = object> extends WithMembers<Extra> {
-  /** The step `{ key, value, lease: id }` attaches a key. */
+  /** The id of the lease. To attach a key to the lease, use the transaction step `{ key, value, lease: id }`. */
   readonly id: string;
   /**
    * Aborted when the lease is lost or revoked, or the client is closed. Its `reason` is an Error that says which. If

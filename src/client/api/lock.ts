@@ -42,23 +42,28 @@ export interface LockOptions {
   readonly deadlineMs?: number | undefined;
   /**
    * Called with the key's record for each holder that the call waits for. If 32 calls of this client already wait for the
-   * lock, further ones wait in the client, and report only one holder during that time.
+   * lock, further calls are queued inside the client, and report only one holder while they are queued.
    *
-   * @default a process warning if the key is an ordinary one, which never expires
+   * @default a process warning if the key has no time to live or lease, and so never expires
    */
   readonly onWait?: ((holder: KeyRecord) => void) | undefined;
-  /** Called when the lock is acquired and after each renewal, with the time before which the key cannot expire. */
+  /**
+   * Called when the lock is acquired and after each renewal, with the minimum time, in milliseconds, until the key can
+   * expire.
+   */
   readonly onRenewal?: ((leftMs: number) => void) | undefined;
 }
 
 /**
  * An acquired lock. It is renewed, and keeps the process alive, until it is released or lost. `await using`
- * releases it; TypeScript knows that for the result of {@link Client.lock}.
+ * releases it. TypeScript accepts `await using` for the result of {@link Client.lock}, whose type declares this
+ * support.
  */
 export interface Lock {
   /**
    * The fencing token. Add the step `{ key, ifRevision: lock.revision }` to each transaction under the lock, and make
-   * other systems refuse lower tokens: a paused holder learns too late that it has lost the lock.
+   * other systems refuse lower tokens, because a holder that was paused may continue to write before it learns that it
+   * has lost the lock.
    */
   readonly revision: number;
   /**

@@ -39,7 +39,10 @@ export interface Names {
   readonly keys?: readonly string[] | undefined;
 }
 
-/** The options of a listing or a watch that concern the history. Repeat these members with each cursor. */
+/**
+ * The options of a listing or a watch that concern the history. Pass the same options again in each call that continues
+ * from a cursor.
+ */
 export interface HistoryQuery {
   /** Lists the names as they were at this moment. No changes follow that listing, except with `everyChange`. */
   readonly at?: Moment | undefined;

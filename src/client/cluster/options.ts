@@ -12,7 +12,7 @@ import { isObject } from '../../util/objects.js';
 export interface ClientSettings extends CredentialOptions {
   /**
    * How long one operation may take in total, including retries. With `Infinity`, it waits through any outage.
-   * The default follows progress: it does not end a transfer that keeps moving. A value that is given is a total.
+   * The default deadline is extended while a transfer makes progress. An explicit value is never extended in this way.
    *
    * @default 30000
    */
@@ -38,7 +38,8 @@ export interface ClientSettings extends CredentialOptions {
 export interface ConnectOptions extends ClientSettings {
   /**
    * A [note](../../../docs/reference/history.md#authors-and-notes) of up to 100 characters, which the history keeps with
-   * each change of this client. Without this option, only a revert sends one; an empty string means none at all.
+   * each change of this client. Without this option, only a revert sends a note. With an empty string, no call sends a
+   * note.
    */
   readonly note?: string | undefined;
 }
@@ -48,8 +49,8 @@ export interface SurfStoreClientOptions extends ClientSettings {
   /** All servers of the cluster, as {@link "surfstore/cluster-file"!readClusterFile | readClusterFile} returns them. */
   readonly servers: readonly ServerInfo[];
   /**
-   * Whether to ask a follower to forward the calls while the leader cannot be reached, as behind a forwarded port.
-   * `MetadataClient` needs no leader anyway.
+   * Whether to ask a follower to forward the calls while the leader cannot be reached, for example when the client
+   * connects through a forwarded port. `MetadataClient` does not need to reach the leader, even without this option.
    *
    * @default false
    */

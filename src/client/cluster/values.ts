@@ -70,7 +70,7 @@ export interface ServerStatus {
   readonly term: number;
   /** The id of the leader; -1 if it is unknown. */
   readonly leader: number;
-  /** Whether it is the leader and hears from a majority; true when a server does not report it. */
+  /** Whether the server is the leader and hears from a majority; true if the server does not report this field. */
   readonly hasQuorum: boolean;
   /** The id of the server that got this server's vote in this term; -1 for none. */
   readonly votedFor: number;
@@ -110,13 +110,19 @@ export interface ServerStatus {
   readonly levelRisesInSeconds?: number;
   /** State checksums over all results up to an index. A different `crc` at the same `index` means diverged states. */
   readonly resultSums?: readonly { readonly index: number; readonly crc: string }[];
-  /** The server's account of its memory: state, histories, buffers, and old values that snapshots and backups need. */
+  /**
+   * The server's own estimate of its memory use: state, histories, buffers, and old values that snapshots and backups
+   * need.
+   */
   readonly memoryMiB?: number;
-  /** The limit of its heap. */
+  /** The server's heap limit. */
   readonly heapMiB?: number;
-  /** The heap that its limit of the state and the budgets of the histories need. */
+  /** The heap size that the server needs for its state size limit and the history budgets. */
   readonly heapNeededMiB?: number;
-  /** The age of the last complete moment of the continuous backup. Absent if none has reported to this server. */
+  /**
+   * The age of the last complete moment of the continuous backup. Absent if no `backup follow` process has reported to
+   * this server.
+   */
   readonly backupAgeSeconds?: number;
 }
 

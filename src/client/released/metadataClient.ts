@@ -124,8 +124,9 @@ export class MetadataClient {
     options?: OperationOptions,
   ): Promise<ChangePage<RecordOf<Of>>>;
   /**
-   * With `partial`, `at` may be a revision before the history, and the listing has the oldest known version of each name.
-   * Only a record whose revision is at most `at` was current then; the past of all other names is unknown.
+   * With `partial`, `at` may be a revision that is older than the history. The listing then contains the oldest known
+   * version of each name. A record whose revision is at most `at` was current at `at`; for all other names, the state
+   * at `at` is unknown.
    */
   getChanges<Of extends NameSpace>(
     // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
@@ -283,8 +284,9 @@ export class MetadataClient {
   }
 
   /**
-   * Keeps the moment `at` readable for `for_ms`, while the caller reverts a prefix or a name to it. The history may grow
-   * to twice its budget meanwhile, and a revert that needs more is refused. To renew the hold, pass its `revision` as `at`.
+   * Keeps the moment `at` readable while the caller reverts a prefix or a name to that moment. The hold lasts for the
+   * `for_ms` milliseconds given in the result. The history may grow to twice its budget meanwhile, and a revert that
+   * needs more is refused. To renew the hold, pass its `revision` as `at`.
    */
   async holdHistory(
     query: {

@@ -204,7 +204,7 @@ export class SurfStoreClient {
     return asBytes(await this[CONNECTION].rpc.askServer(server, call('getblock', hash), options));
   }
 
-  /** Returns those of the hashes whose blocks one server has, in the order given. */
+  /** Returns the subset of `hashes` whose blocks the given server has, in the order given. */
   async hasBlocks(
     server: number,
     hashes: readonly string[],
