@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { endExport } from '../../src/cli/exchange/exportOutput.js';
 import { createProgram } from '../../src/cli/program.js';
 import { pathOf } from '../../src/cli/surfstoreCommand.js';
 import { messageOf } from '../../src/util/errors.js';
@@ -31,6 +32,8 @@ function parsed(line: string, cluster = ''): { args?: string[]; flags?: object; 
   } catch (error) {
     return { error: messageOf(error) };
   } finally {
+    // Parsing `kv export` begins an export, which only the replaced action would end.
+    endExport(false);
     if (before === undefined) delete process.env.SURFSTORE_CLUSTER;
     else process.env.SURFSTORE_CLUSTER = before;
   }
