@@ -7,6 +7,7 @@ import { Prose } from './prose.js';
 import { RoleShape } from './roleShape.js';
 import { ServerButtons } from './faults.js';
 import { type ShownRole, roleOf, roleShapes, roleWords } from './roles.js';
+import { useSteadyUnderPointer } from './steadyUnderPointer.js';
 import { hasHooks, leader, sample, servers, stream, health } from './store.js';
 
 const columns = [
@@ -23,8 +24,10 @@ const columns = [
 
 /** A table of all servers: log position, last contact, request rate and storage. */
 export function ServerTable(): JSX.Element {
+  // A fault button changes the height of the health banner, and the next click must not reach another server's button.
+  const ref = useSteadyUnderPointer();
   return (
-    <section class="card wide" aria-labelledby="table-title">
+    <section ref={ref} class="card wide" aria-labelledby="table-title">
       <h2 id="table-title">
         <Prose text="State of each server" />
       </h2>

@@ -134,6 +134,29 @@ describe('the dashboard in a browser', () => {
       expect(await boxes()).to.deep.equal(healthy);
     });
 
+  for (const viewport of [
+    { width: 375, height: 667 },
+    { width: 1360, height: 900 },
+    { width: 1920, height: 1400 },
+  ])
+    it(`keeps a server's button under the pointer while the banner grows, at a width of ${viewport.width}`, async () => {
+      await page.setViewportSize(viewport);
+      const leader = await cluster.leader();
+      const button = page.getByRole('button', { name: new RegExp(`^(crash|restore) server ${leader}$`) });
+      await page.evaluate('scrollTo(0, 0)');
+      await button.scrollIntoViewIfNeeded();
+      const top = async (): Promise<number> => (await button.boundingBox())?.y ?? NaN;
+      const healthy = await top();
+      const untilInPlace = () =>
+        until('the button is in place', async () => Math.abs((await top()) - healthy) < 2);
+      await button.click();
+      await reads(/^degraded: .* 2 of 3 answer/, 'was crashed by its crash hook');
+      await untilInPlace();
+      await button.click();
+      await reads(/^healthy: /);
+      await untilInPlace();
+    });
+
   it('crashes a majority after asking, sees a call wait, and restores all', async () => {
     await press('Crash a majority');
     await press(/Calls will wait$/);
