@@ -47,10 +47,13 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
   after(stopEverything);
 
   it('carry any keys exactly, and name any one change', async () => {
-    const anyName = fc.oneof(
-      fc.string({ unit: 'binary', minLength: 1 }),
-      fc.uint8Array({ minLength: 1 }).map((bytes) => nameOfBytes(Buffer.from(bytes).toString('latin1'))),
-    );
+    const anyName = fc
+      .oneof(
+        fc.string({ unit: 'binary', minLength: 1 }),
+        fc.uint8Array({ minLength: 1 }).map((bytes) => nameOfBytes(Buffer.from(bytes).toString('latin1'))),
+      )
+      // A server refuses to create these two keys.
+      .filter((name) => name !== '.' && name !== '..');
     const anyValue = fc.oneof(
       anyBytes.map(valueOfBytes),
       fc.record({ value: fc.oneof(anyText, fc.jsonValue()) }),
