@@ -17,6 +17,8 @@ import surfstore
 from support import cancel, failure, raises, threads, until
 from surfstore import aio
 
+CROWD = 1000
+
 
 class Watched:
     """Counts a client's requests and the threads of the process. ``before`` can delay or fail a request."""
@@ -50,7 +52,7 @@ def no_threads():
     return mock.patch.object(threading.Thread, "start", side_effect=RuntimeError("can't start new thread"))
 
 
-async def test_serves_a_thousand_tasks_on_one_lock_with_few_threads():
+async def test_serves_a_crowd_of_tasks_on_one_lock_with_few_threads():
     watched, served, inside = Watched(), [], []
 
     async def take(client, number):
@@ -62,23 +64,23 @@ async def test_serves_a_thousand_tasks_on_one_lock_with_few_threads():
             inside.clear()
 
     async with watched.client.lock("unrelated") as unrelated:
-        tasks = asyncio.gather(*(take(watched.client, number) for number in range(1000)))
+        tasks = asyncio.gather(*(take(watched.client, number) for number in range(CROWD)))
         await until(lambda: len(served) > 100)
         asked_at = len(served)
         await take(aio.connect(), -1)
         await tasks
         assert unrelated.is_held
     numbers, tokens, keys = map(list, zip(*served))
-    assert numbers.index(-1) < asked_at + 100
-    assert [each for each in numbers if each >= 32] == list(range(32, 1000))
-    assert tokens == sorted(set(tokens)) and len(set(keys)) == 1001
-    assert watched.threads <= 100 and sum(watched.requests.values()) < 10_000, vars(watched)
+    assert numbers.index(-1) < asked_at + 100 < CROWD
+    assert [each for each in numbers if each >= 32] == list(range(32, CROWD))
+    assert tokens == sorted(set(tokens)) and len(set(keys)) == CROWD + 1
+    assert watched.threads <= 100 and sum(watched.requests.values()) < 10 * CROWD, vars(watched)
     await until(lambda: not names("crowd") and not threads())
 
 
-async def test_renews_a_thousand_locks_together():
+async def test_renews_a_crowd_of_locks_together():
     watched = Watched()
-    locks = await asyncio.gather(*(watched.client.lock(f"many-{number}") for number in range(1000)))
+    locks = await asyncio.gather(*(watched.client.lock(f"many-{number}") for number in range(CROWD)))
     waits = asyncio.gather(*(lock.wait_lost() for lock in locks))
     began, before = time.monotonic(), watched.requests["/leases/renew-many"]
     await until(lambda: min(lock._held._renewal.sent_at for lock in locks) > began)

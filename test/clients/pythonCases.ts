@@ -20,14 +20,22 @@ def failure(call, *args, **options):
   });
 }
 
-/** Makes a test of each function `test_*` of a module in this folder. An unexpected warning is a failure. */
-export function addCases(module: string, cluster = (): string => ''): void {
+/**
+ * Makes a test of each function `test_*` of a module in this folder. An unexpected warning is a failure.
+ * @param constants numbers that replace those of the module before a test runs
+ */
+export function addCases(
+  module: string,
+  cluster = (): string => '',
+  constants: Record<string, number> = {},
+): void {
   const source = readFileSync(join(import.meta.dirname, `${module}.py`), 'utf8');
   for (const [, name = ''] of source.matchAll(/^(?:async )?def test_(\w+)/gm))
     it(name.replaceAll('_', ' '), async () => {
       const script = `
 sys.path.append(sys.argv[1])
 import warnings, ${module}
+vars(${module}).update(${JSON.stringify(constants)})
 warnings.simplefilter("error", UserWarning)
 if coroutine := ${module}.test_${name}():
     import asyncio

@@ -1,4 +1,5 @@
 import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { IS_FULL_SIZE } from '../support/fullSize.js';
 import { addCases } from './pythonCases.js';
 
 describe('the Python client with many locks', function () {
@@ -7,5 +8,6 @@ describe('the Python client with many locks', function () {
   before(async () => (cluster = await Cluster.start(1, { startMs: LONG_TIMEOUT_MS })));
   after(stopEverything);
 
-  addCases('crowd_cases', () => cluster.configFile);
+  // The smaller crowd is still three times the number of threads that the tests allow.
+  addCases('crowd_cases', () => cluster.configFile, { CROWD: IS_FULL_SIZE ? 1_000 : 300 });
 });
