@@ -1,7 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { expect } from 'chai';
 import ts from 'typescript';
+import { compile } from '../support/compiler.js';
 import { moduleOf } from './graph.js';
 
 const root = join(import.meta.dirname, '..', '..');
@@ -23,6 +24,8 @@ describe('the history', () => {
   it('can be obtained as a whole only in stateMachine and revisions', () => {
     const intruders = sources
       .filter(({ path }) => !OWNERS.test(path))
+      // Parsing is slow, and a file that imports a module contains its name.
+      .filter(({ text }) => Object.keys(routes).some((file) => text.includes(`/${basename(file)}.js`)))
       .filter(({ path, text }) =>
         moduleOf(path, text).uses.some(({ file, names }) =>
           routes[file]?.some((route) => names.includes(route) || names.includes('*')),
@@ -42,10 +45,10 @@ describe('the history', () => {
 
   it('shows commands only its replicated part, and the users of the state only a summary', () => {
     const rules = join(import.meta.dirname, 'historyTypes.ts');
-    const config: unknown = ts.readConfigFile(join(root, 'tsconfig.json'), (path) =>
-      ts.sys.readFile(path),
-    ).config;
-    const program = ts.createProgram([rules], ts.parseJsonConfigFileContent(config, ts.sys, root).options);
+    const { compilerOptions } = JSON.parse(readFileSync(join(root, 'tsconfig.json'), 'utf8')) as {
+      compilerOptions: object;
+    };
+    const program = compile([rules], compilerOptions, root);
     const errors = program
       .getSemanticDiagnostics(program.getSourceFile(rules))
       .map(({ file, start = 0, messageText }) => ({

@@ -5,7 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 export const ENGINE_FLAGS = [
   '--no-flush-bytecode',
   // Later versions have a cheap optimizing compiler for such functions, and lack this flag.
-  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : []),
+  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=400000'] : []),
 ];
 for (const flag of ENGINE_FLAGS) setFlagsFromString(flag);
 
