@@ -105,6 +105,13 @@ function bearsOut(log: readonly Logged[], start: number, state: string, claims: 
   );
 }
 
+/** Where the proof can begin in the log. The server may have logged any of the overlapping calls at its beginning first. */
+function startsIn(log: readonly Logged[], lines: readonly string[], claims: readonly Claim[]): number[] {
+  const overlapping = [...lines, ''].findIndex((line) => !/(?:concurrent\)|is sent)$/.test(line));
+  const first = claims.slice(0, Math.max(1, overlapping)).flatMap(({ events }) => events);
+  return log.flatMap((logged, index) => (first.some((isIt) => isIt(logged)) ? [index] : []));
+}
+
 /** The logs of each cluster of a run, merged by time. */
 function logsIn(out: string): Logged[][] {
   return readdirSync(join(out, 'logs')).map((cluster) =>
@@ -118,6 +125,21 @@ function logsIn(out: string): Logged[][] {
 describe('grade: a proof agrees with the log of the server', function () {
   this.timeout(300_000);
   afterEach(stopEverything);
+
+  it('if a call arrives before the answer to the concurrent call above it', () => {
+    const lines = [
+      'server 0: a() -> True (83 ms, concurrent)',
+      'server 0: b() is sent',
+      'server 0: b() -> True (sent 106 ms before)',
+    ];
+    const claims = lines.flatMap((line) => claimsOf(line, false));
+    const log = [undefined, true].flatMap((answer) =>
+      ['a', 'b'].map((name) => ({ at: 0, server: 0, call: `surfstore.${name}()`, answer })),
+    );
+    const holds = (events: readonly Logged[]): boolean =>
+      startsIn(events, lines, claims).some((start) => bearsOut(events, start, '', claims));
+    expect([log, log.toSpliced(1, 1), log.toSpliced(2, 1)].map(holds)).to.deep.equal([true, false, false]);
+  });
 
   for (const { server, id, also = '', shows } of [
     { server: 'mistakes.py honest/votes-without-comparing-logs', id: 'nothing-lost', shows: 'crash' },
@@ -152,12 +174,8 @@ describe('grade: a proof agrees with the log of the server', function () {
 
       const [state = '', ...lines] = details.flatMap((line) => /^[\d.]+ s {2}(.*)/.exec(line)?.[1] ?? []);
       const claims = lines.flatMap((line) => claimsOf(line, proof.includes('client c')));
-      // The server may have logged any of the concurrent calls at the beginning first.
-      const concurrent = [...lines, ''].findIndex((line) => !line.endsWith('concurrent)'));
-      const isFirst = (logged: Logged): boolean =>
-        claims.slice(0, Math.max(1, concurrent)).some(({ events }) => events.some((isIt) => isIt(logged)));
       const holds = (log: readonly Logged[], said: readonly Claim[]): boolean =>
-        log.some((logged, start) => isFirst(logged) && bearsOut(log, start, state, said));
+        startsIn(log, lines, claims).some((start) => bearsOut(log, start, state, said));
       const log =
         logsIn(out).find((each) => holds(each, claims)) ?? expect.fail(`no log bears out:\n${proof}`);
       const faults = claims.filter(({ events }) =>
