@@ -78,9 +78,12 @@ export class KeyRangeService {
   async enable(context: RequestContext): Promise<void> {
     requireAnyPrefix(context, 'read');
     // Concurrent calls share one attempt, which outlives them.
-    this.enabling ??= this.offerHistory(detached(context)).finally(() => (this.enabling = undefined));
+    const attempt = (): Promise<void> =>
+      (this.enabling ??= this.offerHistory(detached(context)).finally(() => (this.enabling = undefined)));
+    // An attempt that began before this call may be about to time out, so its failure does not count for this call.
+    const enabled = this.enabling?.catch(attempt) ?? attempt();
     const timeoutError = (): Error => new ServiceError('noLeader', 'the history of keys is not enabled yet');
-    await (context.deadline?.limit(this.enabling, timeoutError) ?? this.enabling);
+    await (context.deadline?.limit(enabled, timeoutError) ?? enabled);
   }
 
   private async offerHistory(context: RequestContext): Promise<void> {
