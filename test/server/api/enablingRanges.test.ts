@@ -10,14 +10,14 @@ describe('calls that wait until the history of keys is enabled', () => {
     const log = { linearizableRead: () => new Promise((_resolve, reject) => reads.push(reject)) };
     const ranges = new KeyRangeService({} as never, { log } as never);
     const outcomes = [1, 2, 3].map(() =>
-      ranges.enable({ principal: UNRESTRICTED, caller: nobody }).catch((error: Error) => error.message),
+      ranges.enable({ principal: UNRESTRICTED, caller: nobody }).catch(String),
     );
     for (const name of ['first', 'second']) {
       expect(reads).to.have.length(1);
       reads.pop()?.(new Error(name));
       await nextTurn();
     }
-    expect(await Promise.all(outcomes)).to.deep.equal(['first', 'second', 'second']);
+    expect(await Promise.all(outcomes)).to.deep.equal(['Error: first', 'Error: second', 'Error: second']);
     expect(reads).to.deep.equal([]);
   });
 });
