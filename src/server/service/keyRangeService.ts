@@ -77,9 +77,10 @@ export class KeyRangeService {
   /** Raises the feature level and turns on the history of keys. The operator has consented by offering this service. */
   async enable(context: RequestContext): Promise<void> {
     requireAnyPrefix(context, 'read');
-    // Concurrent calls share one attempt, which outlives them.
+    // Concurrent calls share one attempt, which outlives them, and so must not keep their requests in memory.
+    const shared = detached(context);
     const attempt = (): Promise<void> =>
-      (this.enabling ??= this.offerHistory(detached(context)).finally(() => (this.enabling = undefined)));
+      (this.enabling ??= this.offerHistory(shared).finally(() => (this.enabling = undefined)));
     // An attempt that began before this call may be about to time out, so its failure does not count for this call.
     const enabled = this.enabling?.catch(attempt) ?? attempt();
     const timeoutError = (): Error => new ServiceError('noLeader', 'the history of keys is not enabled yet');
