@@ -45,10 +45,10 @@ describe('the history', () => {
 
   it('shows commands only its replicated part, and the users of the state only a summary', () => {
     const rules = join(import.meta.dirname, 'historyTypes.ts');
-    const { compilerOptions } = JSON.parse(readFileSync(join(root, 'tsconfig.json'), 'utf8')) as {
-      compilerOptions: object;
+    const { config } = ts.readConfigFile(join(root, 'tsconfig.json'), (path) => ts.sys.readFile(path)) as {
+      config: { compilerOptions: object };
     };
-    const program = compile([rules], compilerOptions, root);
+    const program = compile([rules], config.compilerOptions, root);
     const errors = program
       .getSemanticDiagnostics(program.getSourceFile(rules))
       .map(({ file, start = 0, messageText }) => ({
