@@ -2,7 +2,6 @@
 import type { Command } from 'commander';
 import { whyNoSlowSyncs } from '../cluster/slowSyncs.js';
 import { shapes } from '../robustness/faults/shapes.js';
-import { rollingReleases } from '../robustness/faults/upgrade.js';
 import type { Plan } from '../robustness/plan.js';
 import { runAndExit } from '../robustness/report.js';
 import { scenarios } from '../robustness/scenarios.js';
@@ -89,14 +88,13 @@ export function addScenarioCommands(command: (name: string, description: string)
     'upgrade',
     'rolling upgrade from an older version, downgrade, and upgrade until the feature level rises',
   )
-    .option('--from <main...>', 'the older programs (default: the releases that allow it)')
+    .option('--from <main>', 'the older program (default: the last release)')
     .option(...SERVERS, 5)
     .option(...CLIENTS)
     .option('--in-memory', 'without data directories')
-    .action(({ from = rollingReleases(), ...flags }: Flags<{ from?: string[]; clients: number }>) => {
-      const plan = { ...scenarios['feature-level'].run, ...flags, clients: Math.ceil(flags.clients / 2) };
-      return runAndExit(...from.map((older) => ({ ...plan, from: older })));
-    });
+    .action((flags: Flags<{ from?: string; clients: number }>) =>
+      runAndExit({ ...scenarios['feature-level'].run, ...flags, clients: Math.ceil(flags.clients / 2) }),
+    );
 
   scenario('shapes')
     .option('--runs <n>', 'runs of each shape', wholeNumber, 20)

@@ -1,5 +1,5 @@
 import { build, type Plugin } from 'esbuild';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 
@@ -11,12 +11,12 @@ const programs = {
 };
 
 /**
- * Packs the client library and the command line of a release into one file each, for the tests of all later versions.
+ * Packs the client library and the command line of a release into one file each, for the tests of the next release.
  *
  * @param tree the sources of the release, with the packages that they use
  */
 export async function bundlePrograms(tree: string, target: string): Promise<void> {
-  for (const [name, entry] of Object.entries(programs).filter(([, path]) => existsSync(join(tree, path))))
+  for (const [name, entry] of Object.entries(programs))
     await build({
       absWorkingDir: resolve(tree),
       entryPoints: [entry],

@@ -1,10 +1,17 @@
 import { expect } from 'chai';
 import { readFileSync } from 'node:fs';
 import { killPrograms } from '../../lab/cluster/program.js';
-import { brokenText, contractFile, formatContract, linesOnlyIn, parseContract } from './contract.js';
+import {
+  brokenLines,
+  brokenText,
+  contractFile,
+  formatContract,
+  linesOnlyIn,
+  parseContract,
+} from './contract.js';
 import { contractOfProduct } from './product.js';
 
-describe('docs/contract.txt', function () {
+describe('contract.txt', function () {
   this.timeout(120_000);
 
   after(() => killPrograms());
@@ -13,7 +20,7 @@ describe('docs/contract.txt', function () {
     const text = readFileSync(contractFile, 'utf8');
     const contract = parseContract(text);
     const product = await contractOfProduct();
-    const broken = linesOnlyIn(contract, product);
+    const broken = brokenLines(contract, product);
     if (broken.length > 0) expect.fail(brokenText(broken));
     expect(linesOnlyIn(product, contract), '`npm run contract` adds what is new').to.deep.equal([]);
     expect(text).to.equal(formatContract(product));
@@ -26,5 +33,10 @@ describe('docs/contract.txt', function () {
     expect(linesOnlyIn(contract, flags('--a, by default 1', '--b', '--c'))).to.deep.equal([]);
     expect(linesOnlyIn(contract, flags('--b', '--a, by default 2'))).to.deep.equal(['--a, by default 1']);
     expect(linesOnlyIn(contract, new Map([['Words', ['--b']]]))).to.have.length(2);
+  });
+
+  it('loses a line only if the changelog quotes it', () => {
+    const contract = new Map([['Flags', ['--a', '--b']]]);
+    expect(brokenLines(contract, new Map(), '```\n--a\n--bb\n```')).to.deep.equal(['--b']);
   });
 });

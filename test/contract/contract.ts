@@ -1,14 +1,15 @@
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from '../../lab/cluster/program.js';
 
 /** The promises to programs and data: lines of text by heading. */
 export type Contract = ReadonlyMap<string, readonly string[]>;
 
-export const contractFile = join(root, 'docs', 'contract.txt');
+export const contractFile = join(import.meta.dirname, 'contract.txt');
 
 const INTRODUCTION = `What programs and data can rely on, line by line. docs/reference/guarantees.md says what it means.
 
-Made from the product by \`npm run contract\`, which adds lines and never removes or changes one. \`npm test\` compares.
+Made from the product by \`npm run contract\`, which removes a line only if CHANGELOG.md names it. \`npm test\` compares.
 `;
 
 export function parseContract(text: string): Contract {
@@ -36,12 +37,22 @@ export function linesOnlyIn(contract: Contract, other: Contract): string[] {
   });
 }
 
+/** The lines that the product no longer keeps, although the changelog does not quote them. */
+export function brokenLines(
+  contract: Contract,
+  product: Contract,
+  changelog = readFileSync(join(root, 'CHANGELOG.md'), 'utf8'),
+): string[] {
+  const quoted = new Set(changelog.split('\n'));
+  return linesOnlyIn(contract, product).filter((line) => !quoted.has(line));
+}
+
 /** The message about lines that the product no longer keeps. */
 export function brokenText(lines: readonly string[]): string {
-  return `Users rely on these lines of docs/contract.txt, and the product no longer keeps them:
+  return `Users rely on these lines of test/contract/contract.txt, and the product no longer keeps them:
 
 ${lines.map((line) => `    ${line}\n`).join('')}
-Keep the old way working beside the new one. A line may be removed from the file by hand only if no release has had it, if
-it was itself a fault, or if it says "needs" and less is needed now. The commit says why.
+If users gain by the change, give its upgrade step in CHANGELOG.md, quote each of these lines there in a block, and run
+\`npm run contract\`.
 `;
 }

@@ -1,15 +1,22 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { killPrograms } from '../../lab/cluster/program.js';
-import { brokenText, contractFile, formatContract, linesOnlyIn, parseContract } from './contract.js';
+import {
+  brokenLines,
+  brokenText,
+  contractFile,
+  formatContract,
+  linesOnlyIn,
+  parseContract,
+} from './contract.js';
 import { contractOfProduct } from './product.js';
 
-// Adds to docs/contract.txt what is new in the product. If the product has lost a line of it, nothing is written.
+// Writes contract.txt from the product, unless the product has lost a line that the changelog does not name.
 
 const contract = parseContract(readFileSync(contractFile, 'utf8'));
 const product = await contractOfProduct();
 await killPrograms();
 
-const broken = linesOnlyIn(contract, product);
+const broken = brokenLines(contract, product);
 if (broken.length > 0) {
   process.stderr.write(brokenText(broken));
   process.exit(1);

@@ -28,12 +28,18 @@ export function readPages(): Page[] {
     .filter((name) => name.endsWith('.md'))
     .sort()
     .map((name) => `docs/${name}`);
-  return ['README.md', 'CONTRIBUTING.md', 'SECURITY.md', 'chaos/README.md', 'lab/README.md', ...docs].map(
-    (path) => ({
-      path,
-      text: readFileSync(join(root, path), 'utf8'),
-    }),
-  );
+  return [
+    'README.md',
+    'CHANGELOG.md',
+    'CONTRIBUTING.md',
+    'SECURITY.md',
+    'chaos/README.md',
+    'lab/README.md',
+    ...docs,
+  ].map((path) => ({
+    path,
+    text: readFileSync(join(root, path), 'utf8'),
+  }));
 }
 
 export function blocksOf({ path, text }: Page): Block[] {

@@ -65,14 +65,14 @@ describe('documents: their form', () => {
 
   it('has short guides, which leave the edge cases to the reference', () => {
     for (const { path, text } of pages.filter(
-      (one) => !/^(?:docs\/(?:reference|internals)|lab)\//.test(one.path),
+      (one) => !/^(?:docs\/(?:reference|internals)\/|lab\/|CHANGELOG)/.test(one.path),
     ))
       expect(text.trim().split(/\s+/).length, path).to.be.at.most(path === 'README.md' ? 900 : 1_500);
   });
 
-  it('mentions earlier releases only on the page about upgrading', () => {
+  it('mentions earlier releases only in the changelog and on the page about upgrading', () => {
     const mentioning = pages.filter(({ text }) => /releases?\s0\.\d|feature\slevel\s\d/i.test(text));
-    expect(mentioning.map(({ path }) => path)).to.deep.equal(['docs/reference/upgrading.md']);
+    expect(mentioning.map(({ path }) => path)).to.deep.equal(['CHANGELOG.md', 'docs/reference/upgrading.md']);
   });
 
   it('has blocks in languages that are known, so that each is run, parsed or meant to be looked at', () => {

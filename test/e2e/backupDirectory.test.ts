@@ -12,8 +12,9 @@ import {
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
-import { Program, root, successfulOutput } from '../../lab/cluster/program.js';
+import { Program, successfulOutput } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
+import { lastReleaseMain } from '../../lab/robustness/faults/upgrade.js';
 import { timeOf } from '../../src/backup/backupDirectory.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
 import { keyOf } from '../../src/protocol/blocks.js';
@@ -229,7 +230,7 @@ describe('a directory of backups', function () {
       const offered = await store.offered();
       await new Program([
         process.execPath,
-        join(root, 'test/compat/310bcdb/surfstore.mjs'),
+        lastReleaseMain,
         'backup',
         'prune',
         store.directory,
@@ -248,8 +249,8 @@ describe('a directory of backups', function () {
     });
   });
 
-  it('continues the directory of release 0.7, whose prune deletes nothing that a later moment needs', async () => {
-    const release = [process.execPath, join(root, 'test/compat/310bcdb/surfstore.mjs'), 'backup'];
+  it('continues the directory of the last release, whose prune deletes nothing that a later moment needs', async () => {
+    const release = [process.execPath, lastReleaseMain, 'backup'];
     const older = new Program([...release, 'follow', store.config, store.directory]);
     await until('the first base', () => older.stdout.includes('is the base'), LONG_TIMEOUT_MS);
     await older.kill();

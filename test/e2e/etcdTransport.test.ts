@@ -17,7 +17,7 @@ import {
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
 import { freePorts } from '../../lab/cluster/ports.js';
-import { root, surfstore } from '../../lab/cluster/program.js';
+import { surfstore } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { CertificateFolder } from '../../src/certs/certificateFolder.js';
@@ -412,15 +412,6 @@ describe('the transports of the etcd API', function () {
         'cert:read a%0Ab',
       ])
         expect(() => parseTokens(`peer ${peer}\ncert:read first\n${line}`, 'file'), line).to.throw('file:3:');
-    });
-
-    it('have a line for certificates that release 0.4 refuses', async () => {
-      const old = await Cluster.prepare(1, ['--tokens', tokens], {
-        main: join(root, 'test/compat/617f28c/surfstore.mjs'),
-      });
-      const server = old.launch(0);
-      expect(await server.closed).not.to.equal(0);
-      expect(server.stderr).to.include('tokens:2: a line is');
     });
 
     it('end the streams that lose their permission, and no others', async () => {

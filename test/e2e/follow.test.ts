@@ -1,4 +1,3 @@
-import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import {
@@ -8,11 +7,10 @@ import {
   temporaryFile,
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
-import { type Program, root, surfstore } from '../../lab/cluster/program.js';
+import { type Program, surfstore } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { readCatalog } from '../../src/backup/catalog.js';
-import { changeNumbersIn, changePathIn } from '../../src/backup/changes/changeFile.js';
 import { lastMomentOf } from '../../src/backup/changes/periods.js';
 import { connect, MetadataClient } from '../../src/client/index.js';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
@@ -149,7 +147,7 @@ describe('backup follow', function () {
     expect(await follower.closed).to.equal(0);
   });
 
-  it('serves its call over XML-RPC, and keeps its blocks from the prune of release 0.6', async () => {
+  it('serves its call over XML-RPC', async () => {
     const rpc = new XmlRpcClient({
       host: 'localhost',
       port: cluster.port(0),
@@ -167,15 +165,5 @@ describe('backup follow', function () {
     >;
     const [first, second] = page.get('records') ?? [];
     expect([second?.get('of'), second?.get('replaced')]).to.deep.equal(['files', first?.get('revision')]);
-    await onlyInBackup();
-    const release = join(root, 'test/compat/7bee055/surfstore.mjs');
-    // That release cannot read a base of the newest feature level.
-    await follower.kill();
-    await output(`rm backups/2*.jsonl; node '${release}' backup save backups`);
-    expect(await output(`node '${release}' backup prune backups --keep-last 1`)).to.include(' and 0 blocks');
-    expect(readdirSync(join(backups, 'blocks'))).to.have.length(2);
-    expect(readFileSync(changePathIn(backups, changeNumbersIn(backups)[0] ?? 0), 'utf8')).to.match(
-      /^\{"format":/,
-    );
   });
 });

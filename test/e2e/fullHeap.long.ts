@@ -1,11 +1,10 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { constants } from 'node:http2';
-import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { expect } from 'chai';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { root, surfstore } from '../../lab/cluster/program.js';
+import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { health } from '../support/health.js';
@@ -92,14 +91,12 @@ describe('a server with a small heap', function () {
       expect(report).to.include('give the servers a larger heap').and.not.include('raise its budget');
     });
 
-  for (const [size, release] of [[1, '7bee055'], [3]] as const)
-    it(`keeps versions that take less than their estimate, ${release ? 'from release 0.6' : 'on three servers'}, until others need the room`, async () => {
-      const main = release && join(root, 'test/compat', release, 'surfstore.mjs');
+  for (const size of [1, 3])
+    it(`keeps versions that take less than their estimate, in a cluster of ${size}, until others need the room`, async () => {
       cluster = await Cluster.start(size, {
         durable: true,
         flags: slowElections,
         env: heapOf(128),
-        main,
         startMs: LONG_TIMEOUT_MS,
       });
       await keep('--keys', '64MiB', '--for', '30d');
@@ -116,7 +113,6 @@ describe('a server with a small heap', function () {
       }
       expect(await countChanges()).to.equal(200);
       await cluster.kill(...cluster.ids);
-      cluster.main = undefined;
       await cluster.restart(...cluster.ids);
       for (const key of ['a', 'b', 'c']) await client.transact([{ key, value: 1 }]);
       expect(await countChanges()).to.equal(203);

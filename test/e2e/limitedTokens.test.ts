@@ -8,7 +8,7 @@ import {
   temporaryFile,
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
-import { endProgramsWithTheirTest, root, surfstore } from '../../lab/cluster/program.js';
+import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { runScriptInProcess } from './shell.js';
@@ -102,13 +102,4 @@ describe('commands with a token that is limited to a prefix', function () {
       expect(status).not.to.equal(0);
       expect(stderr).to.include(permission);
     });
-
-  it('cannot be served by release 0.4, which refuses the tokens file', async () => {
-    const old = await Cluster.prepare(1, ['--tokens', tokens], {
-      main: join(root, 'test/compat/617f28c/surfstore.mjs'),
-    });
-    const server = old.launch(0);
-    expect(await server.closed).not.to.equal(0);
-    expect(server.stderr).to.include('tokens:2: a line is "LEVEL TOKEN NAME"');
-  });
 });

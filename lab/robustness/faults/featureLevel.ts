@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { hasFeature, LEVEL } from '../../../src/protocol/levels.js';
+import { LEVEL } from '../../../src/protocol/levels.js';
 import { LONG_TIMEOUT_MS, slowElections, type Cluster } from '../../cluster/cluster.js';
 import { until, within } from '../../cluster/waiting.js';
 import type { Fault, FaultContext } from './fault.js';
@@ -8,7 +8,6 @@ import { beginWithOlderRelease, olderRelease } from './upgrade.js';
 const NO_LEVEL_DELAY = ['--level-after', '0'];
 
 const TRANSACTION = { steps: [{ key: 'first', ifRevision: 0, value: 1 }] };
-const LEASE = { ttl_ms: 600_000 };
 
 /** Writes of each kind between two restarts. */
 const WRITES = 10;
@@ -17,12 +16,11 @@ const WRITES = 10;
 export const featureLevel: Fault = {
   planNeeds: { workloads: ['files', 'appends'] },
   prepare(bed) {
-    const { faults, during, secure, servers, workloads, from } = bed.plan;
+    const { faults, during, secure, servers, workloads } = bed.plan;
     if (faults.length + during.length > 1 || secure || servers < 3)
       return 'it needs three or more plain servers, and no other fault';
-    const supported = ['files', 'appends', ...(from === undefined ? ['undo', 'authors'] : [])];
-    if (workloads.some((name) => !supported.includes(name)))
-      return 'only the workloads files and appends run on all releases, and undo and authors on the last';
+    if (workloads.some((name) => !['files', 'appends', 'undo', 'authors'].includes(name)))
+      return 'it runs only with the workloads files, appends, undo and authors';
     bed.flags.push(...slowElections);
     beginWithOlderRelease(bed);
     return undefined;
@@ -46,29 +44,26 @@ class Upgrade {
   async play(): Promise<void> {
     const { cluster, older, newer } = this;
     const { say } = this.context;
-    const olderLevel = Number((await cluster.status(0))['programLevel'] ?? 0);
+    const olderLevel = Number((await cluster.status(0))['programLevel']);
     const isOutdated = olderLevel < LEVEL;
     await this.progress();
     for (const id of cluster.ids) {
       await this.change(id, newer);
-      if (id === 0 && isOutdated) await this.loseDisks();
+      if (id === 0) await this.loseDisks();
     }
     say('all servers run the newer version');
     for (const id of cluster.ids) await this.change(id, older);
     say('all servers run the older version again');
     const [last = 0, ...others] = cluster.ids;
     for (const id of others) await this.change(id, newer, NO_LEVEL_DELAY);
-    if (olderLevel > 0) await this.reachOlderLevel(last, olderLevel);
+    await this.reachOlderLevel(last, olderLevel);
     if (isOutdated)
       await this.statusSays(
         `server ${last}: runs an older version, and holds the cluster at level ${olderLevel}`,
       );
-    if (!hasFeature(olderLevel, 'revisions')) await this.expectTooLow(last, '/transactions', TRANSACTION);
-    if (!hasFeature(olderLevel, 'history')) await this.expectTooLow(last, '/leases/grant', LEASE);
     await this.change(last, newer, NO_LEVEL_DELAY);
     await this.levelIs(LEVEL);
     await this.expectRevisions();
-    if (!hasFeature(olderLevel, 'history')) await this.expectLeasesWithoutHistory();
     if (cluster.durable) await this.expectConfiguration();
     await (isOutdated ? this.expectFenced(last, olderLevel) : this.change(last, older));
     await this.change(last, newer);
@@ -101,7 +96,6 @@ class Upgrade {
       [0, newer, 1],
       [1, older, 0],
     ] as const) {
-      // Release 0.2 does not take part in a leadership transfer, so it may not get to lead.
       await operator.attempt('transfer', leader);
       await this.change(id, main, [], () => cluster.wipe(id));
       say(`server ${id} has lost its disk while the versions are mixed, and is a voter again`);
@@ -130,21 +124,7 @@ class Upgrade {
     await this.change(other, newer, NO_LEVEL_DELAY);
   }
 
-  /** Every server rejects this call of a higher level, whichever version the leader runs. */
-  private async expectTooLow(older: number, path: string, members: object): Promise<void> {
-    const { cluster } = this;
-    for (const leader of [older, ...cluster.others(older).slice(0, 1)]) {
-      // Release 0.2 does not take part in a leadership transfer, so it may not get to lead.
-      await this.context.operator.attempt('transfer', leader);
-      await cluster.leader(LONG_TIMEOUT_MS);
-      for (const id of cluster.ids)
-        expect(await this.post(id, path, members), `server ${id}`).to.match(
-          id === older ? /^404 / : /^503 levelTooLow: /,
-        );
-    }
-  }
-
-  /** A transaction works, so none has taken effect earlier, and all servers give its key the same revision. */
+  /** A transaction works, and all servers give its key the same revision. */
   private async expectRevisions(): Promise<void> {
     const outcome = await this.post(0, '/transactions', TRANSACTION);
     expect(outcome).to.match(/^200 .*"applied":true/);
@@ -152,12 +132,6 @@ class Upgrade {
     for (const id of this.cluster.ids)
       expect(await this.post(id, '/records', { keys: ['first'] })).to.include(`{"name":"first",${revision},`);
     this.context.say(`the first transaction: ${outcome.trim()}`);
-  }
-
-  private async expectLeasesWithoutHistory(): Promise<void> {
-    expect(await this.post(0, '/leases', {})).to.include('"leases":[]');
-    expect(await this.post(0, '/leases/grant', LEASE)).to.match(/^200 /);
-    expect(await this.post(0, '/history', {})).to.match(/^200 (.*"bytes_max":0,){2}/);
   }
 
   /** The status and the body of the response. */

@@ -63,13 +63,13 @@ describe('metrics', () => {
     }
   });
 
-  it('are all in docs/contract.txt, with their types and labels', async () => {
+  it('are all in the contract, with their types and labels', async () => {
     const scrape = await (await busyServer()).scrape();
     const ours = [...labelsIn(scrape)].flatMap(([name, labels]) => [
       `${name} ${scrape.types.get(name) ?? ''}`,
       ...labels.map((label) => `${name} has the label ${label}`),
     ]);
-    const contract = readFileSync(join(root, 'docs', 'contract.txt'), 'utf8');
+    const contract = readFileSync(join(root, 'test', 'contract', 'contract.txt'), 'utf8');
     expect(contract.match(/^surfstore_.*$/gm)).to.have.members(ours);
     expect([...scrape.types.keys()]).to.include('nodejs_eventloop_lag_p99_seconds');
   });

@@ -13,8 +13,6 @@ import { MetadataClient } from '../../src/client/index.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { liveRecord } from '../../src/protocol/records.js';
 
-const older = join(import.meta.dirname, '617f28c', 'surfstore.mjs');
-
 /** The changes before each sync. Every letter is a block, and null deletes a file. */
 const ROUNDS: readonly Readonly<Record<string, string | null>>[] = [
   { kept: 'ab', edited: 'cd', deleted: 'ae', recreated: 'f', changedBack: 'g', moved: 'h' },
@@ -23,17 +21,15 @@ const ROUNDS: readonly Readonly<Record<string, string | null>>[] = [
 ];
 const BLOCKS = 'abcdefghijkl';
 
-/** @param main undefined for this version */
-async function run(main: string | undefined, ...args: readonly string[]): Promise<void> {
-  const program = surfstore(args, { main });
+async function run(...args: readonly string[]): Promise<void> {
+  const program = surfstore(args);
   expect(await program.closed, program.stderr).to.equal(0);
 }
 
-async function clusterAfterRounds(main: string | undefined): Promise<Cluster> {
+async function clusterAfterRounds(): Promise<Cluster> {
   const cluster = await Cluster.start(3, {
     durable: true,
     flags: slowElections,
-    main,
     startMs: LONG_TIMEOUT_MS,
   });
   await cluster.leader(LONG_TIMEOUT_MS);
@@ -43,7 +39,7 @@ async function clusterAfterRounds(main: string | undefined): Promise<Cluster> {
     for (const [name, content] of Object.entries(round))
       if (content === null) rmSync(join(folder, name));
       else writeFileSync(join(folder, name), content);
-    await run(main, 'sync', cluster.configFile, folder, '1');
+    await run('sync', cluster.configFile, folder, '1');
   }
   return cluster;
 }
@@ -62,7 +58,7 @@ async function absentBlocks(cluster: Cluster): Promise<string> {
 
 async function freedBlocks(cluster: Cluster): Promise<string> {
   expect(await absentBlocks(cluster)).to.equal('');
-  await run(cluster.main, 'blocks', 'gc', cluster.configFile, '--grace', '0s');
+  await run('blocks', 'gc', cluster.configFile, '--grace', '0s');
   return absentBlocks(cluster);
 }
 
@@ -89,14 +85,12 @@ describe('blocks gc without a retention time', function () {
   this.timeout(180_000);
   after(stopEverything);
 
-  it('frees the same blocks as release 0.4, and leaves every listed version readable', async () => {
-    const [previous, current] = await Promise.all([clusterAfterRounds(older), clusterAfterRounds(undefined)]);
+  it('frees the blocks of old versions, and leaves every listed version readable', async () => {
+    const current = await clusterAfterRounds();
     const written = ROUNDS.flatMap((round) => Object.values(round)).filter((content) => content !== null);
     expect(await listedContents(current)).to.have.members(written);
 
-    expect(await freedBlocks(current))
-      .to.equal(await freedBlocks(previous))
-      .and.equal('defij');
+    expect(await freedBlocks(current)).to.equal('defij');
     expect(await listedContents(current)).to.deep.equal(['ab', 'ck', 'l', 'g', 'h']);
   });
 });

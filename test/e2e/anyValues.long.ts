@@ -1,15 +1,12 @@
-import { join } from 'node:path';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { KvConnection } from '../../lab/bench/capacity/kvConnection.js';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
-import { until } from '../../lab/cluster/waiting.js';
 import { valueOfBytes } from '../../src/protocol/valueInput.js';
 import { anyBytes, anyText } from '../support/anyValue.js';
 import { SEED } from '../support/seed.js';
 
-const older = join(import.meta.dirname, '310bcdb', 'surfstore.mjs');
 const flags = ['--etcd', '--snapshot-entries', '10'];
 const struct = (members: object) => new Map(Object.entries(members));
 
@@ -73,9 +70,9 @@ describe(`any bytes and any text (seed ${SEED})`, function () {
   this.timeout(8 * LONG_TIMEOUT_MS);
   after(stopEverything);
 
-  it('read as on release 0.7, at levels 5 and 6, after restarts, from snapshots and from backups', async () => {
+  it('read as they were written, also after restarts, from snapshots and from backups', async () => {
     const stored = new Map<string, Stored>();
-    const cluster = await Cluster.start(3, { durable: true, flags, main: older, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(3, { durable: true, flags, startMs: LONG_TIMEOUT_MS });
     let round = 0;
     const write = async () => {
       await cluster.leader(LONG_TIMEOUT_MS);
@@ -91,14 +88,13 @@ describe(`any bytes and any text (seed ${SEED})`, function () {
         }
       }
     };
-    const read = async (servers: Cluster, clusterLevel: number) => {
+    const read = async (servers: Cluster) => {
       await servers.leader(LONG_TIMEOUT_MS);
       const sizes = new Set();
       for (const id of servers.running) {
         const apis = apisOf(servers, id);
         for (const [key, value] of stored) await apis.expectValue(key, value);
         const status = await servers.status(id);
-        expect(status).to.include({ clusterLevel });
         sizes.add(status.stateBytes);
       }
       expect(sizes.size).to.equal(1);
@@ -107,23 +103,12 @@ describe(`any bytes and any text (seed ${SEED})`, function () {
 
     await write();
     await cluster.waitForVoters();
-    await cluster.stop(0, 1);
-    cluster.main = undefined;
-    await cluster.restart(0, 1);
-    await write();
-    await read(cluster, 5);
-
-    await cluster.stop(...cluster.ids);
-    await Promise.all(cluster.ids.map((id) => cluster.startServer(id, [...flags, '--level-after', '1'])));
-    const hasRisen = () => write().then(async () => (await cluster.status(0)).clusterLevel === 6);
-    await until('the level has risen', hasRisen, LONG_TIMEOUT_MS);
-    await write();
     await cluster.kill(2);
     const missed = Number((await cluster.status(0)).commitIndex) + 50;
     while (Number((await cluster.status(await cluster.leader(LONG_TIMEOUT_MS))).snapshotIndex) < missed)
       await write();
     await cluster.restart(2);
-    await read(cluster, 6);
+    await read(cluster);
     const metrics = await (await fetch(`http://127.0.0.1:${cluster.port(2)}/metrics`)).text();
     expect(metrics).to.match(/raft_snapshots_installed_total [1-9]/);
 
@@ -132,23 +117,24 @@ describe(`any bytes and any text (seed ${SEED})`, function () {
     const outcome = await apisOf(cluster, 0).post('/transactions', once);
     await cluster.kill(...cluster.ids);
     await cluster.restart(...cluster.ids);
-    const sizes = await read(cluster, 6);
+    const sizes = await read(cluster);
 
-    for (const [saver, main, level] of [
-      [older, undefined, 6],
-      [undefined, older, 5],
-    ]) {
-      const saved = surfstore(['backup', 'save', cluster.configFile, temporaryFolder()], { main: saver });
-      const [backup] = (await saved.output()).split(': ');
-      await surfstore(['backup', 'check', backup], { main }).output();
-      const restored = await Cluster.prepare(1, flags, { durable: true, main, startMs: LONG_TIMEOUT_MS });
-      await surfstore(
-        ['backup', 'restore', backup, restored.configFile, '0', '--data-dir', restored.dataDir(0)],
-        { main },
-      ).output();
-      await restored.restart(0);
-      expect(await read(restored, level)).to.deep.equal(sizes);
-      if (level === 6) expect(await apisOf(restored, 0).post('/transactions', once)).to.deep.equal(outcome);
-    }
+    const [backup] = (
+      await surfstore(['backup', 'save', cluster.configFile, temporaryFolder()]).output()
+    ).split(': ');
+    await surfstore(['backup', 'check', backup]).output();
+    const restored = await Cluster.prepare(1, flags, { durable: true, startMs: LONG_TIMEOUT_MS });
+    await surfstore([
+      'backup',
+      'restore',
+      backup,
+      restored.configFile,
+      '0',
+      '--data-dir',
+      restored.dataDir(0),
+    ]).output();
+    await restored.restart(0);
+    expect(await read(restored)).to.deep.equal(sizes);
+    expect(await apisOf(restored, 0).post('/transactions', once)).to.deep.equal(outcome);
   });
 });

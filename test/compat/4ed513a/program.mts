@@ -1,4 +1,4 @@
-// Infers, reassigns and mocks the types that release 0.7 has added.
+// Infers, reassigns and mocks the types of release 0.9.
 import { connect } from 'surfstore';
 import type { Author, Client, ConnectOptions, FairLock, Lease } from 'surfstore';
 

@@ -1,4 +1,4 @@
-// Infers, reassigns and mocks the types that release 0.8 has added.
+// Infers, reassigns and mocks the types of release 0.9.
 import { connect, SurfStoreClient } from 'surfstore';
 import type { Client, Disposal, FairLock, Lease, ServerStatus } from 'surfstore';
 
