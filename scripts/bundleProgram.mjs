@@ -42,6 +42,8 @@ const { outputFiles } = await build({
   bundle: true,
   // Only `surfstore certs` needs it, and every server would read it at its start.
   external: ['@peculiar/x509'],
+  // Its main file is a UMD module, whose calls of `require` no bundler can follow.
+  alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
   plugins: [lazyStringWidth],
   platform: 'node',
   target: 'node20',
