@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { decodeText } from '../../src/util/decodeText.js';
+import { utf8Text } from '../../src/util/utf8.js';
 import { freePorts, isFree } from '../../src/wire/net/freePorts.js';
 import { ClusterError } from './cluster.js';
 
@@ -55,7 +55,7 @@ async function keptPorts(file: string, size: number): Promise<ClusterPorts> {
 /** @throws ClusterError */
 function readPorts(file: string): ClusterPorts {
   try {
-    const value: unknown = JSON.parse(decodeText(readFileSync(file)));
+    const value: unknown = JSON.parse(utf8Text(readFileSync(file), file));
     if (isPorts(value)) return value;
   } catch (error) {
     throw new ClusterError(`${file} cannot be read: ${String(error)}`);

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { decodeText } from '../../src/util/decodeText.js';
+import { utf8Text } from '../../src/util/utf8.js';
 import { UsageError } from '../flags.js';
 
 /**
@@ -12,11 +12,9 @@ import { UsageError } from '../flags.js';
 export function readInputFile(file: string, what: string): string {
   let text: string;
   try {
-    text = decodeText(readFileSync(file));
+    text = utf8Text(readFileSync(file), file);
   } catch (error) {
     throw new UsageError(`${what} cannot be read: ${error instanceof Error ? error.message : String(error)}`);
   }
-  if (text.includes('\0'))
-    throw new UsageError(`${what} cannot be read: ${file} is not a text file; save it as plain text or CSV`);
   return text.replace(/\r\n?/g, '\n').replace(/[\u00a0\u202f]/g, ' ');
 }

@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { standardInput } from '../../src/process/stdio.js';
-import { decodeText } from '../../src/util/decodeText.js';
+import { utf8Text } from '../../src/util/utf8.js';
 import { messageOf } from '../../src/util/errors.js';
 import { UsageError } from '../flags.js';
 
@@ -20,10 +20,9 @@ export async function readHistoryFile(file: string, name: string): Promise<strin
   const bytes = await readBytes(file, name);
   if (bytes[0] === 0x1f && bytes[1] === 0x8b)
     throw new UsageError(`${name} is compressed; use gunzip -c FILE | surfstore check-history -`);
-  const text = decodeText(bytes);
+  const text = utf8Text(bytes, name, UsageError);
   if (text.trim() === '')
     throw new UsageError(`${name} is empty; a history has a header line, then one operation per line`);
-  if (text.includes('\0')) throw new UsageError(`${name} is not a text file; save it as JSON Lines in UTF-8`);
   return text;
 }
 

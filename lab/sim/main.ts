@@ -8,7 +8,7 @@ import { expandHomePaths } from '../../src/config/homePaths.js';
 import { shellWord, toolCommand } from '../../src/config/ownCommand.js';
 import { disableDebuggerSignal } from '../../src/process/signals.js';
 import { watchOutput } from '../../src/process/stdio.js';
-import { decodeText } from '../../src/util/decodeText.js';
+import { utf8Text } from '../../src/util/utf8.js';
 import { counted } from '../../src/util/format.js';
 import type { Condition } from './conditions.js';
 import { checkClientHistory } from './historyCheck.js';
@@ -110,7 +110,7 @@ async function runSeed(seed: number): Promise<RunResult> {
 async function replay(file: string): Promise<number> {
   let plan: unknown;
   try {
-    plan = JSON.parse(decodeText(readFileSync(file)));
+    plan = JSON.parse(utf8Text(readFileSync(file), file));
   } catch (error) {
     process.stderr.write(`${file} cannot be read as a plan: ${String(error)}\n`);
     return 1;

@@ -6,7 +6,7 @@ import { domainToASCII } from 'node:url';
 import { ConfigError } from '../config/clusterFile.js';
 import { shown } from '../config/savedText.js';
 import { certificatesOf, endOf, isVouchedFor, keyOf, tlsPathsIn } from '../config/tlsFiles.js';
-import { decodeText } from '../util/decodeText.js';
+import { utf8Text } from '../util/utf8.js';
 import {
   authorityCertificate,
   clientCertificate,
@@ -202,7 +202,7 @@ function pemOf(key: KeyObject): string {
 }
 
 function textAt(path: string): string {
-  return decodeText(readFileSync(path));
+  return utf8Text(readFileSync(path), path, ConfigError);
 }
 
 /** A running server reads the old file or the new one, never a part. */

@@ -2,7 +2,6 @@ import { constants, createPrivateKey, type KeyObject, type X509Certificate } fro
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { domainToASCII } from 'node:url';
-import { decodeText } from '../util/decodeText.js';
 import { certificatesIn } from '../wire/net/pem.js';
 import { certificateErrorText, tryHandshake, WRONG_NAME } from '../wire/net/tlsClient.js';
 import { ConfigError } from './clusterFile.js';
@@ -48,11 +47,9 @@ export function watchTlsFiles(directory: string, host: string): WatchedFiles<Tls
   const paths = tlsPathsIn(directory);
   return new WatchedFiles(
     [paths.certificate, paths.key, paths.ca],
-    (contents) => {
-      const [certificate = '', key = '', ca = ''] = contents.map(decodeText);
-      return parse(paths, { certificate, key, ca });
-    },
+    ([certificate = '', key = '', ca = '']) => parse(paths, { certificate, key, ca }),
     {
+      adviceIfBinary: '; if it is DER, convert it to PEM with openssl',
       adviceIfMissing: { [paths.ca]: WHAT_CA_HOLDS },
       verify: async (files, inUse) => {
         const flaw = await flawOf(files, host);

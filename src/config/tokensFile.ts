@@ -1,6 +1,5 @@
 import { hash } from 'node:crypto';
 import { statSync } from 'node:fs';
-import { decodeText } from '../util/decodeText.js';
 import { type Grant, isGranted, parseGrant } from '../util/grants.js';
 import { ConfigError } from './clusterFile.js';
 import { WatchedFiles } from './watchedFiles.js';
@@ -76,8 +75,8 @@ const MAKE_ONE = '`openssl rand -hex 16` makes one';
 
 /** @throws ConfigError with the line and the reason */
 export function watchedTokens(path: string): WatchedFiles<Tokens> {
-  return new WatchedFiles<Tokens>([path], ([bytes = Buffer.alloc(0)]) => {
-    const tokens = parseTokens(decodeText(bytes), path);
+  return new WatchedFiles<Tokens>([path], ([text = '']) => {
+    const tokens = parseTokens(text, path);
     return { ...tokens, warnings: [...modeWarnings(path), ...tokens.warnings] };
   });
 }

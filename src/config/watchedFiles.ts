@@ -1,6 +1,7 @@
 import { readFileSync, statSync, type Stats } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { EncodingError, utf8Text } from '../util/utf8.js';
 import { ConfigError } from './clusterFile.js';
 
 const PERIOD_MS = 5_000;
@@ -18,6 +19,8 @@ interface FileListener<T> {
 interface WatchOptions<T> {
   /** Tries a new value before it replaces the one in use, and rejects with an error for the operator. */
   readonly verify?: (value: T, inUse: T) => Promise<void>;
+  /** Follows the message about a file that is not text. */
+  readonly adviceIfBinary?: string;
   /** By path: what belongs in a file that does not exist. */
   readonly adviceIfMissing?: Readonly<Record<string, string>>;
 }
@@ -39,16 +42,16 @@ export class WatchedFiles<T> {
   private checking: Promise<void> | undefined;
 
   /**
-   * @param parse gets the contents in the order of the paths, and throws an error for the operator if they are unusable
+   * @param parse gets the texts in the order of the paths, and throws an error for the operator if they are unusable
    * @throws ConfigError when a file cannot be read, and whatever `parse` throws
    */
   constructor(
     private readonly paths: readonly string[],
-    private readonly parse: (contents: readonly Buffer[]) => T,
+    private readonly parse: (texts: readonly string[]) => T,
     private readonly options: WatchOptions<T> = {},
   ) {
     this.last = paths.map((path) => readNow(path, options.adviceIfMissing?.[path]));
-    this.value = parse(this.last);
+    this.value = this.valueIn(this.last);
   }
 
   /** The value of the newest contents that were usable. */
@@ -92,7 +95,7 @@ export class WatchedFiles<T> {
     this.last = reading;
     try {
       if (typeof reading === 'string') throw new ConfigError(reading);
-      const value = this.parse(reading);
+      const value = this.valueIn(reading);
       await this.options.verify?.(value, this.value);
       this.value = value;
     } catch (error) {
@@ -102,6 +105,16 @@ export class WatchedFiles<T> {
     }
     this.problem = undefined;
     for (const listener of this.listeners) listener.changed(this.value);
+  }
+
+  private valueIn(contents: readonly Buffer[]): T {
+    try {
+      return this.parse(contents.map((bytes, at) => utf8Text(bytes, this.paths[at] ?? '')));
+    } catch (error) {
+      throw error instanceof EncodingError
+        ? new ConfigError(error.message + (this.options.adviceIfBinary ?? ''))
+        : error;
+    }
   }
 
   private async read(): Promise<Reading> {

@@ -17,13 +17,14 @@ export class EncodingError extends Error {
 
 /**
  * The text of a file, without a byte order mark. Zero bytes are refused, because ASCII in UTF-16 is also valid UTF-8.
- * @throws EncodingError
+ * @param Refusal the kind of error that the caller's callers expect, in place of an EncodingError
  */
-export function utf8Text(bytes: Uint8Array, file: string): string {
-  if (bytes.includes(0)) throw new EncodingError(file);
+export function utf8Text(bytes: Uint8Array, file: string, Refusal?: new (message: string) => Error): string {
   try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+    if (!bytes.includes(0)) return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch {
-    throw new EncodingError(file);
+    // Refused below.
   }
+  const error = new EncodingError(file);
+  throw Refusal === undefined ? error : new Refusal(error.message);
 }

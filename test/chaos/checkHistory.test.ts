@@ -65,15 +65,9 @@ describe('check-history', function () {
     expect(status).to.equal(3);
   });
 
-  it('reads a history in any common encoding and with any line endings', async () => {
+  it('reads a history with a byte order mark and with any line endings', async () => {
     const text = encodeHistory(good);
-    const contents = [
-      `\uFEFF${text.replaceAll('\n', '\r\n')}`,
-      text.replaceAll('\n', '\r'),
-      text.trimEnd(),
-      Buffer.from(`\uFEFF${text}`, 'utf16le'),
-      Buffer.from(text, 'latin1'),
-    ];
+    const contents = [`\uFEFF${text.replaceAll('\n', '\r\n')}`, text.replaceAll('\n', '\r'), text.trimEnd()];
     for (const content of contents)
       expect(decodeHistory(await readHistoryFile(saved(content), 'h'))).to.deep.equal(good);
   });
@@ -82,7 +76,7 @@ describe('check-history', function () {
     const problem = (file: string): Promise<string> => readHistoryFile(file, 'h').catch(messageOf);
     expect(await problem(saved('\n'))).to.match(/^h is empty/);
     expect(await problem(saved(gzipSync('{}')))).to.match(/^h is compressed; use gunzip/);
-    expect(await problem(saved('PK\0\0\0'))).to.match(/^h is not a text file/);
+    expect(await problem(saved('PK\0\0\0'))).to.match(/^h is not UTF-8/);
     expect(await problem(temporaryFolder())).to.match(/^h is a folder.*history\.jsonl$/);
     expect(await problem(join(temporaryFolder(), 'none'))).to.match(/^there is no file h/);
   });

@@ -1,6 +1,6 @@
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { decodeText } from '../../../src/util/decodeText.js';
+import { utf8Text } from '../../../src/util/utf8.js';
 import { createFolder } from '../../output/files.js';
 import { UsageError } from '../../flags.js';
 import { MachineError } from '../../prerequisites.js';
@@ -164,7 +164,7 @@ function requireSameRules(
 ): void {
   const file = join(out, 'course.json');
   const rules = `${JSON.stringify({ command, rubric }, null, 2)}\n`;
-  const known = existsSync(file) ? decodeText(readFileSync(file)) : rules;
+  const known = existsSync(file) ? utf8Text(readFileSync(file), file) : rules;
   if (!areSameRules(known, command, hasRubricFile ? rubric : undefined)) {
     if (!again)
       throw new UsageError(
@@ -198,7 +198,7 @@ function resultIn(folder: string, { rubric }: SharedOptions): GradeResult | unde
   const assignment = rubric.assignment.name;
   if (!existsSync(file)) return undefined;
   try {
-    const result = JSON.parse(decodeText(readFileSync(file))) as Partial<GradeResult>;
+    const result = JSON.parse(utf8Text(readFileSync(file), file)) as Partial<GradeResult>;
     if (result.format === 2 && result.assignment === assignment && Array.isArray(result.rows))
       return result as GradeResult;
   } catch {

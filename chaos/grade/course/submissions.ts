@@ -1,6 +1,6 @@
+import { isUtf8 } from 'node:buffer';
 import { readdirSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { decodeText } from '../../../src/util/decodeText.js';
 import { UsageError } from '../../flags.js';
 import { isLitter, within } from '../subject/submissionFolder.js';
 
@@ -27,7 +27,11 @@ export interface Course {
  */
 export function courseIn(folder: string, out: string): Course {
   const entries = namesIn(folder)
-    .map((bytes) => ({ name: decodeText(bytes), folder: within(Buffer.from(folder), bytes) }))
+    // Latin-1 keeps different names apart, whichever encoding the archive had.
+    .map((bytes) => ({
+      name: bytes.toString(isUtf8(bytes) ? 'utf8' : 'latin1'),
+      folder: within(Buffer.from(folder), bytes),
+    }))
     .filter(({ name }) => !name.startsWith('.') && !isLitter(name) && resolve(folder, name) !== out)
     .sort((one, other) => one.name.localeCompare(other.name, 'en', { numeric: true }));
   const submissions = entries.filter((entry) => mayBeFolder(entry.folder));

@@ -1,6 +1,5 @@
 import { chmodSync, closeSync, openSync, readFileSync, readSync, statSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { decodeText } from '../../../src/util/decodeText.js';
 import { wordsOf } from './template.js';
 
 const HEAD_BYTES = 1_024;
@@ -18,7 +17,7 @@ interface Flaws {
 /** Fixes those defects in a script or program in the copy of a submission. */
 export function fixScript(file: Buffer): void {
   const { isNotExecutable, isWindowsText } = flawsOf(file);
-  if (isWindowsText) writeFileSync(file, decodeText(readFileSync(file)).replaceAll('\r\n', '\n'));
+  if (isWindowsText) writeFileSync(file, plainScript(readFileSync(file)).replaceAll('\r\n', '\n'), 'latin1');
   if (isNotExecutable) chmodSync(file, statSync(file).mode | EXECUTABLE);
 }
 
@@ -46,7 +45,7 @@ function flawsIfAny(path: string): Partial<Flaws> {
 
 function flawsOf(file: Buffer): Flaws {
   const head = headOf(file);
-  const text = decodeText(head);
+  const text = plainScript(head);
   const isScript = text.startsWith('#!') || /\.(?:ba)?sh$/i.test(file.toString());
   const isProgram = MAGIC_NUMBERS.includes(head.toString('hex', 0, 4));
   // Only the first line decides: an archive may follow a valid script.
@@ -56,6 +55,16 @@ function flawsOf(file: Buffer): Flaws {
     isNotExecutable: (isScript || isProgram) && (statSync(file).mode & EXECUTABLE) === 0,
     isWindowsText: isScript && (firstLine.endsWith('\r') || !isPlain),
   };
+}
+
+/** The bytes of a script as Latin-1, without a byte order mark. UTF-16 becomes UTF-8, since it must not cost points. */
+function plainScript(bytes: Buffer): string {
+  const zeroAt = bytes.subarray(0, 4).indexOf(0);
+  const plain =
+    zeroAt < 0
+      ? bytes
+      : Buffer.from(new TextDecoder(zeroAt % 2 === 1 ? 'utf-16le' : 'utf-16be').decode(bytes));
+  return plain.toString('latin1').replace(/^\xef\xbb\xbf/, '');
 }
 
 function headOf(file: Buffer): Buffer {

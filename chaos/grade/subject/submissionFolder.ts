@@ -20,7 +20,6 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
-import { decodeText } from '../../../src/util/decodeText.js';
 import { giveToUser, type Confinement } from './confinement.js';
 
 const CHUNK_BYTES = 1_048_576;
@@ -181,7 +180,7 @@ function copy(source: Buffer, target: Buffer, stats: Stats): void {
 }
 
 function pathText(path: Buffer): string {
-  const text = decodeText(path).slice('./'.length);
+  const text = path.toString().slice('./'.length);
   if (text === '') return 'its folder';
   return text.length > PATH_LENGTH_MAX ? `${text.slice(0, PATH_LENGTH_MAX)}...` : text;
 }

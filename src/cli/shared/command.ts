@@ -27,6 +27,13 @@ export class CommandError extends Error {
   }
 }
 
+/** Ends a command with the exit code for a mistake in its arguments or its input. */
+export class UsageError extends CommandError {
+  constructor(message: string) {
+    super(message, EXIT.usage);
+  }
+}
+
 /** The cluster, the connection and the client of a command that talks to a running cluster. */
 export interface Session<Client> {
   readonly cluster: ClusterConfig;
@@ -64,7 +71,8 @@ export function writeCommand(program: Command, name: string, description: string
 export const NOTE_HELP = "a note that the history keeps with the changes; '' sends none";
 
 export function parseNote(text: string): string {
-  if (text.trim().length > NOTE_CHARS_MAX) warn(`warning: the note is cut to ${NOTE_CHARS_MAX} characters`);
+  if (text.trim().length > NOTE_CHARS_MAX)
+    throw new InvalidArgumentError(`Shorten the note to ${NOTE_CHARS_MAX} characters.`);
   return cleanNote(text);
 }
 

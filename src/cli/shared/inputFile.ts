@@ -3,10 +3,10 @@ import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { BODY_BYTES_LIMIT, serverFlags } from '../../config/flags.js';
 import { standardInput } from '../../process/stdio.js';
-import { decodeText } from '../../util/decodeText.js';
+import { utf8Text } from '../../util/utf8.js';
 import { messageOf } from '../../util/errors.js';
 import { findCluster, FIND_MS } from './clusterArgument.js';
-import { CommandError, EXIT } from './command.js';
+import { CommandError, EXIT, UsageError } from './command.js';
 import { askListed } from './listedClusters.js';
 
 const SPACE = 0x20;
@@ -42,11 +42,10 @@ export async function readLongInput(file: string, mibMax: number, advice: string
 }
 
 function requireText(file: string, bytes: Buffer): string {
-  const text = decodeText(bytes);
+  const text = utf8Text(bytes, nameOf(file), UsageError);
   // A command that failed before the pipe, or a file that was not saved, must not empty a key.
-  if (text.trim() === '') throw new CommandError(`${nameOf(file)} is empty; nothing was written`, EXIT.usage);
-  if (!text.includes('\0')) return text;
-  throw new CommandError(`${nameOf(file)} is not plain text: save it as text in UTF-8`, EXIT.usage);
+  if (text.trim() === '') throw new UsageError(`${nameOf(file)} is empty; nothing was written`);
+  return text;
 }
 
 /** Like {@link readInput}, without decoding. */
@@ -83,7 +82,7 @@ async function* chunksOf(file: string): AsyncIterable<Buffer> {
   }
 }
 
-/** Indentation and the zero bytes of UTF-16 may not be sent, and an escape of six bytes may be sent as one. */
+/** Indentation may not be sent, and an escape of six bytes may be sent as one. */
 function bytesSentAtLeast(chunk: Buffer): number {
   return chunk.reduce((sum, byte) => sum + (byte === BACKSLASH ? -4 : Number(byte > SPACE)), 0);
 }

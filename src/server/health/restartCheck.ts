@@ -9,7 +9,6 @@ import {
 } from '../../config/clusterFile.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import { WatchedFiles } from '../../config/watchedFiles.js';
-import { decodeText } from '../../util/decodeText.js';
 import type { Members } from '../peers/members.js';
 import type { PeerProbes } from '../peers/peerProbes.js';
 import { addressOf } from '../../wire/net/connections.js';
@@ -159,8 +158,8 @@ function watchClusterFile(
 ): WatchedFiles<ClusterConfig> | undefined {
   if (path === undefined) return undefined;
   try {
-    return new WatchedFiles([path], ([bytes = Buffer.alloc(0)]) => {
-      const onDisk = parseClusterFile(decodeText(bytes), path);
+    return new WatchedFiles([path], ([text = '']) => {
+      const onDisk = parseClusterFile(text, path);
       const size = onDisk.servers.length;
       const sizeInUse = cluster.servers.length;
       if (size === sizeInUse || members.configuration.index > 0) return onDisk;

@@ -4,7 +4,6 @@ import { dirname, join, resolve } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { ConfigurationRecord } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
-import { decodeText } from '../../util/decodeText.js';
 import { codeOf } from '../../util/errors.js';
 import {
   ACKNOWLEDGED,
@@ -122,8 +121,8 @@ export function acknowledgedPathOf(directory: string): string {
 export async function readOwner(path: string): Promise<StoredOwner | null> {
   const bytes = await readIfExists(join(path, OWNER));
   if (bytes === null) return null;
-  // It is text: editors, Git and FTP may change its encoding and line ending without changing its content.
-  const text = decodeText(bytes).trim();
+  // It is text: editors, Git and FTP may add a byte order mark or change its line ending without changing its content.
+  const text = bytes.toString().trim();
   const json = text.slice(text.indexOf(' ') + 1);
   if (text !== `${checksumOf(json)} ${json}`)
     throw new Corruption(

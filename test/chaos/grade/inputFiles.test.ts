@@ -13,8 +13,7 @@ const saved = (contents: string | Buffer): string => join(folderWith({ file: con
 
 const ways: Readonly<Record<string, (text: string) => Buffer>> = {
   'UTF-8 with a byte order mark and CRLF': (text) => Buffer.from(`\uFEFF${text.replaceAll('\n', '\r\n')}`),
-  'UTF-16': (text) => Buffer.from(`\uFEFF${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
-  'Latin-1 with CR alone': (text) => Buffer.from(text.replaceAll('\n', '\r'), 'latin1'),
+  'text with CR alone': (text) => Buffer.from(text.replaceAll('\n', '\r')),
   'text with no-break spaces': (text) => Buffer.from(text.replaceAll(' ', '\u00a0')),
 };
 
@@ -33,7 +32,7 @@ describe('grade: a rubric file from any editor', () => {
     ['points:\n  election: 7,5', 'not "7,5": write 7.5'],
     ['points: {election: 7,5}', 'write numbers with a point'],
     ['caps: [{unless: "stable ", part: election, atMost: 1}]', 'an assertion, not "stable "'],
-    ['PK\u0003\u0004\0\0', 'is not a text file'],
+    ['PK\u0003\u0004\0\0', 'is not UTF-8'],
   ] as const)
     it(`is refused with: ${complaint}`, () => {
       expect(() => rubricOf(text)).to.throw(UsageError, complaint);

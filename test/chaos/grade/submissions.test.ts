@@ -140,6 +140,8 @@ describe('grade: the folder of a submission', () => {
       CRLF: Buffer.from(windows),
       'a byte order mark': Buffer.from(`\uFEFF${script}`),
       'UTF-16': Buffer.from(`\uFEFF${windows}`, 'utf16le'),
+      'UTF-16 with the high byte first': Buffer.from(`\uFEFF${windows}`, 'utf16le').swap16(),
+      'Windows-1252 in a comment': Buffer.concat([Buffer.from(windows), Buffer.from('# \xe9\r\n', 'latin1')]),
       'CRLF and no first line that names a shell': Buffer.from(windows.replace('#!/bin/sh', '')),
     }))
       it(`that has ${how} runs as a copy`, () => {

@@ -51,18 +51,19 @@ describe('files of secrets', () => {
       expect(parseTokens(PEER, 'tokens').everybody.level).to.equal('open');
     });
 
-    it('is read however it was saved', () => {
+    it('is read with any line ends, and refused in another encoding', () => {
       const text = `${PEER}read ${TWO} Zoë`;
       const saved = [
         Buffer.from(`\ufeff${text.replace('\n', '\r\n')}\r\n`),
-        Buffer.from(`\ufeff${text}`, 'utf16le'),
-        Buffer.from(text.replace('\n', '\r'), 'latin1'),
+        Buffer.from(text.replace('\n', '\r')),
       ];
       for (const bytes of saved) {
         writeFileSync(file, bytes);
         const tokens = watchedTokens(file).current;
         expect([tokens.peerToken, tokens.holderOf(TWO)?.name]).to.deep.equal([ONE, 'Zoë']);
       }
+      writeFileSync(file, text, 'latin1');
+      expect(() => watchedTokens(file)).to.throw(ConfigError, `${file} is not UTF-8`);
     });
 
     const refused: readonly (readonly [string, string, string])[] = [

@@ -9,8 +9,7 @@ import { endOf, flawOf, watchTlsFiles } from '../../../../src/config/tlsFiles.js
 import { until } from '../../../../lab/cluster/waiting.js';
 import { DAY_MS, issueThroughIntermediate, removeFolders, TestFolder } from './folders.js';
 
-const asOnWindows = (text: string): Buffer =>
-  Buffer.from(`\uFEFF${text.replaceAll('\n', '\r\n')}`, 'utf16le');
+const asOnWindows = (text: string): Buffer => Buffer.from(`\uFEFF${text.replaceAll('\n', '\r\n')}`);
 
 describe('the files of --tls', () => {
   afterEach(removeFolders);
@@ -21,7 +20,7 @@ describe('the files of --tls', () => {
     );
   });
 
-  it('are read however they were saved, and tell when the certificate ends', async () => {
+  it('are read as Windows saves them, and tell when the certificate ends', async () => {
     const folder = await TestFolder.filled();
     const endsAt = endOf(folder.certificate);
     for (const name of ['certificate', 'key', 'ca'] as const)
@@ -35,7 +34,7 @@ describe('the files of --tls', () => {
     const locked = { type: 'pkcs8', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'secret' } as const;
     for (const [name, content, reason] of [
       ['certificate', '', 'tls.crt holds no certificate'],
-      ['certificate', good.certificate.raw, 'tls.crt holds no certificate in PEM'],
+      ['certificate', good.certificate.raw, 'if it is DER, convert it to PEM'],
       [
         'ca',
         good.text('ca') + other.text('ca').slice(0, 200),
