@@ -51,8 +51,10 @@ export class SurfStoreCommand extends Command {
     // The cluster is only for the revert that the log of a backup suggests.
     if (this.name() === 'log' && this.getOptionValue('fromBackup') !== undefined && operands.length === 1)
       return { operands: [process.env[CLUSTER_VARIABLE] ?? 'CLUSTER', ...operands], unknown };
-    const isEscaped = args.includes('--') && args.length - args.indexOf('--') > operands.length;
-    return { operands: withDefaultCluster(this, operands, isEscaped), unknown };
+    const escapeAt = args.includes('--')
+      ? operands.length - args.slice(args.indexOf('--') + 1).length
+      : undefined;
+    return { operands: withDefaultCluster(this, operands, escapeAt), unknown };
   }
 
   override error(message: string, options?: ErrorOptions): never {

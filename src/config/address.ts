@@ -1,5 +1,4 @@
 import { isIPv6 } from 'node:net';
-import { shown } from './savedText.js';
 
 const portMax = 65_535;
 
@@ -15,7 +14,7 @@ export class AddressError extends Error {
 export function parseAddress(value: string): { readonly host: string; readonly port: number } {
   const colon = value.lastIndexOf(':');
   if (colon === -1) {
-    throw new AddressError(`expected host:port, found ${shown(value)}: add the port, as in localhost:9001`);
+    throw new AddressError('expected host:port: add the port, as in localhost:9001');
   }
   return {
     host: parseHost(value.slice(0, colon).trim()),
@@ -33,7 +32,7 @@ function parseHost(text: string): string {
   }
   if (!/^[\p{L}\p{N}._-]+$/u.test(text)) {
     throw new AddressError(
-      `${shown(text)} is not a host: write a name, an IPv4 address or an IPv6 address in brackets`,
+      'the host is not valid: write a name, an IPv4 address or an IPv6 address in brackets',
     );
   }
   return text;
@@ -42,7 +41,7 @@ function parseHost(text: string): string {
 function parsePort(text: string): number {
   const port = /^\d+$/.test(text) ? Number(text) : NaN;
   if (Number.isNaN(port) || port < 1 || port > portMax) {
-    throw new AddressError(`the port must be a number from 1 to ${portMax}, found ${shown(text)}`);
+    throw new AddressError(`the port must be a number from 1 to ${portMax}`);
   }
   return port;
 }

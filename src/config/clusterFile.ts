@@ -15,7 +15,7 @@
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { decodeText } from '../util/decodeText.js';
+import { utf8Text } from '../util/utf8.js';
 import { shareAcrossBuilds } from '../util/errors.js';
 import { addressOf } from '../wire/net/connections.js';
 import { redactUrls } from '../wire/net/credentials.js';
@@ -81,8 +81,6 @@ const UNSEEN = /\p{Default_Ignorable_Code_Point}|\cZ/gu;
  * @throws {@link ConfigError} when the text does not describe a cluster
  */
 export function parseClusterFile(text: string, name: string): ClusterConfig {
-  if (text.includes('\0'))
-    throw new ConfigError(`${name}: this is not a text file in UTF-8: save it as UTF-8`);
   try {
     return parseLines(text, name);
   } catch (error) {
@@ -141,18 +139,13 @@ function parseLines(text: string, name: string): ClusterConfig {
     whereFirst.set(address, line.where);
     return server;
   });
-  const warnings = [
-    ...passedOver
-      .slice(0, NAMED_LINES_MAX)
-      .map(
-        ({ where, label }) =>
-          `${where}: the label ${shown(label)} is not understood, so the line is skipped: ` +
-          'write "metadataI: host:port" for a server, or begin the line with #',
-      ),
-    ...used
-      .filter(({ isCutInNumber }) => isCutInNumber)
-      .map(({ where, value }) => `${where}: # begins a comment, so the address is ${shown(value)}`),
-  ];
+  const warnings = passedOver
+    .slice(0, NAMED_LINES_MAX)
+    .map(
+      ({ where }) =>
+        `${where}: the label is not understood, so the line is skipped: ` +
+        'write "metadataI: host:port" for a server, or begin the line with #',
+    );
   return warnings.length === 0 ? { servers } : { servers, warnings };
 }
 
@@ -162,23 +155,23 @@ const NAMED_LINES_MAX = 5;
 function notUnderstood(lines: readonly Line[]): string {
   return lines
     .slice(0, NAMED_LINES_MAX)
-    .map(({ number, label }) => `; line ${number} was not understood: ${shown(label)}`)
+    .map(({ number }) => `; the label of line ${number} was not understood`)
     .join('');
 }
 
 /**
- * Reads and parses a cluster file, saved in UTF-8, UTF-16 or Windows-1252.
+ * Reads and parses a cluster file in UTF-8.
  *
  * @throws {@link ConfigError} when the file cannot be read, or as {@link parseClusterFile}
  */
 export function readClusterFile(path: string): ClusterConfig {
-  let text: string;
+  let bytes: Buffer;
   try {
-    text = decodeText(readFileSync(path));
+    bytes = readFileSync(path);
   } catch (error) {
     throw unreadable(path, error);
   }
-  return parseClusterFile(text, path);
+  return parseClusterFile(utf8Text(bytes, path, ConfigError), path);
 }
 
 /**
@@ -229,7 +222,7 @@ export function rosterOf({ servers }: ClusterConfig, name?: string): string {
 
 const ROSTER_LENGTH = 12;
 
-/** A line `label: value`, and its location: `FILE:LINE`. */
+/** A line `label: value`, and its location: `FILE:LINE`. No message quotes it, since the file may be one with secrets. */
 interface Line {
   readonly where: string;
   readonly number: number;
@@ -247,7 +240,7 @@ function labelledLines(text: string, name: string): Line[] {
     const where = `${name}:${index + 1}`;
     const colon = content.indexOf(':');
     if (colon < 1) {
-      throw new ConfigError(`${where}: expected "M: N" or "metadataI: host:port", found ${shown(content)}`);
+      throw new ConfigError(`${where}: expected "M: N" or "metadataI: host:port"`);
     }
     const label = content.slice(0, colon).trim();
     const value = content.slice(colon + 1).trim();
@@ -258,17 +251,19 @@ function labelledLines(text: string, name: string): Line[] {
 function parseSize({ where, value }: Line): number {
   const size = /^\d+$/.test(value) ? Number(value) : NaN;
   if (Number.isNaN(size) || size < 1) {
-    throw new ConfigError(`${where}: M must be the number of servers, 1 or more, found ${shown(value)}`);
+    throw new ConfigError(`${where}: M must be the number of servers, 1 or more`);
   }
   if (size > clusterSizeMax) {
     throw new ConfigError(
-      `${where}: M is ${shown(value)}: a cluster has at most ${clusterSizeMax} servers, 3 or 5 are usual`,
+      `${where}: M is too large: a cluster has at most ${clusterSizeMax} servers, 3 or 5 are usual`,
     );
   }
   return size;
 }
 
-function addressIn({ where, value }: Line): Pick<ServerAddress, 'host' | 'port'> {
+function addressIn({ where, value, isCutInNumber }: Line): Pick<ServerAddress, 'host' | 'port'> {
+  if (isCutInNumber)
+    throw new ConfigError(`${where}: a # cuts the port short: remove it, or put a space before the comment`);
   try {
     return parseAddress(value);
   } catch (error) {

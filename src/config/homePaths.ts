@@ -1,7 +1,7 @@
 import { type Argument, type Command, InvalidArgumentError, type Option } from 'commander';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 
 /** Flags and arguments that take a path are recognized by the name of their value. */
 const PATH_FLAG = /<(?:dir|file)>$/;
@@ -36,19 +36,13 @@ function expandFirst(taker: Argument | Option): void {
 
 function withHome(path: string): string {
   if (path !== '~' && !path.startsWith('~/')) return path;
-  // Earlier releases created a folder named `~`, which may contain the user's data.
-  if (existsSync('~')) {
-    const meant = resolve(path);
-    warn(
-      `${path} is taken as ${meant}, because a folder named ~ is here. For the home directory: stop, move what ` +
-        `is in ${resolve('~')} there, and remove it with rmdir './~'`,
+  if (existsSync('~'))
+    throw new InvalidArgumentError(
+      `A folder named ~ is here: write ./${path} for that folder, or the full path for the home directory.`,
     );
-    return meant;
-  }
   const home = homeDirectory();
-  if (home !== '') return join(home, path.slice(1));
-  warn(`${path} is taken as ${resolve(path)}, because this user has no home directory: give a full path`);
-  return resolve(path);
+  if (home === '') throw new InvalidArgumentError('This user has no home directory: give a full path.');
+  return join(home, path.slice(1));
 }
 
 /** Empty for a user whom the system does not know, as in some containers. */
@@ -58,8 +52,4 @@ export function homeDirectory(): string {
   } catch {
     return '';
   }
-}
-
-function warn(line: string): void {
-  process.stderr.write(`surfstore: ${line}\n`);
 }

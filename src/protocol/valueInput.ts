@@ -8,21 +8,33 @@ export function valueOfBytes(bytes: Buffer): { readonly value: string; readonly 
     : { value: bytes.toString('base64'), encoding: 'base64' };
 }
 
-/** Explains why JSON.parse rejected a text with this error, with hints for common mistakes. */
+/** Explains why JSON.parse rejected a text with this error, with hints for common mistakes. Quotes nothing. */
 export function notJson(what: string, text: string, error: unknown): string {
   if (text.trim() === '') return `${what} is empty`;
   const sample = outsideStrings(text.slice(0, HINT_CHARS_MAX));
   const hint = JSON_MISTAKES.find(([pattern]) => pattern.test(sample))?.[1];
-  return `${what} is not JSON: ${(error as Error).message}${hint === undefined ? '' : `; JSON ${hint}`}`;
+  const { message } = error as Error;
+  const reason = message.endsWith(' is not valid JSON')
+    ? `Unexpected character at position ${findSyntaxError(text, message)}`
+    : message;
+  return `${what} is not JSON: ${reason}${hint === undefined ? '' : `; JSON ${hint}`}`;
 }
 
 /** V8 gives the position of an error, or the ten characters on either side of it, or neither at the end of the text. */
 export function findSyntaxError(text: string, message: string): number {
-  const [, dots, excerpt] =
-    /^Unexpected token .*?, (\.{3})?"(.*)"(?:\.{3})? is not valid JSON$/s.exec(message) ?? [];
-  if (excerpt !== undefined) return dots === undefined ? 0 : text.indexOf(excerpt) + 10;
+  const [, excerpt] = /^Unexpected token .*?, \.{3}"(.*)"(?:\.{3})? is not valid JSON$/s.exec(message) ?? [];
+  if (excerpt !== undefined) return text.indexOf(excerpt) + 10;
+  if (message.endsWith(' is not valid JSON'))
+    // The error is near the start, where the excerpt has no fixed length.
+    try {
+      JSON.parse(PADDING + text.slice(0, PADDING.length + 1));
+    } catch (error) {
+      return findSyntaxError(PADDING + text, (error as Error).message) - PADDING.length;
+    }
   return Number(/at position (\d+)/.exec(message)?.[1] ?? text.trimEnd().length);
 }
+
+const PADDING = ' '.repeat(50);
 
 /** Searching all of a long text for the mistake would block a server. */
 const HINT_CHARS_MAX = 256 * 1024;
@@ -33,7 +45,7 @@ const JSON_MISTAKES = [
   [/,\s*[\]}]/, 'allows no trailing commas'],
 ] as const;
 
-/** JSON text with all its strings emptied. */
+/** JSON text with blanks in place of the contents of its strings. */
 export function outsideStrings(json: string): string {
-  return json.replaceAll(/\\./g, '').replaceAll(/"[^"]*"?/g, '""');
+  return json.replaceAll(/\\./g, '  ').replaceAll(/"[^"]*"?/g, (text) => '"'.padEnd(text.length - 1) + '"');
 }

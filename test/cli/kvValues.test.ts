@@ -19,9 +19,8 @@ async function refusal(read: () => unknown): Promise<string> {
 }
 
 describe('command line: the value of a key', () => {
-  it('is the list of the texts given, which may be empty', async () => {
+  it('is the list of two or more texts', async () => {
     expect(await givenValue(['cat', '1', '{}'], {})).to.deep.equal(['cat', '1', '{}']);
-    expect(await givenValue([], {})).to.deep.equal([]);
   });
 
   it('is with --json what the one text is the JSON of, also behind a byte order mark', async () => {
@@ -44,10 +43,15 @@ describe('command line: the value of a key', () => {
 
   it('must with --json be JSON', async () => {
     for (const [text, reason] of [
-      ['cat', /^"cat" is not JSON: /],
-      ['', /^"" is empty$/],
+      ['cat', /^the value is not JSON: Unexpected character at position 0$/],
+      ['', /^the value is empty$/],
       ['{\u201ca\u201d: 1}', /is not JSON: .*; JSON requires straight double quotes$/],
-      ['[1,\u00a02]', /^"\[1,\\u00a02\]" is not JSON: /],
+      ['[1,\u00a02]', / at position 3$/],
+      [
+        `[${'"a secret", '.repeat(9)}no, 1, 2, 3, 4, 5]`,
+        /^the value is not JSON: Unexpected character at position 110$/,
+      ],
+      ['{"a\\n": 1234567890123456789}', /has an integer at position 8 that would be rounded/],
       ['1e999', /a number is too large to be stored$/],
     ] as const)
       for (const read of [() => givenItem(text, json), () => givenValue([text], json)])
@@ -72,9 +76,6 @@ describe('command line: values from a file', () => {
     'with a byte order mark and CRLF': (text) => `\ufeff${text.replaceAll('\n', '\r\n')}`,
     'with blank lines at the end': (text) => `${text}\n  \n`,
     'with CR': (text) => text.replaceAll('\n', '\r'),
-    'as UTF-16 by PowerShell': (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
-    'as UTF-16 with the high byte first': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
-    'as Latin-1': (text) => Buffer.from(text, 'latin1'),
   };
   for (const [way, save] of Object.entries(ways))
     it(`are the same when it is saved ${way}`, async () => {
@@ -90,7 +91,7 @@ describe('command line: values from a file', () => {
       /^cannot read .*ENOENT/,
     );
     expect(await refusal(() => givenValue([], saved('')))).to.match(/is empty; nothing was written$/);
-    expect(await refusal(() => givenValue([], saved('PK\x03\x04\x14\0\0')))).to.match(/is not plain text/);
+    expect(await refusal(() => givenValue([], saved('PK\x03\x04\x14\0\0')))).to.match(/is not UTF-8/);
     expect(await refusal(() => givenValue(['a'], saved('b')))).to.match(/not both$/);
     expect(await refusal(() => givenHashes([], saved('\r\n')))).to.match(/is empty/);
   });
@@ -98,7 +99,7 @@ describe('command line: values from a file', () => {
   it('are no hashes when a line has more than a hash in it', async () => {
     for (const line of ['9f86  notes.txt', '9f86,d081', '9f86;', '"9f86"', '9f\u200b86'])
       expect(await refusal(() => givenHashes([], saved(`d081\n${line}\n`)))).to.match(
-        /, line 2: .* is not one hash/,
+        /, line 2 is not one hash/,
       );
   });
 });

@@ -121,31 +121,21 @@ describe('cluster file', () => {
 
     it('is named when a server or M is missing', () => {
       expect(complaintAbout(withLabel('metdata1', 3))).to.match(
-        /only 2 metadata lines: .*; line 3 was not understood: "metdata1"$/,
+        /only 2 metadata lines: .*; the label of line 3 was not understood$/,
       );
       expect(complaintAbout(three.replace('M', '\u041c'))).to.match(
-        /no line "M: N".*; line 1 was not understood: "\u041c"$/,
+        /no line "M: N".*; the label of line 1 was not understood$/,
       );
     });
 
     it('is a warning where enough servers are left, which keep their numbers', () => {
-      for (const [label, shown] of [
-        ['metdata1', '"metdata1"'],
-        ['metadata_1', '"metadata_1"'],
-        ['metadata\u200b1', '"metadata\\u200b1"'],
-      ] as const) {
+      for (const label of ['metdata1', 'metadata_1', 'metadata\u200b1']) {
         expect(addresses(withLabel(label, 2))).to.deep.equal(['localhost:9001', 'example.org:80']);
         expect(warningsOf(withLabel(label, 2))).to.deep.equal([
-          `cluster.txt:3: the label ${shown} is not understood, so the line is skipped: ` +
+          'cluster.txt:3: the label is not understood, so the line is skipped: ' +
             'write "metadataI: host:port" for a server, or begin the line with #',
         ]);
       }
-    });
-
-    it('is also a port with a # in it', () => {
-      expect(warningsOf('M: 1\nmetadata0: host:13#47')).to.deep.equal([
-        'cluster.txt:2: # begins a comment, so the address is "host:13"',
-      ]);
     });
 
     it('is no comment, and no line for the block store of older files', () => {
@@ -159,45 +149,37 @@ describe('cluster file', () => {
       ['an empty file', '', /^cluster\.txt: there is no line "M: N": add one/],
       ['no M', 'metadata0: localhost:9001', /^cluster\.txt: there is no line "M: N"/],
       ['M given twice', 'M: 1\nm: 1\nmetadata0: a:1', /^cluster\.txt:2: .*first in cluster\.txt:1.*keep one/],
-      [
-        'M without a number',
-        'M:\nmetadata0: a:1',
-        /^cluster\.txt:1: M must be the number of servers.*found ""/,
-      ],
-      ['M in words', 'M: five', /^cluster\.txt:1: .*found "five"/],
-      ['M = 0', 'M: 0', /^cluster\.txt:1: .*1 or more, found "0"/],
-      ['M below 0', 'M: -1', /^cluster\.txt:1: .*found "-1"/],
-      ['a fraction', 'M: 2.5', /^cluster\.txt:1: .*found "2\.5"/],
+      ['M without a number', 'M:\nmetadata0: a:1', /^cluster\.txt:1: M must be the number of servers/],
+      ['M in words', 'M: five', /^cluster\.txt:1: M must be/],
+      ['M = 0', 'M: 0', /^cluster\.txt:1: .*1 or more$/],
+      ['M below 0', 'M: -1', /^cluster\.txt:1: M must be/],
+      ['a fraction', 'M: 2.5', /^cluster\.txt:1: M must be/],
       ['an absurd M', 'M: 101', /^cluster\.txt:1: .*at most 100 servers/],
       ['fewer servers than M', three.replace('3', '4'), /^cluster\.txt:1: M is 4 but there are only 3 .*add/],
-      ['a line that is no line of this format', 'M: 1\nhello\n', /^cluster\.txt:2: expected .*found "hello"/],
+      ['a line that is no line of this format', 'M: 1\nhello\n', /^cluster\.txt:2: expected "M: N"/],
       ['a line without a label', 'M: 1\n: a:1\n', /^cluster\.txt:2: expected/],
-      ['no address', one(''), /^cluster\.txt:3: expected host:port, found ""/],
+      ['no address', one(''), /^cluster\.txt:3: expected host:port/],
       ['no port', one('localhost'), /^cluster\.txt:3: expected host:port.*add the port/],
-      ['an empty port', one('localhost:'), /^cluster\.txt:3: the port must be .* found ""/],
-      ['port 0', one('localhost:0'), /^cluster\.txt:3: the port must be a number from 1 to 65535, found "0"/],
+      ['an empty port', one('localhost:'), /^cluster\.txt:3: the port must be/],
+      ['port 0', one('localhost:0'), /^cluster\.txt:3: the port must be a number from 1 to 65535$/],
       ['a port beyond 65535', one('localhost:65536'), /^cluster\.txt:3: the port must be/],
-      ['a port in words', one('localhost:http'), /^cluster\.txt:3: .*found "http"/],
+      ['a port in words', one('localhost:http'), /^cluster\.txt:3: the port must be/],
       ['a port with a sign', one('localhost:+80'), /^cluster\.txt:3: the port must be/],
       ['an empty host', one(':9001'), /^cluster\.txt:3: the host is empty/],
-      ['a URL', one('http://localhost:9001'), /^cluster\.txt:3: "http:\/\/localhost" is not a host/],
-      ['a host with a blank', one('local host:9001'), /^cluster\.txt:3: "local host" is not a host/],
+      ['a URL', one('http://localhost:9001'), /^cluster\.txt:3: the host is not valid/],
+      ['a host with a blank', one('local host:9001'), /^cluster\.txt:3: the host is not valid/],
       [
         'an IPv6 address without brackets',
         one('::1:9001'),
         /^cluster\.txt:3: .* in brackets, as in \[::1\]:9001$/,
       ],
-      [
-        'brackets around something else',
-        one('[localhost]:9001'),
-        /^cluster\.txt:3: "\[localhost\]" is not a host/,
-      ],
+      ['brackets around something else', one('[localhost]:9001'), /^cluster\.txt:3: the host is not valid/],
       [
         'two servers with one address',
         'M: 2\nmetadata0: localhost:9001\nmetadata1: LOCALHOST:9001',
         /^cluster\.txt:3: localhost:9001 is already used in cluster\.txt:2/,
       ],
-      ['a file in UTF-16', 'M\0:\0 \x001\0', /^cluster\.txt: .*UTF-8/],
+      ['a # in a port', one('host:13#47'), /^cluster\.txt:3: a # cuts the port short/],
     ];
     for (const [what, text, message] of refused) {
       it(what, () => {
@@ -205,10 +187,16 @@ describe('cluster file', () => {
       });
     }
 
-    it('quotes only the beginning of a long line, and no control characters', () => {
-      const message = complaintAbout(`M: ${'\x1b[31m'.repeat(1000)}`);
-      expect(message.length).to.be.below(600);
-      expect(message).not.to.match(/\p{Cc}/u);
+    it('quotes nothing of the file, which may be a tokens file', () => {
+      for (const text of [
+        'peer SECRET servers',
+        'SECRET: x',
+        'M: SECRET',
+        one('SECRET'),
+        one('SECRET@a:1'),
+        one('a:SECRET'),
+      ])
+        expect(complaintAbout(text)).not.to.include('SECRET');
     });
   });
 
@@ -268,7 +256,7 @@ describe('cluster file', () => {
       expect(complaint(() => readClusterFile(path))).to.contain(`${path}:1: `);
     });
 
-    it('is read as Windows saves it', () => {
+    it('is refused in another encoding', () => {
       const path = join(folder, 'cluster.txt');
       const text = 'M: 1\r\nmetadata0: bücher:9001\r\n';
       const marked = Buffer.from(`\uFEFF${text}`, 'utf16le');
@@ -276,7 +264,7 @@ describe('cluster file', () => {
       const swapped = [marked, plain].map((bytes) => Buffer.from(bytes).swap16());
       for (const bytes of [marked, plain, ...swapped, Buffer.from(text, 'latin1')]) {
         writeFileSync(path, bytes);
-        expect(readClusterFile(path).servers.map(addressOf)).to.deep.equal(['bücher:9001']);
+        expect(complaint(() => readClusterFile(path))).to.include(`${path} is not UTF-8`);
       }
     });
 

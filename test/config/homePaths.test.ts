@@ -32,12 +32,8 @@ describe('a path that begins with ~/', () => {
     expect(readdirSync(here)).to.deep.equal([]);
   });
 
-  it('stays in a folder named ~ that an earlier version made, and a line says how to move it', () => {
+  it('is refused beside a folder named ~, since it may mean either', () => {
     mkdirSync(join(here, '~'));
-    const [warning, complaint] = complaints(join(home, 'cluster.txt')).split('\n');
-    expect(warning)
-      .to.include(`~/data is taken as ${join(here, '~', 'data')}`)
-      .and.include("rmdir './~'");
-    expect(complaint).to.include(join(here, '~', 'data'));
+    expect(complaints(join(home, 'cluster.txt'))).to.include('write ./~/data for that folder');
   });
 });

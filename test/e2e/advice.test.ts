@@ -136,12 +136,6 @@ describe('a command that is printed as advice', function () {
     await server.output(asAdmin(adviceAfter('turn the history on', stderr)));
     expect((await server.client.getHistory()).keys.bytes_max).to.equal(16 * 2 ** 20);
   });
-
-  it('reaches a script that stores a list of one string, or a dash', async () => {
-    const { stderr } = await server.run('surfstore kv put app/port 4; echo hi | surfstore kv set app/k -');
-    expect(stderr).to.match(/^.*kv set\n.*--file -\n$/);
-    expect(await server.values('app/port', 'app/k')).to.deep.equal([['4'], '-']);
-  });
 });
 
 describe('the monitoring of a cluster', function () {

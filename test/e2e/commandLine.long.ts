@@ -154,7 +154,7 @@ describe('the command line', () => {
     it('are updated, listed, shown and counted', async () => {
       expect(await output('update', 'notes.txt', '1', 'h1', 'h2')).to.equal('true\n');
       expect(await output('update', 'notes.txt', '2', 'h3')).to.equal('true\n');
-      expect(await output('update', 'empty.txt', '1')).to.equal('true\n');
+      expect(await output('update', 'empty.txt', '1', '--allow-empty')).to.equal('true\n');
       expect(await output('get', 'notes.txt')).to.equal('2\nh3\n');
       expect(await output('get', 'empty.txt')).to.equal('1\n');
       expect(await output('version', 'notes.txt')).to.equal('2\n');

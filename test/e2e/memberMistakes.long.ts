@@ -69,13 +69,13 @@ describe('an operator who follows the advice about members', function () {
     three = fileOf(0, 1, 2);
     servers.clear();
     await start(one, [0]);
-    await run('kv', 'put', one, 'k', 'kept');
+    await run('kv', 'set', one, 'k', 'kept');
   });
   afterEach(stopEverything);
 
   it('adds servers that were started without --join', async () => {
     await start(three, [1, 2]);
-    await exits(3, 'kv', 'put', fileOf(3, 1, 2), 'k', 'lost', '--timeout', '5s');
+    await exits(3, 'kv', 'set', fileOf(3, 1, 2), 'k', 'lost', '--timeout', '5s');
     expect(servers.get(1)?.stderr).to.include('surfstore member add');
     expect(await (await fetch(`http://${address(1)}/readyz`)).text()).to.include('surfstore member add');
     expect(await exits(2, 'health', three)).to.include(`surfstore member add ${three} 1 2`);
@@ -113,7 +113,7 @@ describe('an operator who follows the advice about members', function () {
     await run('transfer', moved, '0');
     await stop(2);
     expect(await run('member', 'move', mistyped, '1')).to.include(`does not answer at ${address(4)}`);
-    await run('kv', 'put', mistyped, 'k', 'written');
+    await run('kv', 'set', mistyped, 'k', 'written');
     expect(await run('member', 'move', moved, '1')).to.not.include('warning');
   });
 

@@ -44,7 +44,7 @@ describe('commands through a port that is forwarded to a follower', function () 
   after(stopEverything);
 
   it('read and write keys, and hold a lock', async () => {
-    expect(await run('kv', 'put', 'a', 'one')).to.match(/^0/);
+    expect(await run('kv', 'set', 'a', 'one')).to.match(/^0/);
     expect(await run('kv', 'get', 'a')).to.match(/^0 .*"one"/);
     expect(await run('lock', 'job', '--', 'echo', 'held')).to.equal('0 held');
   });

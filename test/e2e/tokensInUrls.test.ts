@@ -36,7 +36,7 @@ describe('a token in a URL', function () {
       const program = callSurfstore(args);
       expect(await program.closed).to.equal(2);
       expect(program.stdout + program.stderr)
-        .to.include('***@')
+        .to.match(/\*\*\*@|cluster\.txt:2: /)
         .and.not.include(token.slice(0, 8));
     }
   });

@@ -17,7 +17,7 @@ describe('warnings about a cluster file that works', function () {
     await server.firstLine(LONG_TIMEOUT_MS);
     const status = surfstore(['status', file, '--wait-leader', `${LONG_TIMEOUT_MS}ms`]);
     expect(await status.closed).to.equal(0);
-    expect(status.stderr).to.match(/^surfstore: .*metdata0.*\n$/);
+    expect(status.stderr).to.match(/^surfstore: .*c\.txt:2: the label is not understood.*\n$/);
     await until('the log', () => server.stderr.endsWith('\n'), LONG_TIMEOUT_MS);
     expect(apartFromLeaders(server.stderr)[0]).to.include({
       level: 40,

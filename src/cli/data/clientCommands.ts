@@ -71,6 +71,7 @@ export function fileCommands(program: Command): void {
       (hash: string, before: readonly string[] | undefined) => [...(before ?? []), carried(hash)],
     )
     .option('--file <file>', 'read the hashes from this file, one on each line; - is stdin')
+    .option('--allow-empty', 'without hashes, store an empty file')
     .action((config: string, name: string, version: string, texts: string[], flags: Flags) =>
       withClient(config, flags, async (session) => {
         if (!/^-?\d{1,15}$/.test(version))

@@ -22,19 +22,12 @@ import {
   print,
   printBytes,
   printJsonLines,
-  warn,
   terminalText,
   withClientOf,
   writeCommand,
   type ClientFlags,
 } from '../shared/command.js';
-import {
-  givenItem,
-  givenPlainValue,
-  givenValue,
-  hintAtPlainText,
-  type ValueFlags,
-} from '../shared/givenValues.js';
+import { givenItem, givenPlainValue, givenValue, intact, type ValueFlags } from '../shared/givenValues.js';
 import { exportCommand } from '../exchange/exportCommand.js';
 import { importCommand } from '../exchange/importCommand.js';
 import { noSuchKey } from '../shared/hints.js';
@@ -83,21 +76,15 @@ function getCommand(kv: Command): void {
     )
     .option('--prefix', 'print the record of each key that begins with KEY, as JSON lines')
     .addOption(atOption())
-    .action((config: string, key: string, flags: Flags) => {
-      if (flags.prefix === true) return printPrefix(config, key, flags);
-      if ((flags.revision ?? flags.raw ?? flags.at) !== undefined) return printRecord(config, key, flags);
-      return withClientOf(KeyValueClient, config, flags, async (session) => {
-        const value = await session.client.get(key);
-        if (value === undefined) throw await noSuchKey(session, key, 'cat');
-        print(JSON.stringify(value));
-      });
-    });
+    .action((config: string, key: string, flags: Flags) =>
+      (flags.prefix === true ? printPrefix : printRecord)(config, key, flags),
+    );
 }
 
 function writeCommands(kv: Command): void {
   writeCommand(kv, 'set', 'store text under a key, or with --file any bytes')
     .argument('<key>', 'name of the key')
-    .argument('[text]', 'the value')
+    .argument('[text]', 'the value; - reads it from stdin')
     .option('--file <file>', 'store the exact bytes of this file; - is stdin')
     .addOption(condition())
     .addOption(timeToLive())
@@ -108,6 +95,7 @@ function writeCommands(kv: Command): void {
     )
     .action(async (config: string, key: string, text: string | undefined, flags: Flags) => {
       const { ttl, lease } = flags;
+      intact(key, 'the key');
       const value = await givenPlainValue(text, flags, config);
       await transactOn(config, flags, {
         key,
@@ -118,24 +106,25 @@ function writeCommands(kv: Command): void {
     });
   writeCommand(kv, 'put', 'store a list of strings under a key, or with --json any value')
     .argument('<key>', 'name of the key')
-    .argument('[values...]', 'the strings of the list, in order')
+    .argument('[values...]', 'the strings of the list, at least two')
     .option('--json', 'take a single value, and parse it as JSON')
     .option('--file <file>', 'read the strings from this file, one on each line, or the JSON; - is stdin')
     .addOption(condition())
     .addOption(timeToLive())
     .action(async (config: string, key: string, texts: string[], flags: Flags) => {
+      intact(key, 'the key');
       const value = await givenValue(texts, flags, config);
       const { ifRevision, ttl } = flags;
       if (ifRevision === undefined && ttl === undefined)
         await withClientOf(KeyValueClient, config, flags, ({ client }) => client.put(key, value));
       else await transactOn(config, flags, { key, value, ...(ttl === undefined ? {} : { ttl_ms: ttl }) });
-      if (texts.length === 1 && flags.json !== true) hintAtPlainText(texts.join());
     });
   writeCommand(kv, 'append', 'add a string, or with --json any value, to the end of the list under a key')
     .argument('<key>', 'name of the key')
     .argument('<item>', 'the string or value to add')
     .option('--json', 'the item is JSON')
     .action(async (config: string, key: string, text: string, flags: Flags) => {
+      intact(key, 'the key');
       const item = givenItem(text, flags);
       await withClientOf(KeyValueClient, config, flags, ({ client }) => client.append(key, item));
     });
@@ -198,14 +187,12 @@ function printRecord(config: string, key: string, { timeout, at, revision, raw }
     if (record === undefined || 'removed' in record)
       throw at === undefined ? await noSuchKey(session, key, 'cat') : missingAt('keys', key, at);
     const { value, encoding } = record;
+    if (encoding !== undefined && raw !== true)
+      throw new CommandError('the value is bytes that are not UTF-8, which JSON cannot show: add --raw');
     if (revision === true) print(String(record.revision));
-    if (raw === true) {
-      await printBytes([Buffer.from(plainTextOf(value), encoding)]);
-      if (process.stdout.isTTY) print('');
-    } else {
-      print(JSON.stringify(value));
-      if (encoding !== undefined) warn('the value is binary, and is shown in Base64; --raw prints its bytes');
-    }
+    if (raw !== true) return print(JSON.stringify(value));
+    await printBytes([Buffer.from(plainTextOf(value), encoding)]);
+    if (process.stdout.isTTY) print('');
   });
 }
 

@@ -10,7 +10,6 @@ import { ConfigError, readClusterFile, type ClusterConfig } from '../../config/c
 import { shellWord } from '../../config/ownCommand.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import { shown } from '../../config/savedText.js';
-import { decodeText } from '../../util/decodeText.js';
 import { sharedAddresses } from '../../wire/net/addressBook.js';
 
 export const CLUSTER_VARIABLE = 'SURFSTORE_CLUSTER';
@@ -120,10 +119,11 @@ export function notACluster(text: string): ConfigError {
  * The operands of a command, preceded by the default cluster if they leave the cluster out. The number of operands
  * decides that where it can, and otherwise the form of the first operand.
  *
- * @param isEscaped whether `--` precedes the first operand, which is then not taken as the cluster
+ * @param escapeAt the number of operands before `--`, if it is given. An operand after it is not taken as the cluster
  * @throws ConfigError if the cluster is missing, or the first operand is ambiguous
  */
-export function withDefaultCluster(command: Command, operands: string[], isEscaped: boolean): string[] {
+export function withDefaultCluster(command: Command, operands: string[], escapeAt?: number): string[] {
+  const isEscaped = escapeAt === 0;
   const declared = command.registeredArguments;
   if (declared[0]?.description !== CLUSTER_HELP) return operands;
   const [first = ''] = operands;
@@ -148,10 +148,10 @@ export function withDefaultCluster(command: Command, operands: string[], isEscap
   const isGiven = !isShort && (isFull || (!isEscaped && namesCluster(first, mayBeText)));
   if (isGiven) return operands;
   // A cluster file that is missing or mistyped would silently send the write to the default cluster.
-  if (mayBeText && !isShort && !isEscaped && mayBeMeantAsCluster(command, operands))
-    process.stderr.write(
-      `surfstore: ${shown(first)} is not a cluster file, so it is taken as the ${declared[1]?.name() ?? ''}, in the cluster ` +
-        `${shown(cluster)} of ${CLUSTER_VARIABLE}; put -- before it to silence this warning\n`,
+  if (mayBeText && !isShort && !isEscaped && mayBeMeantAsCluster(command, operands, escapeAt))
+    throw new ConfigError(
+      `${shown(first)} is not a cluster file: if it is the cluster, correct its path; if it is the ` +
+        `${declared[1]?.name() ?? ''} in the cluster of ${CLUSTER_VARIABLE}, put -- before it`,
     );
   return withCluster(cluster);
 }
@@ -174,10 +174,10 @@ export function refuseMistakenCluster(command: Command, prefix: string): void {
 }
 
 /** Whether this is a write whose operands would also be valid if the first were a cluster file. */
-function mayBeMeantAsCluster(command: Command, [first = '', , third = '']: readonly string[]): boolean {
-  const name = command.name();
-  if (name === 'update') return CLUSTER_FILE_NAME.test(first) && /^\d+$/.test(third);
-  return CLUSTER_FILE_NAME.test(first) && ['put', 'set', 'lock'].includes(name);
+function mayBeMeantAsCluster(command: Command, operands: readonly string[], escapeAt?: number): boolean {
+  const [first = '', , third] = operands;
+  if (third === undefined || escapeAt === 1 || !CLUSTER_FILE_NAME.test(first)) return false;
+  return command.name() === 'update' ? /^\d+$/.test(third) : ['put', 'lock'].includes(command.name());
 }
 
 /** Whether {@link findCluster} would look for servers with this text, instead of refusing it. */
@@ -203,14 +203,16 @@ function namesCluster(text: string, mayBeText: boolean): boolean {
   );
 }
 
-/** Also true for a cluster file with mistakes, which must be reported and not be taken for a name. */
+/** Also true for a cluster file with mistakes or in another encoding, which must be reported and not be taken for a name. */
 function isClusterFile(path: string): boolean {
   try {
     const status = statSync(path);
     return (
       status.isFile() &&
       status.size <= CLUSTER_FILE_BYTES_MAX &&
-      /^\s*(?:m\s*:\s*\d|metadata\s*\d+\s*:)/im.test(decodeText(readFileSync(path)))
+      /^\s*(?:m\s*:\s*\d|metadata\s*\d+\s*:)/im.test(
+        readFileSync(path, 'latin1').replaceAll(/[\0\x80-\xff]/g, ''),
+      )
     );
   } catch {
     return false;

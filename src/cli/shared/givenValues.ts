@@ -1,11 +1,7 @@
-import { fstatSync } from 'node:fs';
 import { notJson, outsideStrings, valueOfBytes } from '../../protocol/valueInput.js';
 import type { JsonValue, KeyStep } from '../../client/index.js';
-import { shown } from '../../config/savedText.js';
-import { CommandError, EXIT, warn } from './command.js';
+import { UsageError, warn } from './command.js';
 import { nameOf, readBytes, readInput } from './inputFile.js';
-
-const DASH_WARNING = 'the value is the text "-"; to read the value from stdin, use --file -';
 
 /** The flags that say where the values of a command come from, other than its arguments. */
 export interface ValueFlags {
@@ -25,39 +21,34 @@ export async function givenValue(
     const saved = await textOf(file, texts, config);
     return json ? parsed(saved, nameOf(file)) : linesOf(saved);
   }
-  if (!json) {
-    if (texts.length === 0 && isInputRedirected())
-      warn('no value was given, so an empty list is stored; --file - reads stdin');
-    if (texts.length === 1) hintAtJson(texts[0] ?? '');
-    return warnedOf(texts);
-  }
   const [text, ...more] = texts;
-  if (text === undefined || more.length > 0)
-    throw new CommandError(`with --json there must be one value, got ${texts.length}`, EXIT.usage);
-  return givenItem(text, flags);
+  if (json) {
+    if (text === undefined || more.length > 0)
+      throw new UsageError(`with --json there must be one value, got ${texts.length}`);
+    return text === '-' ? givenValue([], { json, file: '-' }, config) : givenItem(text, flags);
+  }
+  if (text === undefined)
+    throw new UsageError("no value was given: to read stdin, use --file -; for an empty list, --json '[]'");
+  if (more.length === 0)
+    throw new UsageError(
+      `kv put stores a list: to store one value, use kv set; for a list of one string, --json '["VALUE"]'`,
+    );
+  return texts.map((each, at) => intact(each, `value ${at + 1}`));
 }
 
-/** The value that `set` stores: the argument, or the exact bytes of the file. @throws CommandError */
+/** The value that `set` stores: the argument, or the exact bytes of the file or of stdin. @throws CommandError */
 export async function givenPlainValue(
   text: string | undefined,
   { file }: ValueFlags,
   config: string,
 ): Promise<Pick<KeyStep, 'value' | 'encoding'>> {
-  if (text !== undefined && file === undefined) {
-    if (text === '-') warn(DASH_WARNING);
-    warnedOf([text]);
-    return { value: text };
-  }
-  if (text !== undefined || file === undefined)
-    throw new CommandError(
-      'after the cluster and the key, give the value either as an argument or by --file',
-      EXIT.usage,
-    );
-  const bytes = await readBytes(file, config);
+  if ((text === undefined) === (file === undefined))
+    throw new UsageError('after the cluster and the key, give the value either as an argument or by --file');
+  if (text !== undefined && text !== '-') return { value: intact(text, 'the value') };
+  const bytes = await readBytes(file ?? '-', config);
   if (bytes.length > 0) return shorterFormOf(bytes);
-  throw new CommandError(
-    `${nameOf(file)} is empty; nothing was written; for an empty value, give the argument ''`,
-    EXIT.usage,
+  throw new UsageError(
+    `${nameOf(file ?? '-')} is empty; nothing was written; for an empty value, give the argument ''`,
   );
 }
 
@@ -72,28 +63,29 @@ function shorterFormOf(bytes: Buffer): Pick<KeyStep, 'value' | 'encoding'> {
 
 /** The item that `append` adds: the argument, as it is or as JSON. @throws CommandError */
 export function givenItem(text: string, { json = false }: ValueFlags): JsonValue {
-  // `"$(cat value.json)"` includes the file's byte order mark.
-  if (json) return parsed(text.replace(/^\ufeff/, ''), shown(text));
-  hintAtJson(text);
-  warnedOf([text]);
-  return text;
+  if (text === '-')
+    throw new UsageError(`kv append does not read stdin: give the item, or --json '"-"' for a dash`);
+  // `"$(cat value.json)"` includes the file's byte order mark and line end.
+  return json ? parsed(intact(text.trim(), 'the value'), 'the value') : intact(text, 'the value');
 }
 
 /** The hashes of `update`: the arguments, or the lines of the file that are not blank. @throws CommandError */
 export async function givenHashes(
   texts: readonly string[],
-  { file }: ValueFlags,
+  { file, allowEmpty = false }: ValueFlags & { readonly allowEmpty?: boolean },
   config?: string,
 ): Promise<readonly string[]> {
-  if (file === undefined) return warnedOf(texts);
+  if (file === undefined) {
+    if (texts.join() === '-') return givenHashes([], { file: '-' }, config);
+    if (texts.length > 0 || allowEmpty) return texts.map((each, at) => intact(each, `hash ${at + 1}`));
+    throw new UsageError('no hash was given: to read stdin, use --file -; for an empty file, --allow-empty');
+  }
   const lines = linesOf(await textOf(file, texts, config)).map((line) => line.trim());
   // Two hashes on a line, the output of sha256sum or the columns of a table would be stored as one hash that matches no block.
   const wrong = lines.findIndex((line) => !/^[!#-&(-+\--:<-~]*$/.test(line));
   if (wrong >= 0)
-    throw new CommandError(
-      `${nameOf(file)}, line ${wrong + 1}: ${shown(lines[wrong] ?? '')} is not one hash: write one on each line, in ` +
-        'ASCII, without blanks, quotes, commas or semicolons',
-      EXIT.usage,
+    throw new UsageError(
+      `${nameOf(file)}, line ${wrong + 1} is not one hash: write one on each line, in ASCII, without blanks, quotes, commas or semicolons`,
     );
   return lines.filter((line) => line !== '');
 }
@@ -109,8 +101,7 @@ export async function givenJsonOrLines(file: string, config: string): Promise<Js
 }
 
 async function textOf(file: string, texts: readonly string[], config?: string): Promise<string> {
-  if (texts.length > 0)
-    throw new CommandError('give the values as arguments or by --file, not both', EXIT.usage);
+  if (texts.length > 0) throw new UsageError('give the values as arguments or by --file, not both');
   return readInput(file, config);
 }
 
@@ -121,16 +112,17 @@ function linesOf(text: string): string[] {
 }
 
 function parsed(text: string, name: string): JsonValue {
+  let json: JsonValue;
   try {
-    const json = JSON.parse(text, (_name, value: unknown) => {
+    json = JSON.parse(text, (_name, value: unknown) => {
       if (typeof value !== 'number' || Number.isFinite(value)) return value;
       throw new RangeError('a number is too large to be stored');
     }) as JsonValue;
-    warnOfRounding(text);
-    return json;
   } catch (error) {
-    throw new CommandError(notJson(name, text, error).replaceAll(/\s*[\r\n]\s*/g, ' '), EXIT.usage);
+    throw new UsageError(notJson(name, text, error));
   }
+  requireExactNumbers(text, name);
+  return json;
 }
 
 /** Numbers are stored as doubles, which cannot hold every integer above 2^53, such as a 64-bit id. */
@@ -146,31 +138,34 @@ export function warnOfRounding(json: string): void {
 }
 
 /**
- * Warns about the stray characters that `$(cat FILE)` leaves in an argument if the file was saved on Windows. The
- * arguments are still stored unchanged.
+ * Numbers are stored as doubles, which cannot hold every integer above 2^53, such as a 64-bit id.
+ * @throws CommandError
  */
-function warnedOf(texts: readonly string[]): readonly string[] {
-  const odd = texts.find((text) => /^\ufeff|\r$|\ufffd/.test(text));
-  if (odd !== undefined)
-    warn(
-      `${shown(odd)} is stored as it is, with a byte order mark, a carriage return or bytes that were no ` +
-        'UTF-8; --file reads a file however it was saved',
-    );
-  return texts;
+export function requireExactNumbers(json: string, name: string): void {
+  const text = outsideStrings(json);
+  for (const { 0: digits, index } of text.matchAll(/(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/g))
+    if (Number(digits).toLocaleString('en', { useGrouping: false }) !== digits)
+      throw new UsageError(
+        `${name} has an integer at position ${index} that would be rounded: put it in quotes, or store the text with kv set`,
+      );
 }
 
-/** A JSON object or list that is given without `--json` is stored as a string, which is rarely meant. */
-function hintAtJson(text: string): void {
-  if (isJsonContainer(text))
-    warn('the value is stored as a string in a list; add --json to store it as JSON');
+/**
+ * Refuses the stray characters that `$(cat FILE)` leaves in an argument if the file was saved on Windows. Node.js has
+ * already replaced the bytes that are not UTF-8.
+ * @throws CommandError
+ */
+export function intact(text: string, name: string): string {
+  const [, stray] = STRAY_CHARACTERS.find(([pattern]) => pattern.test(text)) ?? [];
+  if (stray === undefined) return text;
+  throw new UsageError(`${name} ${stray}; kv set --file stores the exact bytes of a file`);
 }
 
-/** After `put` with a single string. A string that looks like JSON has had its own hint. */
-export function hintAtPlainText(text: string): void {
-  if (text === '-') warn(DASH_WARNING);
-  else if (!isJsonContainer(text))
-    warn('kv put has stored a list of one string; to store plain text, use kv set');
-}
+const STRAY_CHARACTERS = [
+  [/^\ufeff/, 'begins with a byte order mark: remove it'],
+  [/\r$/, "ends with a carriage return: remove it with tr -d '\\r'"],
+  [/\ufffd/, 'is not UTF-8: convert it with iconv'],
+] as const;
 
 function isJsonContainer(text: string): boolean {
   try {
@@ -178,9 +173,4 @@ function isJsonContainer(text: string): boolean {
   } catch {
     return false;
   }
-}
-
-function isInputRedirected(): boolean {
-  const input = fstatSync(0);
-  return input.isFIFO() || input.isFile();
 }

@@ -42,7 +42,7 @@ describe('api: the membership methods', () => {
     [100, 'host:1', FAULT_CODES.INVALID_PARAMS, 'id must be the number of a server, from 0 to 99'],
     [3, 'host', FAULT_CODES.INVALID_PARAMS, 'address: expected host:port'],
     [3, 'host:0', FAULT_CODES.INVALID_PARAMS, 'the port must be a number from 1 to 65535'],
-    [3, 'a/b:1', FAULT_CODES.INVALID_PARAMS, 'is not a host'],
+    [3, 'a/b:1', FAULT_CODES.INVALID_PARAMS, 'the host is not valid'],
     [3, `${'a'.repeat(300)}:1`, FAULT_CODES.INVALID_PARAMS, 'at most 260 characters'],
     [3, '127.0.0.1:9000', errorTable.notChanged.code, 'is the address of server 0'],
   ] as const)
