@@ -7,7 +7,7 @@ import type { RevertStore } from './store.js';
 export interface RevertResult {
   /** The revision before the revert. A revert to this revision, with `deleteNewer`, undoes the revert and all later changes. */
   readonly from: number;
-  /** False if a name has `failed`, or if the revert was partial. */
+  /** False if a name has `failed`, if a key was skipped because it has begun to expire, or if the revert was partial. */
   readonly isComplete: boolean;
   readonly names: readonly {
     readonly name: string;
@@ -40,7 +40,8 @@ export async function collectRevert(
   });
   const error = await reverter.revert(to).catch((thrown: unknown) => thrown);
   const { report } = reverter;
-  const isComplete = report.failures === 0 && !report.isPartial && error === undefined;
+  const isComplete =
+    report.failures + report.nowExpiring.length === 0 && !report.isPartial && error === undefined;
   return {
     result: { from: from ?? 0, isComplete, names, warnings },
     report,

@@ -183,7 +183,7 @@ export class Reverter {
     )
       throw nothingFound(comparison);
     if (past.authored?.size === 0 && !attributes.hasEdits)
-      plan.warnings.push(
+      throw new NothingFoundError(
         `no change since ${past.title} is ${isFiltering(comparison) ? 'by' : 'in'} ${selectionText(comparison)}; see log --prefix`,
       );
     const obstacles = attributes.isSynced
@@ -246,7 +246,9 @@ export class Reverter {
       throw new RevertError(`${JSON.stringify(name)} was not reverted: ${obstacle}${remedy}`);
     const siblings = new SiblingCheck(name);
     for (const each of namesIn(comparison)) siblings.add(each);
-    if (siblings.warning !== undefined) this.report.listener.warning(siblings.warning);
+    // Revisions select exactly the changes that are meant, whichever names the prefix covers.
+    if (siblings.warning !== undefined && comparison.onlyRevisions === undefined)
+      throw new RevertError(`${siblings.warning}. Nothing was changed`);
     if (of === 'keys') return plan;
     if (isPrefix || comparison.isSuggested === true) await respectIgnoreRules(this.store, comparison, plan);
     const files = [...past.records.values()]

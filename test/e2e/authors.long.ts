@@ -142,10 +142,7 @@ describe('authors and notes', function () {
     await ann.keys.set('lib', 'good');
     const to = await revision();
     await ann.keys.set('lib', 'bad');
-    expect(await ci.revert('lib', { of: 'keys', to, by: 'ci' })).to.deep.include({
-      names: [],
-      isComplete: true,
-    });
+    expect(await ci.revert('lib', { of: 'keys', to, by: 'ci' }).catch(String)).to.include('no change since');
     const { from } = await ci.revert('lib', { of: 'keys', to, byNote: 'ci' });
     await silent.revert('lib', { of: 'keys', to: from, by: 'ci' });
     expect(await ci.revert('lib', { of: 'keys', to, by: undefined }).catch(String)).to.include(
@@ -233,12 +230,10 @@ describe('authors and notes', function () {
     const { stdout, stderr } = await run(
       `rm ci/f ci/k; mkdir -m 700 ci/n; echo x > ci/n/x; ${sync('ci')}; ${sync('ann')}
        echo same > ann/f; echo K > ann/K; mkdir ann/n/empty; ${sync('ann')}
-       ${revert} --by nobody; ${revert} --by ci --note mine`,
+       ${revert} --by ci --note mine`,
       cwd,
     );
-    expect(stdout).to.match(
-      /\n0 restored\n.*\nrestore own\/k\ndelete own\/n\/x\n1 restored, 1 deleted; to undo, .*\n$/,
-    );
+    expect(stdout).to.match(/\nrestore own\/k\ndelete own\/n\/x\n1 restored, 1 deleted; to undo, .*\n$/);
     expect(stderr).to.include(
       '"own/k" was not reverted: synced folders cannot get it while the newer "own/K"',
     );

@@ -87,19 +87,6 @@ describe('a retention time', function () {
     expect((await client.getHistory()).keys.oldest).to.be.within(bad + 1, recent);
   });
 
-  it('is named by forget and by its dry run, which report the versions that go', async () => {
-    await start();
-    for (const value of ['1', '2']) await write(value);
-    await client.transact([{ file: 'scratch', hashlist: ['h'] }]);
-    await client.transact([{ file: 'scratch', delete: true }]);
-    for (const flag of ['--dry-run', '']) {
-      const { stdout, stderr } = await run(`surfstore forget --older-than 0s ${flag}`);
-      expect(stdout).to.match(/^(would forget|forgot) 1 deleted file\n$/);
-      expect(stderr).to.include('2 old versions').and.include('2 versions within the retention time');
-    }
-    expect(await versions()).to.have.length(1);
-  });
-
   it('survives a clock that is 60 days behind for one write, and so do the earlier times', async () => {
     await start();
     for (const value of ['1', '2']) await write(value);
@@ -133,7 +120,7 @@ describe('a retention time', function () {
     expect(await versions()).to.have.length(2);
   });
 
-  it('comes with a warning for a time between a write and its delayed timestamp', async () => {
+  it('never gives the earlier value for a time between a write and its delayed timestamp', async () => {
     await start();
     await write('old');
     // The next timestamp is a second away.
@@ -142,10 +129,10 @@ describe('a retention time', function () {
     await write('new');
     await restartWithClock(1);
     const doubtful = new Date().toISOString();
-    const { stdout, stderr } = await run(`surfstore kv get k --at ${doubtful}`);
-    const { headers } = await fetch(url(`/values/k?at=${doubtful}`));
-    for (const warning of [stderr, headers.get('SurfStore-Warning') ?? ''])
-      expect(warning.includes('the timestamps do not show'), stdout).to.equal(stdout.includes('old'));
+    const response = await fetch(url(`/values/k?at=${doubtful}`));
+    expect(`${response.status} ${await response.text()}`).to.match(
+      /^200 new$|^400 .*the timestamps do not show/,
+    );
     expect(await run(`surfstore kv get k --at ${exact} --raw`)).to.include({ stdout: 'old', stderr: '' });
   });
 

@@ -147,7 +147,7 @@ describe('revert and undelete', function () {
     } = await server.run(`admin revert '' --prefix --keys --to ${revision} --delete-newer`);
     expect(output).to.include('2 restored, 1 deleted, 3 skipped');
     expect(stderr).to.include('"leased" did not expire then');
-    expect(status).to.equal(0);
+    expect(status).to.equal(1);
     expect(await server.values('lock', 'leased', 'gone', 'new', 'surfstore/cluster')).to.deep.equal([
       undefined,
       2,

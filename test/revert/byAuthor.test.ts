@@ -28,6 +28,8 @@ function model(versions: readonly Version[], to: number, by: string, deleteNewer
   const now = versions.at(-1);
   const isEnded = last < versions.length - 1;
   const isLeft = isEnded && target?.content !== now?.content;
+  const wasPermanent = !isEnded && target?.content !== undefined && target.lease === undefined;
+  if (now?.lease !== undefined && wasPermanent) return { action: 'skip', isIncomplete: true };
   if (now?.lease !== undefined || (!isEnded && target?.lease !== undefined)) return { action: 'skip' };
   if (isLeft) return { action: 'failed' };
   if (target?.content === now?.content) return {};
@@ -83,7 +85,7 @@ describe(`revert --by, against a model (SEED=${SEED})`, function () {
         const result = await client
           .revert(prefix, { of, prefix: true, to, by, deleteNewer })
           .catch((error: unknown) => {
-            expect(String(error)).to.include('there is no');
+            expect(String(error)).to.match(/there is no|no change since/);
             return { names: [], isComplete: true };
           });
         const listed = wanted.flatMap(({ name, action }) =>
@@ -93,7 +95,9 @@ describe(`revert --by, against a model (SEED=${SEED})`, function () {
           result.names.map(({ name, action }) => `${name} ${action}`),
           `seed ${seed}, turn ${turn}`,
         ).to.have.members(listed);
-        expect(result.isComplete).to.equal(wanted.every(({ action }) => action !== 'failed'));
+        expect(result.isComplete).to.equal(
+          wanted.every(({ action, isIncomplete }) => action !== 'failed' && !isIncomplete),
+        );
         for (const { name, action = 'none', content } of wanted) {
           actions.add(action);
           if (action === 'restore' || action === 'delete') changes.set(name, { content });

@@ -16,7 +16,7 @@ import { RevertError } from '../../revert/store.js';
 import { explained } from '../operate/backupCommand.js';
 import { foundText, readMoment } from '../operate/followCommand.js';
 import { FIND_MS, findMembers } from '../shared/clusterArgument.js';
-import { CommandError, EXIT, warn, writeCommand, type ClientFlags } from '../shared/command.js';
+import { CommandError, EXIT, UsageError, warn, writeCommand, type ClientFlags } from '../shared/command.js';
 import { withContents, fileName } from '../data/contentCommands.js';
 import type { FileContents } from '../shared/fileContents.js';
 import { otherSpaceHint } from '../shared/hints.js';
@@ -29,6 +29,7 @@ interface Flags extends RevertFlags, Selection, ClientFlags {
   /** Required by `revert`, except with a backup. */
   readonly to?: Moment | undefined;
   readonly fromBackup?: string;
+  readonly allowOtherCluster?: boolean;
   readonly prefix?: boolean;
   readonly keys?: boolean;
 }
@@ -64,6 +65,10 @@ export function revertCommands(program: Command): void {
     .option(
       '--from-backup <path>',
       'restore from a backup file, or from a directory of backups at the moment given by --to',
+    )
+    .option(
+      '--allow-other-cluster',
+      'accept a backup of another cluster, or of this one before it was restored',
     )
     .addOption(
       new Option(
@@ -109,13 +114,14 @@ async function revertToBackup(
         `${file} has no authors, which only backup follow records: omit --by and --by-note`,
         EXIT.usage,
       );
+    if (flags.allowOtherCluster !== true)
+      await requireSameCluster(config, backup.header.cluster, flags.timeout);
     const advice = '; if that is after the damage, select an earlier backup with --to';
     warn(foundText(backup) + (to === undefined && file !== fromBackup ? advice : ''));
     if ('period' in backup && backup.isFollowed && isFiltering(flags))
       warn(
         `warning: a gap follows ${momentText(backup.period.end.through)}, so the later changes of this author stay`,
       );
-    await warnOfOtherCluster(config, backup.header.cluster, flags.timeout);
     const source = 'period' in backup ? { to: backup.revision } : { fromBackup: file, to: undefined };
     await withReverter(config, request, { ...flags, ...source }, (reverter, { blocks }) =>
       reverter.revertToBackup(backupPast(backup, saved, blocks, request)),
@@ -123,11 +129,17 @@ async function revertToBackup(
   });
 }
 
-async function warnOfOtherCluster(config: string, cluster: ClusterId, timeoutMs = FIND_MS): Promise<void> {
+async function requireSameCluster(config: string, cluster: ClusterId, timeoutMs = FIND_MS): Promise<void> {
   const { newest } = await findMembers(config, timeoutMs);
   const currentCluster = newest?.cluster === '' ? null : newest?.cluster;
-  if (currentCluster !== undefined && currentCluster !== cluster)
-    warn(`warning: this is ${clusterText(currentCluster)}, but the backup is of ${clusterText(cluster)}`);
+  if (currentCluster === cluster) return;
+  const current =
+    currentCluster === undefined
+      ? 'this cluster has not told its id'
+      : `this is ${clusterText(currentCluster)}`;
+  throw new UsageError(
+    `${current}, and the backup is of ${clusterText(cluster)}; nothing was changed: to use it anyway, add --allow-other-cluster`,
+  );
 }
 
 function requestOf(name: string, flags: Flags): RevertRequest {
@@ -149,7 +161,7 @@ function requestOf(name: string, flags: Flags): RevertRequest {
 function withReverter(
   config: string,
   request: RevertRequest,
-  { timeout, to, fromBackup, note: given }: Flags,
+  { timeout, to, fromBackup, allowOtherCluster, note: given }: Flags,
   action: (reverter: Reverter, contents: FileContents) => Promise<void>,
 ): Promise<void> {
   const { of } = request;
@@ -158,7 +170,7 @@ function withReverter(
   return withContents(config, { timeout, note }, async (contents) => {
     const client = new MetadataClient(contents.session.connection);
     const ledger = new WriteLedger(contents.session.connection);
-    const output = new RevertOutput({ ...request, to, fromBackup, note: given }, ledger);
+    const output = new RevertOutput({ ...request, to, fromBackup, allowOtherCluster, note: given }, ledger);
     const reverter = new Reverter(revertStore(ledger.client, contents.blocks), request, output);
     let canUndo = false;
     try {

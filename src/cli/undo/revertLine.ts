@@ -8,6 +8,7 @@ export interface RevertArguments extends Partial<RevertRequest> {
   readonly name: string;
   readonly to: Moment | undefined;
   readonly fromBackup?: string | undefined;
+  readonly allowOtherCluster?: boolean | undefined;
   readonly note?: string | undefined;
 }
 
@@ -21,6 +22,7 @@ export function revertLine(revert: RevertArguments): string {
     '--dry-run': revert.isDryRun,
     '--note': revert.note,
     '--from-backup': revert.fromBackup,
+    '--allow-other-cluster': revert.allowOtherCluster,
     '--by': revert.by,
     '--by-kind': revert.byKind,
     '--by-note': revert.byNote,

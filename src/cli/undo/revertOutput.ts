@@ -56,13 +56,13 @@ export class RevertOutput implements RevertListener {
     const undo = undoLine === undefined ? '' : `; to undo, run: ${undoLine}`;
     const summary = report.summary(isDryRun, ' (see --delete-newer)');
     printSurely(isDryRun ? `dry run: ${summary}; nothing was changed` : summary + undo);
-    const problem = `${counted(failures, 'name')} ${isDryRun ? 'cannot' : 'could not'} be reverted`;
-    this.warnOfExpiring(nowExpiring);
+    const problem = `${counted(failures + nowExpiring.length, 'name')} ${isDryRun ? 'cannot' : 'could not'} be reverted`;
+    this.explainExpiring(nowExpiring);
     if (isPartial)
       throw new CommandError(
         `the revert is partial: ${problem}, and names that were removed before the history begins are unknown; revert --from-backup can restore the rest`,
       );
-    if (failures > 0) throw new CommandError(problem);
+    if (failures + nowExpiring.length > 0) throw new CommandError(problem);
     if (!hasChanges && of === 'files' && !isSelective(this.request) && process.stderr.isTTY)
       warn(
         'the store already has these versions; if files are missing only in a folder, run sync with --fetch-missing',
@@ -70,18 +70,18 @@ export class RevertOutput implements RevertListener {
   }
 
   /** A second revert of the whole prefix would also reset what others have written since the first. */
-  private warnOfExpiring(keys: readonly string[]): void {
+  private explainExpiring(keys: readonly string[]): void {
     const problem = 'did not expire then, but will now; unless that is intended';
     const lineFor = (name: string): string =>
       this.repeatLine({ name, isPrefix: false, overwritesExpiring: true });
     // An argument of a command cannot hold a binary name.
     if (keys.length <= NAMES_SHOWN && keys.every((key) => key.isWellFormed() && !key.includes('\0'))) {
-      for (const key of keys) this.warning(`${JSON.stringify(key)} ${problem}, run: ${lineFor(key)}`);
+      for (const key of keys) warn(`${JSON.stringify(key)} ${problem}, run: ${lineFor(key)}`);
       return;
     }
     const names = keys.slice(0, NAMES_SHOWN).map((name) => JSON.stringify(name));
     if (keys.length > NAMES_SHOWN) names.push(`${keys.length - NAMES_SHOWN} more`);
-    this.warning(
+    warn(
       `${listed(names)} ${problem}, revert the whole prefix again, including any changes since this revert: ${this.repeatLine({ overwritesExpiring: true, deletesNewer: false })}`,
     );
   }

@@ -16,7 +16,7 @@ import { commandOf } from '../stateMachine/entry/encode.js';
 import type { FileList } from '../stateMachine/fileMetadata.js';
 import { requireKnown } from './commandResults.js';
 import type { RequestContext } from './context.js';
-import { forgetDeleted } from './forgetting.js';
+import { forgetDeleted, type Purge } from './forgetting.js';
 import { requireLevel, requireAnyPrefix, permits, requireName } from './permissions.js';
 import { NOT_FORWARDABLE } from './proposals.js';
 import type { ReplicatedLog } from './replicatedLog.js';
@@ -39,7 +39,7 @@ function memoryOf(list: FileList): Piece {
 /** The operations on the file map. Unless stated otherwise, a follower performs them only if the context says `forward`. */
 export class FileService {
   constructor(
-    private readonly replica: Pick<Replica, 'node' | 'state' | 'levels' | 'salt'>,
+    private readonly replica: Pick<Replica, 'node' | 'state' | 'levels' | 'salt' | 'wallClock'>,
     private readonly log: ReplicatedLog,
     private readonly waiters: Pick<ChangeWaiters, 'wait'>,
   ) {}
@@ -104,9 +104,9 @@ export class FileService {
   }
 
   /** Purges ("forgets") the tombstones of at least this age, and returns their number. */
-  forgetDeleted(ageMs: number, isDryRun: boolean, context: RequestContext): Promise<number> {
+  forgetDeleted(purge: Purge, context: RequestContext): Promise<number> {
     requireLevel(context, 'operate');
-    return forgetDeleted(this.replica, this.log, ageMs, isDryRun, context);
+    return forgetDeleted(this.replica, this.log, purge, context);
   }
 
   /** How many tombstones this cluster has ever purged, and the highest version among them. */

@@ -1,6 +1,10 @@
+import type { ForgetPreview } from '../../protocol/history.js';
+import { InputError } from '../../protocol/inputError.js';
+import { counted } from '../../util/format.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
+import { versionsBefore } from '../revisions/store.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import type { FileMetadata } from '../stateMachine/fileMetadata.js';
 import type { RequestContext } from './context.js';
@@ -14,18 +18,31 @@ import { LEVEL_OF } from '../../protocol/levels.js';
 const ENTRY_CHARS = 3_000;
 const NAMES_PER_SLICE = 5_000;
 
+/** A request to purge the tombstones of at least this age. */
+export interface Purge {
+  readonly ageMs: number;
+  readonly isDryRun: boolean;
+  readonly ignoreRetention: boolean;
+}
+
 /** Purges tombstones in many small entries, so that clients are served in between and a retry continues the work. */
 export async function forgetDeleted(
-  { state, levels }: Pick<Replica, 'state' | 'levels'>,
+  replica: Pick<Replica, 'state' | 'levels' | 'wallClock'>,
   log: ReplicatedLog,
-  ageMs: number,
-  isDryRun: boolean,
+  { ageMs, isDryRun, ignoreRetention }: Purge,
   context: RequestContext,
 ): Promise<number> {
+  const { state, levels } = replica;
   const { files } = state;
   const propose = (command: Command): Promise<unknown> => log.proposeAsLeader(command, context);
   await log.readAsLeader(context.caller);
   if (!state.level.has('purging')) throw levels.tooLow('forgetting deleted files', LEVEL_OF.purging);
+  const retained = ignoreRetention ? 0 : (await previewForget(replica, ageMs)).retained;
+  if (retained > 0)
+    throw new InputError(
+      `this would also discard ${counted(retained, 'old version')} of files within the retention time; nothing was changed: ` +
+        'give an age of at least that time, or add --ignore-retention (ignoreRetention in a program)',
+    );
   const atMs = Date.now();
   const deletedByMs = atMs - ageMs;
   if (!isDryRun && files.hasUndatedDeletions) await propose({ type: 'dateDeletions', atMs });
@@ -37,8 +54,21 @@ export async function forgetDeleted(
   return files.forgotten.forgotten - before;
 }
 
+/** What the history would lose if the tombstones of at least this age were purged now. */
+export async function previewForget(
+  { state, wallClock }: Pick<Replica, 'state' | 'wallClock'>,
+  ageMs: number,
+): Promise<ForgetPreview> {
+  const revision = (await inSlices(state.reading(lastDueDeletion(state.files, ageMs)))) + 1;
+  const { history } = state.files;
+  const expired =
+    history.retention.forMs === 0 ? revision : history.expiredBefore(wallClock.now().earliestMs);
+  const versions = versionsBefore(state.files, revision);
+  return { versions, retained: versions - versionsBefore(state.files, Math.min(revision, expired)) };
+}
+
 /** The revision of the last deletion that a purge would include, which takes the history up to there with it; or 0. */
-export function* lastDueDeletion(files: FileMetadata, ageMs: number): Sliced<number> {
+function* lastDueDeletion(files: FileMetadata, ageMs: number): Sliced<number> {
   const atMs = Date.now();
   let last = 0;
   for (const names of yield* dueNames(files, atMs - ageMs, atMs)) {

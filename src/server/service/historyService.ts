@@ -19,7 +19,6 @@ import type { Replica } from '../replica/replica.js';
 import { activityOf } from '../revisions/activity.js';
 import { allChangesPage, type ChangesPosition } from '../revisions/allChanges.js';
 import type { ActivityQuery } from '../revisions/bursts.js';
-import { versionsBefore } from '../revisions/store.js';
 import { UnreadChanges } from '../revisions/unreadChanges.js';
 import { type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
@@ -35,11 +34,11 @@ import {
 } from '../stateMachine/pastReads.js';
 import { buildAnswer } from './answerMemory.js';
 import type { RequestContext } from './context.js';
-import { lastDueDeletion } from './forgetting.js';
+import { previewForget } from './forgetting.js';
 import { requireName, requireAnyPrefix, requireLevel, permits, readablePrefixes } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import type { RecordService } from './recordService.js';
-import { warnOfDoubtfulTime } from './timeWarnings.js';
+import { requireCertainTime } from './doubtfulTimes.js';
 
 /** How long a hold lasts. A revert that takes longer renews its hold. */
 const HOLD_MS = 5 * 60 * 1000;
@@ -116,17 +115,10 @@ export class HistoryService {
     }
   }
 
-  /** What the history would lose if the tombstones of at least this age were purged now. */
   async previewForget(ageMs: number, context: RequestContext): Promise<ForgetPreview> {
     requireLevel(context, 'operate');
     await this.log.linearizableRead(context);
-    const { state, wallClock } = this.replica;
-    const revision = (await inSlices(state.reading(lastDueDeletion(state.files, ageMs)))) + 1;
-    const { history } = state.files;
-    const expired =
-      history.retention.forMs === 0 ? revision : history.expiredBefore(wallClock.now().earliestMs);
-    const versions = versionsBefore(state.files, revision);
-    return { versions, retained: versions - versionsBefore(state.files, Math.min(revision, expired)) };
+    return previewForget(this.replica, ageMs);
   }
 
   async status(context: RequestContext): Promise<HistoryStatus> {
@@ -183,6 +175,7 @@ export class HistoryService {
     const revision = revisionOfMoment(state, [of], at);
     requireReadable(state, of, revision);
     const isSelected = selectorOf({ prefix, isExact });
+    await requireCertainTime(revision, state, of, isSelected, at, context);
     const { bytesMax, hold } = state[of].history.retention;
     // A revert that is resumed has passed this check, and its own writes must not count twice.
     const bytes =
@@ -198,7 +191,6 @@ export class HistoryService {
       context,
     );
     if (result !== 'applied') throw notKept(state, of, `revision ${revision}`);
-    await warnOfDoubtfulTime(state, of, isSelected, at, context);
     return { revision, for_ms: HOLD_MS };
   }
 

@@ -5,7 +5,7 @@ import { systemClock, systemDefer } from '../../driver/clock.js';
 import { Deadline } from '../../driver/deadline.js';
 import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { type Moment, REMOVED_KEYS_MAX } from '../../protocol/history.js';
+import { doubtfulTimeText, type Moment, REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { TooLargeError } from '../../protocol/inputError.js';
 import type { ChangePage, Records, Step, TransactionOutcome, NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
@@ -25,7 +25,7 @@ import type { RequestContext } from './context.js';
 import { type KeyValueService, leasesIn } from './keyValueService.js';
 import { requireAnyPrefix, requireName, permits, requireLease } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
-import { warnOfDoubtfulTime } from './timeWarnings.js';
+import { findDoubtfulChange, requireCertainTime } from './doubtfulTimes.js';
 
 /** The size of the records in one answer of `getrecords`. A single record may be larger. */
 const RECORDS_BYTES_MAX = 16 * 1024 * 1024;
@@ -74,8 +74,11 @@ export class RecordService {
       const { state } = this;
       if (query.of === 'files') referToRecords(context.caller, state.files, page.records);
       else referToRecords(context.caller, state.keys, page.records);
-      if (query.at !== undefined && query.cursor === undefined)
-        await warnOfDoubtfulTime(state, query.of, selectorOf(query), query.at, context);
+      // A busy prefix has a change close to every time, so a listing is not refused: it is the state of a revision.
+      if (typeof query.at === 'string' && query.cursor === undefined) {
+        const revision = await findDoubtfulChange(state, query.of, selectorOf(query), query.at, context);
+        if (revision !== undefined) context.warn?.(doubtfulTimeText(revision, query.at));
+      }
       return page;
     });
   }
@@ -149,7 +152,7 @@ export class RecordService {
     );
     for (const of of spaces.filter((each) => names[each].length > 0)) {
       const selected = new Set(names[of]);
-      await warnOfDoubtfulTime(state, of, (name) => selected.has(name), at, context);
+      await requireCertainTime(revision, state, of, (name) => selected.has(name), at, context);
     }
     const [files = [], keys = []] = spaces.map((of) =>
       names[of].map((name) => versionAt(state, of, name, revision)),

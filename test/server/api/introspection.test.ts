@@ -27,7 +27,10 @@ describe('api: introspection', () => {
     const signatures: Readonly<Record<string, readonly string[][]>> = {
       'surfstore.ping': [['boolean']],
       'surfstore.getfileinfomap': [['struct']],
-      'surfstore.forgetDeleted': [['int', 'int', 'boolean']],
+      'surfstore.forgetDeleted': [
+        ['int', 'int', 'boolean'],
+        ['int', 'int', 'boolean', 'boolean'],
+      ],
       'surfstore.getforgotten': [['struct']],
       'surfstore.getrecords': [['struct', 'struct']],
       'surfstore.getchanges': [['struct', 'struct']],

@@ -201,7 +201,6 @@ function targetOf(call: HttpCall, principal: Principal, root: string, parameters
       deadline: new Deadline(timeoutIn(query)),
       request: isRead ? undefined : requestIdOf(call),
       note: noteOf(call),
-      warn: (text) => addHeaders(call.reply, { 'SurfStore-Warning': text }),
     },
   };
 }

@@ -82,11 +82,13 @@ function forgettingMethods(files: FileService): Method[] {
     method(
       'surfstore.forgetDeleted',
       'operate',
-      [wholeNumber('seconds'), flag('isDryRun')],
+      [wholeNumber('seconds'), flag('isDryRun'), { ...flag('ignoreRetention'), isOptional: true }],
       'int',
       'Removes from the map the files that were deleted at least this many seconds ago, and gives their number; a dry ' +
-        'run only counts. Such a name starts again at version 1. On the leader only, from feature level 1 on.',
-      ([seconds, isDryRun], context) => files.forgetDeleted(seconds * 1000, isDryRun, context),
+        'run only counts. Such a name starts again at version 1. Refused if it would discard versions within the ' +
+        'retention time, unless ignoreRetention is true. On the leader only.',
+      ([seconds, isDryRun, ignoreRetention = false], context) =>
+        files.forgetDeleted({ ageMs: seconds * 1000, isDryRun, ignoreRetention }, context),
     ),
     method(
       'surfstore.getforgotten',

@@ -1,6 +1,7 @@
 // A read at a time selects a revision by the timestamps of the history. The caller learns when they leave a doubt.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { doubtfulTimeText, type Moment } from '../../protocol/history.js';
+import { InputError } from '../../protocol/inputError.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import type { Sliced } from '../../util/slices/sliced.js';
@@ -11,15 +12,31 @@ import type { RequestContext } from './context.js';
 
 const POLL_MS = 50;
 
-/** Warns if one of the selected names has a change that may belong on the other side of the time. */
-export async function warnOfDoubtfulTime(
+/**
+ * Refuses a time at which one of the selected names may have had either of two versions.
+ * @param selected the revision that the timestamps select
+ * @throws InputError
+ */
+export async function requireCertainTime(
+  selected: number,
+  ...query: Parameters<typeof findDoubtfulChange>
+): Promise<void> {
+  const revision = await findDoubtfulChange(...query);
+  if (revision !== undefined)
+    throw new InputError(
+      `${doubtfulTimeText(revision, String(query[3]))}, such as ${Math.min(selected, revision - 1)} or ${revision}`,
+    );
+}
+
+/** The newest change of a selected name that may belong on the other side of the time. */
+export async function findDoubtfulChange(
   state: ServiceState,
   of: NameSpace,
   isSelected: (name: string) => boolean,
   at: Moment | undefined,
-  { deadline, warn }: RequestContext,
-): Promise<void> {
-  if (typeof at !== 'string' || warn === undefined) return;
+  { deadline }: RequestContext,
+): Promise<number | undefined> {
+  if (typeof at !== 'string') return undefined;
   const { current } = state.revisions;
   const find = (): Sliced<number | undefined> =>
     state.reading(doubtfulChange(state, of, isSelected, Date.parse(at), current));
@@ -31,5 +48,5 @@ export async function warnOfDoubtfulTime(
     for (let waitedMs = POLL_MS; waitedMs <= waitMs && isUndated(); waitedMs += POLL_MS) await sleep(POLL_MS);
     revision = await inSlices(find());
   }
-  if (revision !== undefined) warn(doubtfulTimeText(revision, at));
+  return revision;
 }
