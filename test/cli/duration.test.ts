@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 import { expect } from 'chai';
-import { parseAge } from '../../src/cli/shared/age.js';
+import { parseAge, parseInterval } from '../../src/cli/shared/age.js';
 import { parseDuration } from '../../src/cli/shared/command.js';
 
 describe('command line: an age', () => {
@@ -9,6 +9,12 @@ describe('command line: an age', () => {
       (text) => parseAge(text) / 86_400_000,
     );
     expect(days).to.deep.equal([0.5, 0.5, 1.5, 2, 14, 186, 366]);
+  });
+
+  it('is refused with a bare m where it deletes data, and only there', () => {
+    for (const text of ['6m', '6 m'])
+      expect(() => parseAge(text)).to.throw('6min for minutes, or 6mo for months');
+    expect([parseInterval('1m'), parseAge('1h30m')]).to.deep.equal([60_000, 5_400_000]);
   });
 
   it('is refused without a known unit', () => {

@@ -61,17 +61,6 @@ describe('commands in a shell', () => {
     }
   });
 
-  it('warn that an age in m counts minutes', async () => {
-    await run('surfstore backup save bk');
-    for (const command of ['forget --older-than', 'backup prune bk --keep-within']) {
-      const { status, stderr } = await run(`surfstore ${command} 6m && surfstore ${command} 6mo`);
-      expect(status).to.equal(0);
-      expect(stderr).to.match(
-        /^surfstore: 6m means minutes, so the cut-off is \S+Z; write 6mo for months.*\n$/,
-      );
-    }
-  });
-
   it('warn when a key that is written may be meant as a cluster file', async () => {
     const { stdout, stderr } = await run(
       'surfstore kv put staging.txt color red; surfstore kv get staging.txt',

@@ -19,6 +19,7 @@ import {
   type VerifyOptions,
   type Version,
 } from './verifyBlocks.js';
+import { parseAge } from '../shared/age.js';
 import { CLUSTER_HELP, findMembers, FIND_MS } from '../shared/clusterArgument.js';
 import {
   addOutputFlags,
@@ -73,9 +74,9 @@ export function blocksCommand(program: Command): void {
     .addOption(
       new Option(
         '--grace <duration>',
-        'keep blocks that were stored or requested within this period, such as 90m or 24h; this protects uploads in progress by clients that do not send the garbage collection epoch',
+        'keep blocks that were stored or requested within this period, such as 90min or 24h; this protects uploads in progress by clients that do not send the garbage collection epoch',
       )
-        .argParser(parseDuration)
+        .argParser((text) => (/\d(?:ms)?$/.test(text) ? parseDuration : parseAge)(text))
         .default(GRACE_MS, '24h'),
     )
     .action((config: string, flags: CollectFlags) => collect(config, flags));

@@ -1,5 +1,4 @@
 import { InvalidArgumentError } from 'commander';
-import { warn } from './command.js';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
@@ -23,11 +22,26 @@ const UNITS_MS: ReadonlyMap<string, number> = new Map([
   ['week', 7 * DAY_MS],
 ]);
 
+/** An age beyond which data is deleted, in milliseconds. In restic and Borg, `m` stands for months, so it is refused. */
+export function parseAge(text: string): number {
+  refuseBareMinutes(text);
+  return parseInterval(text);
+}
+
+/** @throws InvalidArgumentError */
+export function refuseBareMinutes(text: string): void {
+  const count = /^([\d.]+) ?m ?(?: ago)?$/.exec(text)?.[1];
+  if (count !== undefined)
+    throw new InvalidArgumentError(
+      `This age decides what is deleted: write ${count}min for minutes, or ${count}mo for months.`,
+    );
+}
+
 /**
- * An age such as `90d` or `1h30m`, in milliseconds. A unit is required: a bare 30 would mean seconds, and remove
+ * A length of time such as `90d` or `1h30m`, in milliseconds. A unit is required: a bare 30 would mean seconds, and remove
  * nearly everything.
  */
-export function parseAge(text: string): number {
+export function parseInterval(text: string): number {
   const parts = text
     .split(/(?<=[a-z]) ?(?=\d)/)
     .map((part) => /^(\d+(?:\.\d+)?) ?([a-z]+)$/.exec(part) ?? []);
@@ -44,12 +58,5 @@ export function parseAge(text: string): number {
       'Write an age with its unit, such as 90d or 12h; the units are s, min, h, d, w, mo and y.',
     );
   if (ms > DAYS_MAX * DAY_MS) throw new InvalidArgumentError(`Write at most ${DAYS_MAX}d.`);
-  // In restic and Borg, `m` stands for months.
-  const count = /^([\d.]+) ?m$/.exec(text)?.[1];
-  if (count !== undefined)
-    warn(
-      `${text} means minutes, so the cut-off is ${new Date(Date.now() - ms).toISOString()}; ` +
-        `write ${count}mo for months, or ${count}min to silence this warning`,
-    );
   return ms;
 }

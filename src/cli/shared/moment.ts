@@ -2,7 +2,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Moment, NameSpace } from '../../client/index.js';
 import { NOUNS } from '../../protocol/records.js';
-import { parseAge } from './age.js';
+import { parseInterval } from './age.js';
 import { CommandError } from './command.js';
 
 export const MOMENT_HELP =
@@ -21,7 +21,7 @@ export function atOption(): Option {
 export function parseMoment(text: string): Moment {
   if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
   const age = /^((?:[\d.]+ ?[a-z]+ ?)+?)(?: ago)?$/.exec(text)?.[1];
-  if (age !== undefined) return new Date(Date.now() - parseAge(age)).toISOString();
+  if (age !== undefined) return new Date(Date.now() - parseInterval(age)).toISOString();
   const [, day = '', clock = '00:00', zone = ''] = TIME.exec(withDate(text)) ?? [];
   const time = new Date(`${day}T${clock.replace(',', '.')}${zone}`);
   // `Date` reads February 30 as a day in March.

@@ -7,7 +7,7 @@ import {
   SurfStoreClient,
 } from '../../client/index.js';
 import { HISTORY_BYTES, HISTORY_BYTES_MAX } from '../../protocol/history.js';
-import { parseAge } from '../shared/age.js';
+import { parseAge, refuseBareMinutes } from '../shared/age.js';
 import { findMembers, FIND_MS } from '../shared/clusterArgument.js';
 import { addOutputFlags, clientCommand, CommandError, EXIT, print, warn } from '../shared/command.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
@@ -75,7 +75,7 @@ export function historyCommand(program: Command): void {
       await warnOfSmallHeaps(config).catch(() => undefined);
     });
   addOutputFlags(clientCommand(history, 'compact', 'discard old versions permanently'))
-    .option('--before <when>', `discard the history before ${MOMENT_HELP}`, parseMoment)
+    .option('--before <when>', `discard the history before ${MOMENT_HELP}`, parseCutOff)
     .addOption(new Option('--all', 'discard all but the current versions').conflicts('before'))
     .option('--files', 'only the history of files')
     .option('--keys', 'only the history of keys')
@@ -125,6 +125,11 @@ async function warnOfSmallHeaps(config: string): Promise<void> {
   const client = new SurfStoreClient({ servers: cluster.servers });
   const views = await viewCluster(cluster, client).finally(() => client.close());
   for (const warning of listHeapWarnings(views.flatMap(({ status }) => status ?? []))) warn(warning);
+}
+
+function parseCutOff(text: string): Moment {
+  refuseBareMinutes(text);
+  return parseMoment(text);
 }
 
 function parseRetention(text: string): number {
