@@ -167,8 +167,7 @@ describe('the source tree', () => {
       String.raw`${text}\??\.(?:includes|startsWith|endsWith|match)\(|\.(?:test|exec)\((?:\w+\.)*${text}`,
     );
     expect(clientFilesMatching(reading)).to.deep.equal([
-      // These two read the errors of local parsers, to keep the values of settings out of messages.
-      'src/cli/exchange/settings/settingsFile.ts',
+      // It reads the errors of a local parser, to keep the values of settings out of messages.
       'src/cli/exchange/settings/yamlDocument.ts',
       'src/client/cluster/errorText.ts',
       // It reads an error of the local file system.

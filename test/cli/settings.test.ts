@@ -64,6 +64,11 @@ describe('settings in YAML', () => {
       },
     ],
     'the tags of basic types': ['a: !!int 007\nb: !!map { c: !!bool no }', { a: '007', 'b/c': 'no' }],
+    'slashes and no-break spaces that are text': [
+      'a: [/*, //cdn]\nb: 10\u00a0km\nc: "d:\u00a01"\n"//e": x // y\nf:\n  http://a\n  http://b',
+      { a: '["/*","//cdn"]', b: '10\u00a0km', c: 'd:\u00a01', '//e': 'x // y', f: 'http://a http://b' },
+    ],
+    'JSON with URLs': ['{ "a": "//x", "b": http://y }', { a: '//x', b: 'http://y' }],
     aliases: ['a: &x { b: &y 1 }\nc: *x\n*y : &y 2\nd: [*y]', { 'a/b': '1', 'c/b': '1', 1: '2', d: '[2]' }],
     'merge keys, of which the own and then the first name counts': [
       'x: &x { a: 1, b: 1 }\ny: &y { b: 2, c: { d: 2 }, e: 2 }\nz:\n  a: 3\n  <<: [*x, *y]\n  c: { f: 3 }\n  "<<": 4',
@@ -98,6 +103,16 @@ describe('settings in YAML', () => {
     ['a: &x 1\nb: &x [*x]', 2, 'inside the value'],
     ['a:\n\u00a0\u00a0b: secret', 2, 'no-break space'],
     ['a:\u00a0secret\nb: 1', 1, 'no-break space'],
+    ['db:\n  host:\u00a0secret\n  port:\u00a01', 2, 'no-break space (U+00A0)'],
+    ['db:\n  host:\u202fsecret', 2, 'U+202F'],
+    ['a:\n  -\u00a0secret', 2, 'no-break space'],
+    ['a: secret\u00a0# note', 1, 'no-break space'],
+    ['db:\n  host:secret\n  port:1', 2, 'a space after each colon'],
+    ['{\n  // secret\n  "a": 1\n}', 2, '--format json'],
+    ['{\n  "a": 1 /* secret */\n}', 2, '--format json'],
+    ['// secret\n{ "a": 1 }', 1, '--format json'],
+    ['a: 1\n// b: secret', 2, 'begin a comment with #'],
+    ['a: @secret', 1, 'needs quotes'],
     ['b:\n  c: "one\n  secret"', 2, 'indent its further lines'],
     ['a: !secret!', 1, 'unknown tag'],
     ['a: "\\Usecret12"', 1, 'this escape is not valid'],
@@ -121,6 +136,10 @@ describe('settings in YAML', () => {
 
 describe(`settings in JSON (seed ${SEED})`, () => {
   itReads('json', {
+    'comments and trailing commas': [
+      '// a: 0\n{\n\t// "b": 1,\n\t"a": 1, /* x\n"c": 2 */ "d": "http://e/*f*/" // g\n, "h": [1/**/, 2,],\n}\n\t/* end */',
+      { a: '1', d: 'http://e/*f*/', h: '[1,2]' },
+    ],
     'numbers as they were typed': [
       '{\n\t"a": {"b": 1.10, "c": 12345678901234567890},\n\t"d"\n:false, "e":null,"f":[1E3, "1", {}], "<<": {}\n}',
       { 'a/b': '1.10', 'a/c': '12345678901234567890', d: 'false', e: 'null', f: '[1E3,"1",{}]', '<<': '{}' },
@@ -130,8 +149,9 @@ describe(`settings in JSON (seed ${SEED})`, () => {
     ['{\n"a": 1,\n"a": "secret"\n}', 3, 'also in line 2'],
     ['{\n"some name": 1,\n"password": secret\n}', 3, 'not JSON'],
     ['secret', 1, 'not JSON'],
-    ['{\n"a": "secret",\n}', 3, 'no trailing commas'],
-    ['{\n// note\n"a": 1}', 2, 'no comments'],
+    ['/* one\ntwo */ {"a": 1,\n"a": "secret"}', 3, 'also in line 2'],
+    ['{\n"a": 1 /* secret', 2, 'unexpected end of comment at column 8'],
+    ['{\n# secret\n"a": 1}', 2, 'not JSON'],
     ['{"a":'.repeat(100_000) + '1' + '}'.repeat(100_000), 1, 'more than 100 levels'],
   ]);
 
@@ -159,6 +179,8 @@ describe('settings in a .env file', () => {
       "# note\n\nA=1.10\n  export B = x y  # note\nC=\nD=a#b=c\nE= # note\nF=${A}/$B\nG=it's\nexport=1\nH=#fff",
       { A: '1.10', B: 'x y', C: '', D: 'a#b=c', E: '', F: '${A}/$B', G: "it's", export: '1', H: '#fff' },
     ],
+    'dollar signs': [`A='k9\\$Tw'\nB="k9$Tw"\nC="k9\\\\$Tw"`, { A: 'k9\\$Tw', B: 'k9$Tw', C: 'k9\\$Tw' }],
+    'an empty value after a token': [`A=${'f'.repeat(32)}\nAPI=`, { A: 'f'.repeat(32), API: '' }],
     'values in backticks': ['A=`x # "y"\nB=\\n`', { A: 'x # "y"\nB=\\n' }],
     'quoted values': [
       'A="a\\n\\"b\\" \\\\ \\d # c" # note\nB=\' \\n$x\\\'\nC="1\n# 2\nD=3"\nE=""',
@@ -169,6 +191,13 @@ describe('settings in a .env file', () => {
     ['A="1\n2"\nsecret', 3, 'neither NAME=VALUE nor a comment'],
     ['A=-----BEGIN\nsecret==', 2, 'neither NAME=VALUE'],
     ['A=one \\\n  -Dsecret=two', 2, 'neither NAME=VALUE'],
+    ['A=1\nB="secret\\$Tw"', 2, 'single quotes'],
+    ['A="1\nsecret\\`"', 2, 'single quotes'],
+    ['A="secret\\\\\\!"', 1, 'single quotes'],
+    ['A=secret\\$Tw', 1, 'single quotes'],
+    ["export A=$'secret\\n'", 1, 'single quotes'],
+    [`A=${'x'.repeat(76)}\nsecret0=`, 2, 'continue the Base64'],
+    [`A=${'x'.repeat(64)}\nABC=`, 2, 'continue the Base64'],
     [';A=secret', 1, 'a comment with #'],
     ['//A=secret', 1, 'a comment with #'],
     ['A: secret', 1, 'neither NAME=VALUE'],
@@ -184,6 +213,7 @@ describe('the format that a refused file seems to have', () => {
     ['---\na: 1', 'yaml'],
     ['# note\nexport URL=http://a: b', 'env'],
     ['{\n  "name": "shop",\n  "port": 1\n}', 'json'],
+    ['{\n  // note\n  "port": 1\n}', 'json'],
     ['{"key":"a","value":"1","other":2}', undefined],
     ['app/key\nvalue', undefined],
     ['Error: context deadline exceeded', undefined],

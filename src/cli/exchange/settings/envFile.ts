@@ -1,5 +1,4 @@
 // Reads a `.env` file. `util.parseEnv` would drop a line that it does not understand, and knows no line numbers.
-import { shown } from '../../../config/savedText.js';
 import { lineAt, LineError, type Setting } from './setting.js';
 
 /** Neither a comment of another language, nor a flag or the end of Base64 that continues the line before. */
@@ -7,15 +6,29 @@ const ASSIGNMENT = /^\s*(?:export\s+)?(?![;-]|\/\/)([^\s=#"'`+]+)\s*=(?!=\s*$)\s
 const QUOTES = ['"', "'", '`'];
 const BLANK_OR_COMMENT = /^\s*(?:#|$)/;
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '"': '"', '\\': '\\' };
+/** Shells and some libraries remove the backslash of these escapes, and other libraries keep it. */
+const DISPUTED_ESCAPE = /(?<!\\)(?:\\\\)*\\[$`!]/;
+const DISPUTED =
+  "tools disagree on \\$, \\`, \\! and $'...'; put the value in single quotes, exactly as it should be stored";
+/** Base64 on two lines, the second of which looks like an empty variable. */
+const WRAPPED_BASE64 = /^(?:[A-Za-z\d+/]{60,}\n[A-Za-z\d/]+|[A-Za-z\d+/]{16,}\n(?=.*[a-z/])[A-Za-z\d/]+)=$/;
 
 /** @param text with line feeds as its line ends @throws LineError */
 export function* readEnv(text: string): Generator<Setting, void, undefined> {
   const endOfLine = (from: number): number =>
     text.includes('\n', from) ? text.indexOf('\n', from) : text.length;
+  let previousValue = '';
   for (let at = 0, line = 1; at < text.length; line += 1) {
     const row = text.slice(at, endOfLine(at));
     const rowAt = at;
     at += row.length + 1;
+    const joined = `${previousValue}\n${row.trim()}`;
+    previousValue = '';
+    if (joined.length % 4 === 1 && WRAPPED_BASE64.test(joined))
+      throw new LineError(
+        line,
+        "this line seems to continue the Base64 of the line before; join the two lines, or write an empty value as ''",
+      );
     if (BLANK_OR_COMMENT.test(row)) continue;
     const [opening, name] = ASSIGNMENT.exec(row) ?? [];
     if (opening === undefined || name === undefined)
@@ -25,19 +38,24 @@ export function* readEnv(text: string): Generator<Setting, void, undefined> {
       );
     const quote = row.charAt(opening.length);
     if (!QUOTES.includes(quote)) {
-      yield { name, line, value: withoutComment(row.slice(row.indexOf('=') + 1)).trim() };
+      const value = withoutComment(row.slice(row.indexOf('=') + 1)).trim();
+      if (/\\[$`!]|^\$'/.test(value)) throw new LineError(line, DISPUTED);
+      yield { name, line, value };
+      previousValue = value;
       continue;
     }
     const from = rowAt + opening.length + 1;
     const to = findClosingQuote(text, from, quote);
-    if (to < 0) throw new LineError(line, `the value of ${shown(name)} lacks its closing quote`);
+    if (to < 0) throw new LineError(line, 'the value lacks its closing quote');
     at = endOfLine(to) + 1;
     if (!BLANK_OR_COMMENT.test(text.slice(to + 1, at)))
       throw new LineError(
         line,
-        `text follows the closing quote of the value of ${shown(name)}; inside double quotes, write \\" for a quote and \\\\ for a backslash`,
+        `text follows the closing quote; inside double quotes, write \\" for a quote and \\\\ for a backslash`,
       );
     const quoted = text.slice(from, to);
+    const disputedAt = quote === '"' ? quoted.search(DISPUTED_ESCAPE) : -1;
+    if (disputedAt >= 0) throw new LineError(line + lineAt(quoted, disputedAt) - 1, DISPUTED);
     const value =
       quote === '"'
         ? quoted.replace(/\\([^])/g, (escape, letter: string) => ESCAPES[letter] ?? escape)

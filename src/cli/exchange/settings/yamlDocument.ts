@@ -14,8 +14,10 @@ import { LineError, type RequireHeap } from './setting.js';
 /** The package composes a document by recursion. */
 export const DEPTH_MAX = 100;
 export const TOO_DEEP = `the file is nested more than ${DEPTH_MAX} levels deep`;
-export const NO_BREAK_SPACE =
-  'a no-break space, as in text from a web page, is no blank in YAML; replace it by an ordinary space';
+export const JSON_COMMENT =
+  'YAML has no comments with // or /*; read JSON with --format json, begin a comment with #, or put the name in quotes';
+/** A blank that is not ASCII, at a place where a blank would be part of the syntax. */
+const FOREIGN_BLANK = /(?<=^|[:\n]|(?:^|\s)-)(?! )[\p{Zs}\u200b\ufeff]|(?! )[\p{Zs}\u200b\ufeff](?=#|$)/u;
 export const UNKNOWN_TAG =
   'this value has an unknown tag; if the word that begins with ! is text, put the value in quotes';
 /** The stack of the parser also holds the document and a scalar. */
@@ -72,9 +74,19 @@ export function parseYaml(text: string, requireHeap: RequireHeap): YamlDocument 
   return { root, lineOf: ({ range }) => lineAt(range[0]) };
 }
 
+/** Names the first character that looks like a blank of the syntax, but is text. */
+export function explainForeignBlank(text: string): string | undefined {
+  const code = FOREIGN_BLANK.exec(text)?.[0].charCodeAt(0);
+  if (code === undefined) return undefined;
+  const name = `U+${code.toString(16).toUpperCase().padStart(4, '0')}`;
+  return `${code === 0xa0 ? `a no-break space (${name})` : `the character ${name}`} is no blank in YAML; replace it by an ordinary space, or put the text in quotes`;
+}
+
 /** The messages of the package may quote the text. @param rest the line from the error on */
 function explain(code: ErrorCode, message: string, rest: string): string {
-  if (rest.includes(':\u00a0')) return NO_BREAK_SPACE;
+  const blank = explainForeignBlank(rest);
+  if (blank !== undefined) return blank;
+  if (code === 'BAD_SCALAR_START') return 'a value that begins with this character needs quotes';
   if (code === 'TAG_RESOLVE_FAILED') return UNKNOWN_TAG;
   if (code === 'BAD_DQ_ESCAPE')
     return 'this escape is not valid; write \\\\ for a backslash, or use single quotes';

@@ -2,7 +2,14 @@
 import { isAlias, isMap, isScalar, type ParsedNode, type YAMLMap } from 'yaml';
 import { shown } from '../../../config/savedText.js';
 import { LineError, type RequireHeap, type Setting } from './setting.js';
-import { DEPTH_MAX, NO_BREAK_SPACE, parseYaml, TOO_DEEP, UNKNOWN_TAG } from './yamlDocument.js';
+import {
+  DEPTH_MAX,
+  explainForeignBlank,
+  JSON_COMMENT,
+  parseYaml,
+  TOO_DEEP,
+  UNKNOWN_TAG,
+} from './yamlDocument.js';
 
 /** What all aliases together may add to a file. */
 const ALIASED_MAX = { values: 100_000, chars: 16 * 1024 * 1024 };
@@ -16,6 +23,8 @@ const KNOWN_TAGS: ReadonlySet<string> = new Set([
   ),
 ]);
 const JSON_LITERAL = /^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
+/** Two lines that would be a mapping if a space followed each colon. */
+const UNSPACED_MAPPING = /^[\w.-]+[:\uff1a](?!\/\/).*\n\s*[\w.-]+[:\uff1a]/;
 
 interface Member {
   readonly line: number;
@@ -43,7 +52,7 @@ const EMPTY: Tree = { text: '', isPlain: true, values: 1, chars: 0, depth: 0 };
 export function readYaml(text: string, requireHeap: RequireHeap): Iterable<Setting> {
   const { root, lineOf } = parseYaml(text, requireHeap);
   if (root === undefined) return [];
-  const tree = new TreeBuilder(lineOf).build(root);
+  const tree = new TreeBuilder(text, lineOf).build(root);
   if ('members' in tree) return flatten('', tree.members);
   throw new LineError(
     lineOf(root),
@@ -84,7 +93,10 @@ class TreeBuilder {
   private readonly anchors = new Map<string, Tree | undefined>();
   private readonly aliased = { values: 0, chars: 0 };
 
-  constructor(private readonly lineOf: (node: ParsedNode) => number) {}
+  constructor(
+    private readonly text: string,
+    private readonly lineOf: (node: ParsedNode) => number,
+  ) {}
 
   build(node: ParsedNode | null): Tree {
     if (node === null) return EMPTY;
@@ -94,9 +106,7 @@ class TreeBuilder {
     if (anchor !== undefined) this.anchors.set(anchor, undefined);
     let tree: Tree;
     if (isScalar(node)) {
-      // A password such as &x would be an anchor without a value.
-      if (node.type === 'PLAIN' && node.source === '' && (anchor !== undefined || tag === '!'))
-        throw this.refusal(node, 'this anchor or tag has no value; if the word is text, put it in quotes');
+      if (node.type === 'PLAIN') this.checkUnquoted(node);
       const isPlain = node.type === 'PLAIN' && tag !== '!' && tag !== `${STANDARD}str`;
       tree = { text: node.source, isPlain, values: 1, chars: node.source.length, depth: 0 };
     } else if (isMap(node)) tree = this.buildMapping(node);
@@ -108,6 +118,21 @@ class TreeBuilder {
     // The anchor may have been defined again inside its value.
     if (anchor !== undefined) this.anchors.set(anchor, this.anchors.get(anchor) ?? tree);
     return tree;
+  }
+
+  /** Unquoted text takes in whatever was meant as syntax, but is none. */
+  private checkUnquoted(node: ParsedNode): void {
+    const typed = this.text.slice(node.range[0], node.range[1]);
+    // A password such as &x would be an anchor without a value.
+    if (typed === '' && (node.anchor !== undefined || ('tag' in node && node.tag === '!')))
+      throw this.refusal(node, 'this anchor or tag has no value; if the word is text, put it in quotes');
+    const blank = explainForeignBlank(typed);
+    if (blank !== undefined) throw this.refusal(node, blank);
+    if (UNSPACED_MAPPING.test(typed))
+      throw this.refusal(
+        node,
+        'these lines would be one value; put a space after each colon, or the text in quotes',
+      );
   }
 
   private resolve(alias: ParsedNode, anchor: string): Tree {
@@ -142,7 +167,7 @@ class TreeBuilder {
           line,
           'a name must be text; put a value that begins with {{ in quotes, or render the template first',
         );
-      if (name.isPlain && name.text.startsWith('\u00a0')) throw new LineError(line, NO_BREAK_SPACE);
+      if (name.isPlain && /^\/[/*]/.test(name.text)) throw new LineError(line, JSON_COMMENT);
       const tree = this.build(value);
       if (name.isPlain && name.text === '<<') {
         if (hasMerged)
