@@ -32,6 +32,7 @@ spec:
             - name: backup
               image: surfstore
               command: [sh, -ec]
+              # If the cluster has lost a block, the save stores everything else and fails, so nothing is pruned.
               args:
                 - |
                   surfstore backup save /var/backups/surfstore

@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
 import { NewerVersionError, SnapshotError } from '../server/stateMachine/statePart.js';
-import { utf16OrderOf } from '../util/decodeText.js';
 import { codeOf, messageOf } from '../util/errors.js';
+import { EncodingError } from '../util/utf8.js';
 import { BackupError, type BackupHeader, FORMAT, FORMAT_VERSION, Seal } from '../protocol/backupFormat.js';
 
 /** What an intact backup file holds besides its state. */
@@ -44,6 +44,7 @@ export async function readChunks(path: string, name: string, addChunk: AddChunk)
   try {
     for await (const line of linesOf(path)) await reader.add(line);
   } catch (error) {
+    if (error instanceof EncodingError) throw new BackupError('damaged', `${name} ${notUtf8(name)}`);
     const code = codeOf(error);
     if (code === undefined) throw error;
     if (code === 'EISDIR')
@@ -53,29 +54,34 @@ export async function readChunks(path: string, name: string, addChunk: AddChunk)
   return reader.end();
 }
 
-/**
- * The lines that are not blank. Git, FTP and shells may change the encoding and line endings; that is not corruption.
- */
+/** What to say after the name of a file that is not UTF-8. Damage and compression look the same. */
+export function notUtf8(path: string): string {
+  const { message } = new EncodingError(path);
+  return `${message.slice(path.length + 1)}, and put the result in its place; if it is compressed, unpack it; otherwise it is damaged`;
+}
+
+/** The lines that are not blank. Git and FTP may change the line endings; that is not corruption. @throws EncodingError */
 export async function* linesOf(path: string): AsyncIterable<string> {
-  let decoder: InstanceType<typeof TextDecoder> | undefined;
+  const decoder = new TextDecoder('utf-8', { fatal: true });
+  const decode = (bytes: Buffer): string => {
+    if (bytes.includes(0)) throw new EncodingError(path);
+    try {
+      return decoder.decode(bytes, { stream: true });
+    } catch {
+      throw new EncodingError(path);
+    }
+  };
   let begun = '';
   for await (const bytes of createReadStream(path) as AsyncIterable<Buffer>) {
-    decoder ??= new TextDecoder(encodingOf(bytes));
-    const [first = '', ...others] = decoder.decode(bytes, { stream: true }).split(/[\r\n]/);
+    const [first = '', ...others] = decode(bytes).split(/[\r\n]/);
     const lines = [begun + first, ...others];
     begun = lines.pop() ?? '';
     yield* withoutBlanks(lines);
   }
-  yield* withoutBlanks([begun + (decoder?.decode() ?? '')]);
+  yield* withoutBlanks([begun]);
 }
 
-function encodingOf(start: Buffer): string {
-  const order = utf16OrderOf(start.subarray(0, 2));
-  if (order === undefined) return 'utf-8';
-  return order === 'little' ? 'utf-16le' : 'utf-16be';
-}
-
-function withoutBlanks(lines: readonly string[]): string[] {
+export function withoutBlanks(lines: readonly string[]): string[] {
   return lines.map((line) => line.trim()).filter((line) => line !== '');
 }
 
@@ -125,10 +131,7 @@ class BackupReader {
   private headerIn(line: string): BackupHeader {
     const header = objectIn(line);
     if (header?.['format'] !== FORMAT)
-      throw new BackupError(
-        'damaged',
-        `${this.name} is not a backup of SurfStore, or is damaged at line 1; if it is compressed, unpack it first`,
-      );
+      throw new BackupError('damaged', `${this.name} is not a backup of SurfStore, or is damaged at line 1`);
     if (header['version'] !== FORMAT_VERSION) this.unknownLine = 1;
     else if (!isCount(header['term']) || !isCount(header['index']))
       throw this.damaged(1, 'it names no term or no index');

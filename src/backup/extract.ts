@@ -8,7 +8,7 @@ import {
 import { BackupError } from '../protocol/backupFormat.js';
 import { attributesEntryOf, isAttributesEntry, isOutside, directoryOf } from '../protocol/treeNames.js';
 import { generateId } from '../server/storage/dataDirectory.js';
-import { PRIVATE_DIRECTORY } from '../server/storage/fileSystem.js';
+import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../server/storage/fileSystem.js';
 import { FILE_MODE_MIN, FOLDER_MODE_MIN } from '../sync/attributes/attributeEntries.js';
 import { parentOf, reasonOf, unlessRefused, type FileSystem } from '../sync/folder/fileSystem.js';
 import { checkNames, temporaryName, type LeftFile } from '../sync/plan/names.js';
@@ -78,7 +78,10 @@ export async function extractBackup(
     }
   });
   await extractor.syncFolders();
-  return { ...counts, skipped: skipped.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+  return {
+    ...counts,
+    skipped: [...skipped, ...extractor.damaged].sort((a, b) => (a.name < b.name ? -1 : 1)),
+  };
 }
 
 function keyHint({ keys }: Backup['state'], prefix: string): string {
@@ -89,12 +92,14 @@ function keyHint({ keys }: Backup['state'], prefix: string): string {
 
 /** Writes files with safe names into one directory. */
 class Extractor {
+  /** The entries with attributes that could not be read. */
+  readonly damaged: LeftFile[] = [];
   private readonly id = generateId();
   private count = 0;
   private readonly temporaries: Temporaries;
   /** The folders that exist or are being created; the empty path is the directory itself. */
   private readonly folders = new Map([['', Promise.resolve()]]);
-  private readonly attributes = new Map<string, Promise<AttributeLines>>();
+  private readonly attributes = new Map<string, Promise<AttributeLines | undefined>>();
 
   /** @param stored all files of the backup, including the entries with their attributes */
   constructor(
@@ -183,15 +188,22 @@ class Extractor {
     const directory = directoryOf(path);
     const lines = this.attributes.get(directory) ?? this.readAttributes(directory);
     this.attributes.set(directory, lines);
-    return (await lines).get(path) ?? noAttributes;
+    const known = await lines;
+    return known === undefined ? { ...noAttributes, mode: PRIVATE_FILE } : (known.get(path) ?? noAttributes);
   }
 
-  /** A damaged entry must not keep intact files from being extracted, so its files get the default attributes. */
-  private async readAttributes(directory: string): Promise<AttributeLines> {
+  /** A damaged entry must not keep intact files from being extracted, but they may be private, so only their owner gets access. */
+  private async readAttributes(directory: string): Promise<AttributeLines | undefined> {
     const blocks: Buffer[] = [];
     for (const hash of this.stored.get(attributesEntryOf(directory))?.content ?? []) {
       const block = await this.saved.read(hash);
-      if (block === undefined) return new Map();
+      if (block === undefined) {
+        this.damaged.push({
+          name: attributesEntryOf(directory),
+          reason: 'it is damaged, so the files of its folder are private, and have new times',
+        });
+        return undefined;
+      }
       blocks.push(block);
     }
     return parseLines(Buffer.concat(blocks).toString(), directory).lines;

@@ -1,13 +1,14 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { decodeText, utf16OrderOf } from '../util/decodeText.js';
+import { utf8Text } from '../util/utf8.js';
+import { withoutBlanks } from './backupFile.js';
 
-/** More than a header, a checkpoint or the last line of a backup takes in any encoding. */
+/** More than a header, a checkpoint or the last line of a backup takes. */
 const PIECE_BYTES = 4_096;
 
 /**
  * The first and the last line of a file that are not blank, without reading the rest. Long lines are cut.
  *
- * @throws an error of the file system
+ * @throws EncodingError if the beginning is not UTF-8; or an error of the file system
  */
 export function readOuterLines(path: string): readonly [first: string, last: string] {
   const file = openSync(path, 'r');
@@ -18,17 +19,15 @@ export function readOuterLines(path: string): readonly [first: string, last: str
   try {
     const start = read(0);
     const { size } = fstatSync(file);
-    const lines = linesIn(decodeText(start));
-    if (size <= PIECE_BYTES) return [lines[0] ?? '', lines.at(-1) ?? ''];
-    const end = read(size - PIECE_BYTES);
-    // The first two bytes tell the order of UTF-16.
-    const text = utf16OrderOf(start) ? decodeText(Buffer.concat([start.subarray(0, 2), end])) : String(end);
-    return [lines[0] ?? '', linesIn(text).at(-1) ?? ''];
+    const end = size <= PIECE_BYTES ? start : read(size - PIECE_BYTES);
+    utf8Text(start.subarray(0, start.indexOf('}') + 1 || undefined), path);
+    return [linesIn(start)[0] ?? '', linesIn(end).at(-1) ?? ''];
   } finally {
     closeSync(file);
   }
 }
 
-function linesIn(text: string): string[] {
-  return text.split(/[\r\n]/).flatMap((line) => line.trim() || []);
+/** A piece may begin or end within a character, and so may a file after a power failure. Checksums show any damage. */
+export function linesIn(bytes: Buffer): string[] {
+  return withoutBlanks(bytes.toString().split(bytes.includes('\r') ? /[\r\n]/ : '\n'));
 }

@@ -1,9 +1,8 @@
 // Tells the files that may hold a backup, although they cannot be read as one, from other files in a backup directory.
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import { buffer } from 'node:stream/consumers';
+import { text } from 'node:stream/consumers';
 import { FORMAT } from '../protocol/backupFormat.js';
-import { decodeText } from '../util/decodeText.js';
 import { timeOf } from './backupDirectory.js';
 
 const SAMPLE_BYTES = 4_096;
@@ -25,7 +24,7 @@ export function hasBackupName(name: string): boolean {
  * What a file is that cannot be read as a backup.
  *
  * - `corrupt`: a backup.
- * - `packed`: possibly a backup that was compressed, encrypted, archived or split.
+ * - `packed`: possibly a backup that was compressed, encrypted, archived, split or converted to UTF-16.
  * - `other`: no backup.
  *
  * @param isBeside whether the file lies in the directory itself, where `.jsonl` files are expected to be backups
@@ -34,7 +33,7 @@ export async function kindOfFile(path: string, isBeside: boolean): Promise<'corr
   const name = basename(path);
   if (isBeside && timeOf(name) !== undefined) return 'corrupt';
   if (OTHER_NAME.test(name)) return 'other';
-  const start = decodeText(await buffer(createReadStream(path, { end: SAMPLE_BYTES - 1 })));
+  const start = await text(createReadStream(path, { end: SAMPLE_BYTES - 1 }));
   if (start.startsWith('-----BEGIN PGP SIGNATURE') || isJsonLog(name, start)) return 'other';
   const hasHeader = start.includes(`"${FORMAT}"`);
   if (name.endsWith('.jsonl') && (isBeside || hasHeader)) return 'corrupt';

@@ -4,6 +4,7 @@ import { isSystemName } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
 import { codeOf } from '../util/errors.js';
 import { isUnfinished, refuseDataDirectory, removeAbandoned } from './backupDirectory.js';
+import { notUtf8 } from './backupFile.js';
 import { summarizeBackup } from './backupSummary.js';
 import { BackupError } from '../protocol/backupFormat.js';
 import { type Catalog, readCatalog } from './catalog.js';
@@ -57,6 +58,7 @@ export async function pruneBackups(directory: string, options: PruneOptions): Pr
       'usage',
       `${directory} holds no backups; name the directory that backup save wrote`,
     );
+  requireUtf8(catalog);
   const { backups: expired, changes: numbers, spared } = await findExpired(catalog, options);
   const files = expired.map((name) => join(directory, name));
   const changes = numbers.map((number) => changePathIn(directory, number));
@@ -79,6 +81,22 @@ export async function pruneBackups(directory: string, options: PruneOptions): Pr
     unreadable: [...references.unreadable],
     ...(references.damage !== undefined && { damage: references.damage }),
   };
+}
+
+/** The header of such a file cannot be read, so it may be the last backup of its cluster, or the base of a kept moment. */
+function requireUtf8({ directory, backups, chains }: Catalog): void {
+  const unread = chains
+    .flat()
+    .flatMap(({ number, header }) => (header ? [] : changePathIn(directory, number)));
+  const backup = backups.find(({ isNotUtf8 }) => isNotUtf8);
+  const path = backup
+    ? join(directory, backup.name)
+    : unread.find((each) => new ChangeFile(each, { isHeaderOnly: true }).isNotUtf8);
+  if (path !== undefined)
+    throw new BackupError(
+      'damaged',
+      `nothing was pruned, because ${path} ${notUtf8(path)}, and can be deleted`,
+    );
 }
 
 async function deleteFiles(

@@ -120,9 +120,10 @@ async function fillDirectories(
 /** A block that the backup lacks is not lost if the object store still has it. */
 async function fillBucket(backup: Backup, saved: SavedBlocks, bucket: BlockStore): Promise<BlockCount> {
   const count = await saved.readAll(backup, (block, hash) => bucket.put(block, hash));
-  const lost = new Set(count.lost);
-  for (const hash of await bucket.has([...lost])) lost.delete(hash);
-  return { ...count, lost };
+  const stored = new Set(await bucket.has([...count.lost, ...count.absent]));
+  const lacking = (hashes: ReadonlySet<string>): Set<string> =>
+    new Set([...hashes].filter((hash) => !stored.has(hash)));
+  return { ...count, lost: lacking(count.lost), absent: lacking(count.absent) };
 }
 
 /**

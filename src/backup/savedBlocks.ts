@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import { blocksOf, referencedBlocks } from '../server/blocks/referencedBlocks.js';
 import { forEachOf, tracked, type Progress } from '../util/concurrency.js';
 import { isKey, keyOf } from '../protocol/blocks.js';
+import { EMPTY_BLOCK } from '../protocol/hashLists.js';
 import type { FileView } from '../server/stateMachine/fileMetadata.js';
 import { codeOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
@@ -21,6 +22,8 @@ export interface BlockCount {
   readonly bytes: number;
   /** Blocks that the backup should have, but that are missing or corrupt. */
   readonly lost: ReadonlySet<string>;
+  /** Blocks that the cluster could not provide, and that no later save has added. */
+  readonly absent: ReadonlySet<string>;
 }
 
 /** The blocks that the backups in one directory share, named as in a data directory. This class never writes. */
@@ -93,14 +96,14 @@ export class SavedBlocks {
     backup: Backup | Pick<BackupSummary, 'absent' | 'referenced'>,
     use: (block: Buffer, hash: string) => Promise<unknown> = () => Promise.resolve(),
   ): Promise<BlockCount> {
-    const count = { blocks: 0, bytes: 0, lost: new Set<string>() };
-    const { absent } = backup;
+    const count = { blocks: 0, bytes: 0, lost: new Set<string>(), absent: new Set<string>() };
     const referenced =
       'state' in backup ? await referencedBlocks(backup.state.files.list()) : backup.referenced;
     await this.forEach([...referenced], async (hash) => {
       const block = await this.read(hash);
       if (block === undefined) {
-        if (!absent.has(hash)) count.lost.add(hash);
+        if (!backup.absent.has(hash)) count.lost.add(hash);
+        else if (hash !== EMPTY_BLOCK) count.absent.add(hash);
         return;
       }
       count.blocks += 1;
@@ -111,13 +114,8 @@ export class SavedBlocks {
   }
 
   /** Like {@link readAll}, for some files of a backup. */
-  async readFiles(
-    files: FileView,
-    absent: ReadonlySet<string>,
-  ): Promise<BlockCount & Pick<Backup, 'absent'>> {
-    const referenced = await referencedBlocks(files);
-    const ofFiles = new Set([...absent].filter((hash) => referenced.has(hash)));
-    return { ...(await this.readAll({ absent, referenced })), absent: ofFiles };
+  async readFiles(files: FileView, absent: ReadonlySet<string>): Promise<BlockCount> {
+    return this.readAll({ absent, referenced: await referencedBlocks(files) });
   }
 }
 
@@ -128,17 +126,22 @@ export function ifMissing(error: unknown): undefined {
 }
 
 /** The files of a backup, in any number of parts. */
-export type BackupFiles = Iterable<FileView> | AsyncIterable<FileView>;
+type BackupFiles = Iterable<FileView> | AsyncIterable<FileView>;
 
 const NAMES_SHOWN_MAX = 3;
 
+/** The files that need any of these blocks. Clients do not always store the empty block, and no command needs it. */
+export async function namesUsing(files: BackupFiles, hashes: ReadonlySet<string>): Promise<string[]> {
+  const names: string[] = [];
+  for await (const part of hashes.size === 0 ? [] : files)
+    for (const [name, { hashList }] of part)
+      if (blocksOf(hashList).some((hash) => hash !== EMPTY_BLOCK && hashes.has(hash))) names.push(name);
+  return names;
+}
+
 /** For a message, such as `2 blocks of "a.txt", "b.txt"`. */
 export async function blocksText(files: BackupFiles, hashes: ReadonlySet<string>): Promise<string> {
-  const names: string[] = [];
-  for await (const part of files)
-    for (const [name, { hashList }] of part)
-      if (blocksOf(hashList).some((hash) => hashes.has(hash))) names.push(name);
-  return `${counted(hashes.size, 'block')} of ${namesText(names) || 'its files'}`;
+  return `${counted(hashes.size, 'block')} of ${namesText(await namesUsing(files, hashes)) || 'its files'}`;
 }
 
 /** For a message, such as `"a", "b", "c" and 2 more files`. */

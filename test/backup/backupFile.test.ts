@@ -75,13 +75,20 @@ describe('a backup file', () => {
   for (const [how, content] of Object.entries({
     'with CRLF': TEXT.replaceAll('\n', '\r\n'),
     'with a byte order mark': `\uFEFF${TEXT}`,
-    'as UTF-16': Buffer.from(`\uFEFF${TEXT}`, 'utf16le'),
-    'as big-endian UTF-16 without a mark': Buffer.from(TEXT, 'utf16le').swap16(),
     'without its final line feed': TEXT.trimEnd(),
     'with blank lines': `\n${TEXT}\n \n`,
   }))
     it(`is read when it was saved ${how}`, async () => {
       expectVersion1(await readBackup(fileOf(content)));
+    });
+
+  for (const [how, content] of Object.entries({
+    'UTF-16': Buffer.from(`\uFEFF${TEXT}`, 'utf16le'),
+    'big-endian UTF-16 without a mark': Buffer.from(TEXT, 'utf16le').swap16(),
+    'Latin-1': Buffer.from(TEXT, 'latin1'),
+  }))
+    it(`is refused when it was saved as ${how}`, async () => {
+      expect((await refusalOf(content)).message).to.match(/^FILE is not UTF-8: convert it with iconv/);
     });
 
   describe('that is corrupt', () => {
@@ -99,7 +106,7 @@ describe('a backup file', () => {
         const { kind, message } = await refusalOf(corrupt(whole));
         expect(kind).to.equal('damaged');
         expect(message).to.match(
-          /^FILE is (empty|not a backup|damaged at line \d+: .*; use another backup$)/,
+          /^FILE is (empty|not a backup|not UTF-8: .*otherwise it is damaged$|damaged at line \d+: .*; use another backup$)/,
         );
       });
 

@@ -13,6 +13,7 @@ import { readBackupAt } from '../../src/backup/backupAt.js';
 import { readBackup } from '../../src/backup/backupFile.js';
 import { extractBackup } from '../../src/backup/extract.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
+import { keyOf } from '../../src/protocol/blocks.js';
 import { encodePut } from '../../src/server/stateMachine/entry/encode.js';
 import { rejection } from '../server/blocks/suite.js';
 import { cleanUp, newFolder, SavedServer } from './savedServer.js';
@@ -61,6 +62,14 @@ describe('extracting a backup', () => {
     const { mode, mtime } = statSync(join(to, 'photos/2026/b.jpg'));
     expect([mode & 0o777, mtime.toISOString()]).to.deep.equal([0o600, '2026-01-02T03:04:05.678Z']);
     expect(statSync(join(to, 'photos')).mode & 0o777).to.equal(0o750);
+  });
+
+  it('makes files private if their permissions are damaged, and reports that', async () => {
+    const attributes = '600 - - a.txt\n';
+    await server.write('.surfattributes', attributes);
+    const { skipped } = await extract('a.txt', keyOf(Buffer.from(attributes)));
+    expect(skipped.join()).to.match(/^\.surfattributes: it is damaged/);
+    expect([textOf('a.txt'), statSync(join(to, 'a.txt')).mode & 0o777]).to.deep.equal(['one two', 0o600]);
   });
 
   it('refuses a prefix without files, and a target that is no directory', async () => {

@@ -187,8 +187,20 @@ describe('pruning backups', () => {
     renameSync(first, join(folder, 'keep', basename(first)));
     writeFileSync(`${second}.sha256`, 'f'.repeat(64));
     writeFileSync(`${second}.asc`, '-----BEGIN PGP SIGNATURE-----\n');
-    writeFileSync(join(folder, 'notes.txt'), '\ufeffnächtlich \u001b[1m\r\n', 'utf16le');
+    writeFileSync(join(folder, 'notes.txt'), '\ufeffnächtlich \u001b[1m\r\n');
     expect(await pruneBackups(folder, { keepLast: 1 })).to.deep.include({ files: [second], blocks: 1 });
+  });
+
+  it('deletes nothing while an expired backup is not UTF-8, and no block while a renamed one is not', async () => {
+    const [first = '', second = ''] = await backupsAged(30, 20, 10);
+    writeFileSync(first, `\ufeff${readFileSync(first, 'utf8')}`, 'utf16le');
+    const before = contents();
+    expect(String(await rejection(pruneBackups(folder, { keepLast: 1 })))).to.include(
+      `${first} is not UTF-8`,
+    );
+    expect(contents()).to.deep.equal(before);
+    renameSync(first, join(folder, 'kept'));
+    expect(await pruneBackups(folder, { keepLast: 1 })).to.deep.include({ files: [second], blocks: 0 });
   });
 
   for (const name of ['keep/before the upgrade', 'keep/old/x.jsonl', 'keep/blocks'])

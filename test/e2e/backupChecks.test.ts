@@ -1,10 +1,13 @@
-import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { execSync } from 'node:child_process';
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { command, FollowedCluster, succeeds } from './followedCluster.js';
+
+const ACCEPT = '--allow-hashes-without-blocks';
 
 describe('the commands that vouch for a backup', function () {
   this.timeout(3 * LONG_TIMEOUT_MS);
@@ -13,19 +16,20 @@ describe('the commands that vouch for a backup', function () {
   afterEach(stopEverything);
 
   const diff = (directory: string, ...args: string[]) =>
-    command('diff', store.config, '--from-backup', directory, ...args);
+    command('diff', store.config, '--from-backup', directory, ACCEPT, ...args);
 
   async function writeFiles() {
     await store.client.files.write('docs/a', 'first');
     await store.client.files.write('other/b', 'second');
     await store.client.files.write('empty', '');
+    await store.client.keys.set('key', 'value');
     await store.admin.transact([{ file: 'course', hashlist: ['f'.repeat(64)] }]);
   }
 
   for (const { kind, save } of [
     {
       kind: 'a single backup',
-      save: () => writeFiles().then(() => succeeds('backup', 'save', store.config, store.directory)),
+      save: () => writeFiles().then(() => succeeds('backup', 'save', store.config, store.directory, ACCEPT)),
     },
     { kind: 'the base of a continuous backup', save: () => writeFiles().then(() => store.follow()) },
     {
@@ -37,12 +41,13 @@ describe('the commands that vouch for a backup', function () {
       },
     },
   ])
-    it(`exit with 2 from diff if a block of ${kind} is missing or damaged, and not for a hash without a block`, async () => {
+    it(`exit with 2 from diff if a block of ${kind} is missing or damaged, and for a hash without a block unless a flag accepts it`, async () => {
       await save();
       await store.stop();
       const whole = await diff(store.directory);
       expect(whole.status, whole.stderr).to.equal(0);
-      expect(whole.stderr).to.include('could not provide 1 block of "course"');
+      const strict = await command('diff', store.config, '--from-backup', store.directory);
+      expect([strict.status, strict.stderr.includes('no contents: "course"')]).to.deep.equal([2, true]);
 
       const damaged = temporaryFolder();
       cpSync(store.directory, damaged, { recursive: true });
@@ -58,11 +63,102 @@ describe('the commands that vouch for a backup', function () {
       expect(await diff(store.directory, '--keys')).to.include({ status: 0 });
     });
 
+  it('do all the rest, name each file without its block, and fail unless a flag accepts such files', async () => {
+    const names = ['a', 'b', 'c', 'd'];
+    await store.client.files.write('intact', 'text');
+    await store.admin.transact([
+      ...names.map((file) => ({ file, hashlist: [file.repeat(64)] })),
+      { file: 'empty', hashlist: [keyOf(Buffer.alloc(0))] },
+    ]);
+    async function expectFailure(args: () => string[]) {
+      const { status, stdout, stderr } = await command('backup', ...args());
+      expect([status, stderr.match(/(?<=no contents: ")\w+/g)]).to.deep.equal([1, names]);
+      await succeeds('backup', ...args(), ACCEPT);
+      return stdout;
+    }
+    const [file] = (await expectFailure(() => ['save', store.config, store.directory])).split(':');
+    expect(await expectFailure(() => ['check', file])).to.equal('');
+    expect(
+      await expectFailure(() => ['restore', file, store.config, '0', '--data-dir', temporaryFolder()]),
+    ).to.include('restored entry');
+  });
+
+  it('restore an earlier moment than the last recorded one only if it is named', async () => {
+    await store.follow();
+    store.isStuck = (block) => String(block) === 'too large';
+    const stuck = await store.client.files.write('large', 'too large');
+    await store.logged('cannot save blocks');
+    await store.stop();
+    const restore = (...flags: string[]) =>
+      command(
+        'backup',
+        'restore',
+        store.directory,
+        store.config,
+        '0',
+        '--data-dir',
+        temporaryFolder(),
+        ...flags,
+      );
+    const { status, stderr } = await restore();
+    expect([status, stderr.includes(`add --at ${stuck - 1}`)]).to.deep.equal([1, true]);
+    expect(await restore('--at', String(stuck - 1))).to.include({ status: 0 });
+  });
+
+  for (const folder of ['', 'changes'])
+    it(`refuse a ${folder ? 'file of changes' : 'base'} in UTF-16, prune nothing, and open it after the printed conversion`, async () => {
+      await store.client.files.write('Köln', 'text');
+      await store.follow();
+      await store.stop();
+      const { directory } = store;
+      const path = join(
+        directory,
+        folder,
+        readdirSync(join(directory, folder)).findLast((name) => name.endsWith('.jsonl')),
+      );
+      writeFileSync(path, `\ufeff${readFileSync(path, 'utf8').replaceAll('\n', '\r\n')}`, 'utf16le');
+      const listing = readdirSync(directory, { recursive: true });
+      const to = temporaryFolder();
+      let conversion = '';
+      for (const args of [
+        ['check', directory],
+        ['extract', directory, '--to', to],
+        ['prune', directory, '--keep-last', '1'],
+        ...(folder ? [] : [['check', path]]),
+      ]) {
+        const { status, stderr } = await command('backup', ...args);
+        expect([status, stderr.includes(`${path} is not UTF-8`)], stderr).to.deep.equal([1, true]);
+        conversion = /iconv [^,]+/.exec(stderr)[0];
+      }
+      expect(readdirSync(directory, { recursive: true })).to.deep.equal(listing);
+      execSync(conversion);
+      renameSync(`${path}.utf8`, path);
+      await succeeds('backup', 'check', directory);
+      await succeeds('backup', 'extract', directory, '--to', to);
+      expect(readFileSync(join(to, 'Köln'), 'utf8')).to.equal('text');
+    });
+
+  it('refuse an age in m wherever it deletes data', async () => {
+    for (const args of [
+      ['backup', 'prune', store.directory, '--keep-within'],
+      ['forget', store.config, '--older-than'],
+      ['history', 'keep', store.config, '--for'],
+      ['history', 'compact', store.config, '--before'],
+      ['blocks', 'gc', store.config, '--grace'],
+    ]) {
+      const { status, stderr } = await command(...args, '6m');
+      expect([status, stderr.includes('6min for minutes, or 6mo for months')], stderr).to.deep.equal([
+        2,
+        true,
+      ]);
+    }
+  });
+
   it('check the age of the newest single backup', async () => {
-    const check = (path: string, age: string) => command('backup', 'check', path, '--max-age', age);
+    const check = (path: string, age: string) => command('backup', 'check', path, '--max-age', age, ACCEPT);
     expect(await check(temporaryFolder(), '1d')).to.include({ status: 1 });
     await writeFiles();
-    await succeeds('backup', 'save', store.config, store.directory);
+    await succeeds('backup', 'save', store.config, store.directory, ACCEPT);
     const name = readdirSync(store.directory).find((each) => each.endsWith('.jsonl'));
     for (const path of [store.directory, join(store.directory, name)]) {
       expect((await check(path, '25h')).stdout).to.include(`${name} is whole`);

@@ -108,14 +108,16 @@ describe('a directory of backups', function () {
     await store.follow();
     await lose('later');
     await store.recorded();
-    const { stdout, stderr } = await succeeds('backup', 'check', store.directory);
-    expect(stderr).to.include('lacks blocks of "in the base", "later"');
-    expect(stdout).to.include('is whole, except for the contents of 2 files');
+    const accept = '--allow-hashes-without-blocks';
+    const { status, stderr } = await command('backup', 'check', store.directory);
+    expect([status, stderr.match(/(?<=no contents: ).*/g)]).to.deep.equal([1, ['"in the base"', '"later"']]);
+    const acceptingCheck = async () => (await succeeds('backup', 'check', store.directory, accept)).stdout;
+    expect(await acceptingCheck()).to.include('is whole, except for the contents of 2 files');
     expect(store.log).to.include('lacks 1 block of "in the base"').and.include('lacks blocks of "later"');
     await store.stop();
     await lose('after the follower');
-    await succeeds('backup', 'save', store.config, store.directory);
-    expect((await succeeds('backup', 'check', store.directory)).stdout).to.include('the contents of 3 files');
+    await succeeds('backup', 'save', store.config, store.directory, accept);
+    expect(await acceptingCheck()).to.include('the contents of 3 files');
     for (const text of ['in the base', 'later', 'after the follower'])
       await store.cluster.call(0, 'putblock', [Buffer.from(text)]);
     await store.follow();

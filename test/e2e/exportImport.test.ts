@@ -23,6 +23,7 @@ import { SEED } from '../support/seed.js';
 const END = '{"end":"surfstore kv export"}\n';
 const FAILED = '{"error":"surfstore kv export has failed"}\n';
 const lines = (...items) => items.map((item) => `${JSON.stringify(item)}\n`).join('');
+const withoutHeader = (text: string) => text.replace(/^\{"begin".*\n/, '');
 const saved = (text: string | Buffer) => temporaryFile('keys.jsonl', text);
 const A = lines({ key: 'a', value: '1' });
 
@@ -35,7 +36,11 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     const program = callSurfstore(args, { env: { SURFSTORE_CLUSTER: cluster.configFile } });
     return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
   }
-  const exported = async (...args: string[]) => (await run('kv', 'export', ...args)).stdout;
+  const wholeExport = async (...args: string[]) => (await run('kv', 'export', ...args)).stdout;
+  /** An export without its first line, as release 0.9 wrote it. */
+  const exported = async (...args: string[]) => withoutHeader(await wholeExport(...args));
+  const setKeys = (...keys: string[]) => client.transact(keys.map((key) => ({ key, value: '1' })));
+  const storedKeys = async () => (await exported()).match(/(?<="key":")[^"]+/g);
   const imported = (text: string | Buffer, ...flags: string[]) => run('kv', 'import', saved(text), ...flags);
   const clear = () => client.deletePrefix('', { all: true });
 
@@ -74,11 +79,11 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
               JSON.stringify(keys.map(([name, value]) => ({ ...stepOnKey(name), ...value }))),
             ) as Step[],
           );
-          const text = await exported();
+          const text = await wholeExport();
           const values = await read(names);
           await clear();
           expect(await imported(text)).to.include({ status: 0, stderr: '' });
-          expect([await exported(), await read(names)]).to.deep.equal([text, values]);
+          expect([await wholeExport(), await read(names)]).to.deep.equal([text, values]);
           expect((await imported(text)).stdout).to.equal(
             `0 added, 0 changed, 0 deleted, ${keys.length} unchanged\n`,
           );
@@ -108,7 +113,7 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     count: 4,
   };
   const consul = [
-    { key: 'a', flags: 42, value: 'w6k=' },
+    { key: 'a', flags: 0, value: 'w6k=' },
     { key: 'b', flags: 0, value: '/w==' },
     { key: 'c', flags: 0, value: '' },
   ];
@@ -120,11 +125,12 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
   for (const [source, text, warning] of [
     ['etcdctl', lines(etcd), /left out 1 key .* lease .* "l"/],
     ['etcdctl and jq', JSON.stringify(etcd, null, 2), /left out 1 key/],
-    ['Consul', JSON.stringify(consul, null, '\t'), /Consul's flags of 1 key, such as "a"/],
+    ['Consul', JSON.stringify(consul, null, '\t'), /^$/],
     [
       "Consul's HTTP API",
       JSON.stringify(
-        consul.map(({ key, flags, value }) => ({
+        [...consul, { key: 'lock', flags: 42, value: '' }].map(({ key, flags, value }) => ({
+          ...(key === 'lock' && { Session: 'adf4238a' }),
           LockIndex: 0,
           Key: key,
           Flags: flags,
@@ -132,14 +138,14 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
           ModifyIndex: 7,
         })),
       ),
-      /Consul's flags of 1 key, such as "a"/,
+      /left out 1 key .* "lock"/,
     ],
     [
       'kv get --prefix',
       own.replaceAll('"key"', '"revision":5,"name"') + lines({ name: 't', value: 1, ttl_ms: 5_000 }),
       /left out 1 key/,
     ],
-    ['PowerShell', Buffer.from(`\ufeff${own}\n${END}`.replaceAll('\n', '\r\n'), 'utf16le'), /^$/],
+    ['PowerShell', `\ufeff${own}\n${END}`.replaceAll('\n', '\r\n'), /^$/],
   ] as const)
     it(`read the output of ${source}`, async () => {
       expect((await imported(text)).stderr).to.match(warning);
@@ -150,7 +156,7 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     [`${A}{"key":"b","val`, [], /line 2: .* cut off/],
     [A + lines({ key: 'a', value: 1 }), [], /line 2: the key "a" has another value in line 1/],
     [A + lines({ key: 'b', value: 'a b', encoding: 'base64' }), [], /line 2: the value must be Base64/],
-    [A + lines({ key: 'b', delete: true }), [], /line 2: the member "delete" is unknown/],
+    [A + lines({ key: 'b', delete: true }), [], /line 2: this object has an unknown member/],
     [A + lines({ key: '\ufffd', binary_name: true, value: 1 }), [], /line 2: binary_name/],
     [A + lines({ key: 'b'.repeat(4_097), value: 1 }), [], /line 2: the key is 4097 bytes long/],
     [A + lines({ key: 'b', value: 'x'.repeat(2 ** 23) }), [], /line 2: .* --body-bytes-max/],
@@ -172,14 +178,22 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
       [],
       /this key is from etcd, in Base64/,
     ],
-    [lines({ header: 'Welcome' }), [], /line 1: the member "header"/],
-    [lines({ header: { title: 'Welcome' } }), [], /"header" is unknown; a line is like/],
-    [END + A, ['--delete-missing', 'a'], /keys follow the last line of kv export, which is line 1/],
+    [lines({ header: 'Welcome' }), [], /line 1: this object has an unknown member/],
+    [lines({ header: { title: 'Welcome' } }), [], /unknown member; a line is like/],
     [A + END, ['--transaction-keys', '1001'], /from 1 to 1000/],
     ['\n', [], /is empty/],
-    [lines({ key: 'a', value: '1', header: {} }), [], /the member "header" is unknown/],
-    [A, ['--delete-missing', 'a'], /lacks the last line/],
-    [lines({ ...etcd, more: true }), ['--delete-missing', 'a'], /etcd has more keys/],
+    [lines({ key: 'a', value: '1', header: {} }), [], /has an unknown member/],
+    [JSON.stringify([{ key: 'a', flags: 42, value: '' }]), [], /cannot keep the flags .* jq/],
+    [JSON.stringify([{ key: 'a', flags: 0, value: '', namespace: 'b' }]), [], /cannot keep the namespace/],
+    [
+      lines({ header: {}, kvs: [{ key: 'YQ==' }], count: 1 }),
+      [],
+      /without --keys-only, or store empty values/,
+    ],
+    [`${A}{"key":"b","value":[1234567890123456789]}`, [], /line 2, has an integer .* would be rounded/],
+    [lines({ header: {}, count: 4 }), [], /--count-only/],
+    [Buffer.from(`\ufeff${A}`, 'utf16le'), [], /is not UTF-8/],
+    [lines({ ...etcd, more: true }), [], /etcd has more keys/],
     [A + END, ['--delete-missing', 'b'], /no key that begins with "b"/],
     [A + END, ['--delete-missing', ''], /--all/],
   ] as const)
@@ -280,7 +294,9 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
       { key: 'bytes', delete: true },
       { key: 'text', value: 'b\n' },
     ]);
-    expect(await callSurfstore(['kv', 'export', '--from-backup', backups]).output()).to.equal(before.trim());
+    expect(withoutHeader(await callSurfstore(['kv', 'export', '--from-backup', backups]).output())).to.equal(
+      before.trim(),
+    );
     expect(await exported('--from-backup', backups, '--', 'db:5432')).to.equal(END);
     expect(await run('kv', 'export', 'localhost:9001', '--from-backup', backups)).to.include({
       status: 2,
@@ -291,47 +307,51 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
       ['--from-backup', backups],
     ]) {
       expect(await exported(...past)).to.equal(before);
-      expect(await run('diff', '--patch', ...past)).to.include({
+      expect(await run('diff', '--files', '--patch', ...past)).to.include({
         status: 1,
         stdout: 'changed notes.txt\n--- a/notes.txt\n+++ b/notes.txt\n@@ -1,2 +1,2 @@\n one\n-two\n+2\n',
       });
+      expect(await run('diff', '--json', ...past)).to.include({
+        status: 1,
+        stdout: lines(
+          { change: 'changed', of: 'files', name: 'notes.txt' },
+          { change: 'deleted', of: 'keys', name: 'bytes' },
+          { change: 'changed', of: 'keys', name: 'text' },
+        ),
+      });
+      expect(await run('diff', 'text', ...past)).to.include({ status: 1, stdout: 'changed text\n' });
+      expect(await run('diff', 'txet', ...past)).to.include({ status: 2 });
       expect((await run('diff', '--keys', '--patch', ...past)).stdout).to.equal(
         'deleted bytes\n(no patch: it is binary)\nchanged text\n--- a/text\n+++ b/text\n@@ -1,1 +1,1 @@\n-a\n+b\n',
       );
     }
   });
 
-  it('call a key changed if it expires on one side, and warn of a prefix that matches nothing', async () => {
+  it('call a key changed if it expires on one side', async () => {
     await client.transact([{ key: 'a', value: '1', ttl_ms: 600_000 }]);
     expect(await run('diff', '--file', saved(A + END))).to.include({ status: 1, stdout: 'changed a\n' });
-    const { status, stderr } = await run('diff', '/a', '--file', saved(A + END));
-    expect([status, stderr.includes('neither a cluster file')]).to.deep.equal([0, true]);
   });
 
-  it('exit with 2 from diff --fail-on-empty only if nothing was compared', async () => {
+  it('exit with 2 from diff if nothing was compared', async () => {
     await imported(A + END);
-    const statusOf = async (...args: string[]) => (await run('diff', '--fail-on-empty', ...args)).status;
+    const statusOf = async (...args: string[]) => (await run('diff', ...args)).status;
     expect(await statusOf('/a', '--file', saved(A + END))).to.equal(2);
-    expect(await statusOf('a', '--file', saved(A + END))).to.equal(0);
+    expect(await statusOf('a', '--file', saved(A + END), '--fail-on-empty')).to.equal(0);
     expect(await statusOf('a', '--file', saved(END))).to.equal(1);
   });
 
   it('refuse a missing cluster file as a prefix that matches nothing, unless it is certainly the prefix', async () => {
-    for (const command of [
-      ['kv', 'export'],
-      ['diff', '--file', saved(END)],
-    ]) {
-      const statusOf = async (...args: string[]) => (await run(...command, ...args)).status;
-      for (const name of ['production.txt', './production', '/etc/surfstore/cluster']) {
-        expect(await statusOf(name), name).to.equal(2);
-        expect([await statusOf('--', name), await statusOf(cluster.configFile, name)]).to.deep.equal([0, 0]);
-      }
-      expect([await statusOf('production'), await statusOf('/etc/app/')]).to.deep.equal([0, 0]);
+    const statusOf = async (...args: string[]) => (await run('kv', 'export', ...args)).status;
+    for (const name of ['production.txt', './production', '/etc/surfstore/cluster']) {
+      expect(await statusOf(name), name).to.equal(2);
+      expect([await statusOf('--', name), await statusOf(cluster.configFile, name)]).to.deep.equal([0, 0]);
+      expect((await run('diff', '--file', saved(END), name)).stderr).to.include('is not a cluster file');
     }
+    expect([await statusOf('production'), await statusOf('/etc/app/')]).to.deep.equal([0, 0]);
     const text = lines({ key: 'motd.txt', value: 'hello' }) + END;
     expect(await run('diff', 'motd.txt', '--file', saved(text))).to.include({ status: 1 });
     await imported(text);
-    expect(await run('kv', 'export', 'motd.txt')).to.include({ status: 0, stdout: text });
+    expect(await exported('motd.txt')).to.equal(text);
   });
 
   it('mark the output of a failed export, so that no import takes the rest for all keys', async () => {
@@ -367,31 +387,68 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     expect(program.stdout).to.equal(FAILED);
   });
 
-  it('leave the neighbors of an exported folder alone, and name what they delete', async () => {
-    const keysOf = (...keys: string[]) => lines(...keys.map((key) => ({ key, value: '1' }))) + END;
-    await imported(keysOf('app', 'app-admin/password', 'app/a', 'app/gone', 'db/a'));
-    for (const flags of [['--dry-run'], []]) {
-      const { status, stdout, stderr } = await imported(keysOf('app/a'), '--delete-missing', 'app', ...flags);
-      expect([status, stderr.match(/(?<=left )\S+/g)]).to.deep.equal([1, ['"app"', '"app-admin/password"']]);
-      expect(stdout + stderr).to.match(/^delete app\/gone$|^surfstore: deleted "app\/gone"$/m);
+  it('delete nothing outside the prefix of an export, nor a key that it has left out', async () => {
+    await setKeys('app/db/pool/size');
+    await client.transact([{ key: 'app/db/leader', value: 1, ttl_ms: 600_000 }]);
+    const text = await wholeExport('app/db/');
+    expect(text.split('\n')[0]).to.equal(
+      '{"begin":"surfstore kv export","prefix":"app/db/","count":1,"left_out":["app/db/leader"]}',
+    );
+    await clear();
+    await setKeys('prod/db/gone', 'prod/db/leader', 'prod/web/secret');
+    const deleting = (...flags: string[]) =>
+      imported(text, '--strip-prefix', 'app/', '--prefix', 'prod/', '--delete-missing', ...flags);
+    for (const flags of [[], ['--assume-complete']]) {
+      const { status, stderr } = await deleting('prod/', ...flags);
+      expect([status, stderr.includes('is an export of only "app/db/"')]).to.deep.equal([2, true]);
     }
-    expect(await exported()).to.equal(keysOf('app', 'app-admin/password', 'app/a', 'db/a'));
-    // This file may be an export of all keys.
-    const { status, stderr } = await imported(keysOf('app/a', 'db/a'), '--delete-missing', 'app');
-    expect([status, stderr.includes('2 other keys, such as "app"')]).to.deep.equal([0, true]);
-    expect(await imported(keysOf('app/a'), '--delete-missing', 'app')).to.include({ status: 0, stderr: '' });
-    expect(await exported()).to.equal(keysOf('app/a', 'db/a'));
+    expect(await storedKeys()).to.deep.equal(['prod/db/gone', 'prod/db/leader', 'prod/web/secret']);
+    expect(await deleting('prod/db/')).to.include({ status: 0 });
+    expect(await storedKeys()).to.deep.equal(['prod/db/leader', 'prod/db/pool/size', 'prod/web/secret']);
   });
 
-  it('warn of a narrower export, and of an export that was cut off before another', async () => {
-    const a = lines({ key: 't/a/1', value: '1' });
-    const b = lines({ key: 't/b/1', value: '1' });
-    await imported(a + b + lines({ key: 't/b/2', value: '1' }) + END);
-    const warningOf = async (text: string) =>
-      (await imported(text, '--delete-missing', 't/', '--dry-run')).stderr;
-    expect(await warningOf(a + END)).to.include('only "t/a/", but --delete-missing also covers 2 other keys');
-    expect(await warningOf(b + a + END)).to.include('is not sorted at line 2');
-    expect(await warningOf(b + END + a + END)).not.to.include('warning');
+  it('refuse an export that is cut off at any line, and import an edited one', async () => {
+    await setKeys('t/a', 't/b');
+    const whole = await wholeExport('t/');
+    const [header = '', a = '', b = '', end = ''] = whole.split(/(?<=\n)/);
+    await clear();
+    for (const text of [header, header + a, header + a + whole]) {
+      const { status, stderr } = await imported(text);
+      expect([status, stderr.includes('is cut off'), await exported()]).to.deep.equal([2, true, END]);
+    }
+    for (const text of [header + a + b, a, header + b + end, whole + lines({ key: 't/c', value: '1' })])
+      expect(await imported(text), text).to.include({ status: 0, stderr: '' });
+    expect(await imported(header + b + end, '--delete-missing', 't/')).to.include({ status: 0 });
+    expect(await storedKeys()).to.deep.equal(['t/b']);
+  });
+
+  const [a1 = '', b1 = ''] = ['t/a/1', 't/b/1'].map((key) => lines({ key, value: '1' }));
+  for (const { doubt, text, prefix = 't/' } of [
+    { doubt: 'has keys only under "t/a/"', text: a1 + END },
+    { doubt: 'has keys only under "t/"', text: a1 + b1 + END, prefix: 't' },
+    { doubt: 'is not sorted at line 2', text: b1 + a1 + END },
+    { doubt: 'keys are not followed by the last line', text: a1 + b1 },
+    { doubt: 'not followed by the last line of kv export', text: a1 + END + b1 },
+  ])
+    it(`delete only with --assume-complete after the doubt: ${doubt}`, async () => {
+      await setKeys('t-admin', 't/b/2');
+      const { status, stderr } = await imported(text, '--delete-missing', prefix);
+      expect(stderr).to.include(doubt).and.include('--assume-complete');
+      expect([status, await storedKeys()]).to.deep.equal([2, ['t-admin', 't/b/2']]);
+      expect(await imported(text, '--delete-missing', prefix, '--assume-complete')).to.include({ status: 0 });
+      expect(await storedKeys())
+        .to.include('t/a/1')
+        .and.not.include('t/b/2');
+    });
+
+  it('delete nothing if a key cannot be written', async () => {
+    await setKeys('t/old');
+    await client.transact([{ key: 't/new', value: 1, ttl_ms: 600_000 }]);
+    for (const flags of [['--dry-run'], []]) {
+      const text = lines({ key: 't/new', value: '1' }) + END;
+      const { status, stdout } = await imported(text, '--delete-missing', 't/', ...flags);
+      expect([status, stdout.includes('t/old'), await storedKeys()]).to.deep.equal([1, false, ['t/old']]);
+    }
   });
 
   for (const { name, redirection } of [
@@ -444,7 +501,7 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     for (const args of [
       ['kv', 'export'],
       ['kv', 'import', other, '--dry-run'],
-      ['kv', 'import', saved(evil)],
+      ['kv', 'import', saved(lines({ key: evil, value: 1 }, { key: evil, value: 2 }))],
       ['diff', '--patch', '--file', other],
     ]) {
       const terminal = [

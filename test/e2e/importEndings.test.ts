@@ -21,6 +21,7 @@ const token = newToken();
 const limitedToken = newToken();
 const toExport = (keys: Record<string, string>, prefix: string) =>
   [
+    { begin: 'surfstore kv export', prefix, count: Object.keys(keys).length, left_out: [] },
     ...Object.entries(keys).map(([key, value]) => ({ key: prefix + key, value })),
     { end: 'surfstore kv export' },
   ]
@@ -28,13 +29,14 @@ const toExport = (keys: Record<string, string>, prefix: string) =>
     .join('');
 
 const long = 'x'.repeat(20_000);
-const OLD = { a: 'a long old value', c: 'old', gone: 'old', same: 'same' };
-const NEW = { a: 'short', b: long, c: 'new', d: long, e: long, same: 'same' };
-/** The import writes these keys in three transactions, each of which makes the state grow. */
+const OLD = { a: 'a long old value', c: 'old', gone: 'old', lost: 'old', same: 'same' };
+const NEW = { a: 'short', b: long, c: 'new', d: long, e: long, f: 'new', same: 'same' };
+/** The import writes these keys in four transactions. All but the last make the state grow. */
 const TRANSACTIONS = [
   ['a', 'b'],
   ['c', 'd'],
-  ['e', 'gone'],
+  ['e', 'f'],
+  ['gone', 'lost'],
 ];
 
 /** What a relay does with an attempt of the chosen transaction, or of a later one. */
@@ -187,9 +189,9 @@ describe('an import or a revert that ends early', function () {
           `${added} added, ${counted.length - added - deleted} changed, ${deleted} deleted, 1 unchanged` +
             (expected.confirmed ? '' : ', 2 unknown'),
         );
-        expect(stderr.includes(`surfstore: deleted "${prefix}gone"`)).to.equal(deleted === 1);
+        expect(stderr.includes(`surfstore: deleted "${prefix}gone"`)).to.equal(deleted > 0);
         expect(stderr.includes(`may have deleted "${prefix}gone"`)).to.equal(
-          !expected.confirmed && chosen === 2,
+          !expected.confirmed && chosen === 3,
         );
 
         await run('kv', 'set', `${prefix}theirs`, 'kept');
@@ -197,7 +199,7 @@ describe('an import or a revert that ends early', function () {
         expect(await exported(prefix)).to.equal(toExport({ ...OLD, theirs: 'kept' }, prefix));
         if (isAlone) await run('kv', 'delete', '--prefix', 'ballast/');
       }
-      if (isAlone) for (const chosen of TRANSACTIONS.keys()) await check(chosen);
+      if (isAlone) for (const chosen of TRANSACTIONS.slice(0, -1).keys()) await check(chosen);
       else await Promise.all(TRANSACTIONS.map((_keys, chosen) => check(chosen)));
     });
 
@@ -207,7 +209,18 @@ describe('an import or a revert that ends early', function () {
       0,
       (attempt) => (attempt.isFirst ? loseAnswer(attempt) : attempt.forward()),
     );
-    expect([status, stdout.split(';')[0]]).to.deep.equal([0, '6 added, 0 changed, 0 deleted, 0 unchanged']);
+    expect([status, stdout.split(';')[0]]).to.deep.equal([0, '7 added, 0 changed, 0 deleted, 0 unchanged']);
+  });
+
+  it('keeps the old name of a key whose new name another client has written meanwhile', async () => {
+    await run('kv', 'import', fileOf({ old: 'secret' }, 'p/'));
+    const { status, stderr } = await runDisturbed(
+      (config) => ['kv', 'import', config, fileOf({ new: 'secret' }, 'p/'), '--delete-missing', 'p/'],
+      0,
+      ({ forward }) => run('kv', 'set', 'p/new', 'theirs').then(() => forward()),
+    );
+    expect([status, stderr.includes('so nothing is deleted')]).to.deep.equal([1, true]);
+    expect(await exported('p/')).to.equal(toExport({ new: 'theirs', old: 'secret' }, 'p/'));
   });
 
   it('says if its token does not cover the prefix of its undo', async () => {

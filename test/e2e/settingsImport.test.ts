@@ -25,7 +25,7 @@ describe('kv import and diff with settings and prefixes', function () {
   const imported = (text: string, ...flags: string[]) => run('kv', 'import', saved(text), ...flags);
 
   async function keys(): Promise<Record<string, unknown>> {
-    const lines = (await run('kv', 'export')).stdout.trim().split('\n').slice(0, -1);
+    const lines = (await run('kv', 'export')).stdout.trim().split('\n').slice(1, -1);
     return Object.fromEntries(
       lines.map((line) => Object.values(JSON.parse(line) as object) as [string, unknown]),
     );
@@ -93,12 +93,23 @@ describe('kv import and diff with settings and prefixes', function () {
     );
   });
 
-  it('warn of a prefix without a separator, and use it as it is', async () => {
-    expect((await imported('a: 1', '--format', 'yaml', '--prefix', 'app')).stderr).to.include('"appa"');
-    expect((await imported('s: { a: 1 }', ...yaml, '--strip-prefix', 's')).stderr).to.include('"app//a"');
-    expect(await keys()).to.deep.equal({ appa: '1', 'app//a': '1' });
+  it('read JSON with comments, in the built program', async () => {
+    const args = ['kv', 'import', cluster.configFile, saved('{ // note\n"a": 1.10 }'), '--format', 'json'];
+    await surfstore(args, { env: { SURFSTORE_TOKEN: operator } }).output();
+    expect(await keys()).to.deep.equal({ a: '1.10' });
   });
 
+  it('name the flag that compares only what a token can read, and export no more than that', async () => {
+    await imported('a: 1', ...yaml);
+    const revision = String((await client.getHistory()).revision);
+    const { status, stderr } = await runAs(limited, 'diff', 'app/', '--at', revision);
+    expect([status, stderr.includes('to compare only keys, add --keys')]).to.deep.equal([2, true]);
+    expect(await runAs(limited, 'diff', 'app/', '--at', revision, '--keys')).to.include({ status: 0 });
+    expect((await runAs(limited, 'kv', 'export')).stdout).not.to.include('"prefix"');
+  });
+
+  const etcd = '{"header":{"revision":2},"kvs":[{"key":"YQ==","value":"MQ=="}],"count":1}';
+  const deleting = ['--prefix', 'app/', '--delete-missing', 'app/'];
   for (const [text, flags, reason] of [
     ['z: 1\na/b: 1\na:\n  b: 1', yaml, 'line 4: line 2 also gives the key "app/a/b"'],
     ['A=1\nA=1', ['--format', 'env'], 'line 2: line 1 also gives the key "A"'],
@@ -109,6 +120,12 @@ describe('kv import and diff with settings and prefixes', function () {
     ['a: 1', [...yaml, '--delete-missing', '', '--all'], 'cannot reach beyond --prefix'],
     ['a: 1', ['--format', 'yaml', '--prefix', '--dry-run'], 'needs a prefix as its value'],
     ['a: 1', ['--format', 'yaml', '--prefix', 'app', '--delete-missing', 'app'], 'add the slash'],
+    ['a: 1', ['--format', 'yaml', '--prefix', 'prod'], '--prefix does not end with a separator'],
+    ['s: { a: 1 }', [...yaml, '--strip-prefix', 's'], '--strip-prefix does not end with a separator'],
+    [etcd, ['--format', 'json', ...deleting], 'omit --format'],
+    [etcd, ['--format', 'yaml', ...deleting], 'omit --format'],
+    ['{"header":{"revision":2,"raft_term":1}}', ['--format', 'json', ...deleting], 'omit --format'],
+    ['{"error":"surfstore kv export has failed"}', ['--format', 'json', ...deleting], 'omit --format'],
     ['db:\n  port: 1', [], 'add --format yaml'],
     ['{ "db": { "port": 1 } }', [], 'add --format json'],
     ['PORT=1', [], 'add --format env'],

@@ -1,4 +1,5 @@
 // Finds, reads and verifies the files of changes.
+import { isUtf8 } from 'node:buffer';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -6,10 +7,10 @@ import type { ChangeRecord, ChangesHeader, ChangesTimestamp, Checkpoint } from '
 import type { AbsentLine } from '../../protocol/backupFormat.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { blocksOf } from '../../server/blocks/referencedBlocks.js';
-import { decodeText } from '../../util/decodeText.js';
 import { codeOf, messageOf } from '../../util/errors.js';
-import { objectIn } from '../backupFile.js';
-import { readOuterLines } from '../outerLines.js';
+import { EncodingError } from '../../util/utf8.js';
+import { notUtf8, objectIn } from '../backupFile.js';
+import { linesIn, readOuterLines } from '../outerLines.js';
 import { ifMissing } from '../savedBlocks.js';
 
 /**
@@ -34,6 +35,8 @@ export class ChangeFile {
   checkpointLine = '';
   /** Why the rest of the file cannot be read. Lines that merely lack their checkpoint are not damage. */
   damage: string | undefined;
+  /** Whether that is because the file is not UTF-8. */
+  isNotUtf8 = false;
   /** With `isHeaderOnly`: the last line if it looks like a checkpoint. Its checksum has not been verified. */
   unverifiedEnd: Checkpoint | undefined;
   private readonly lines: string[];
@@ -46,6 +49,9 @@ export class ChangeFile {
   ) {
     this.lines = this.read(isHeaderOnly);
     this.damage ??= this.verify();
+    // A torn last line is no damage, whatever its bytes are.
+    this.isNotUtf8 &&= this.damage !== undefined;
+    if (this.isNotUtf8) this.damage = notUtf8(path);
   }
 
   /** Parses only the selected lines. */
@@ -69,7 +75,7 @@ export class ChangeFile {
     }
   }
 
-  /** As for a backup, another encoding, other line endings and blank lines are not corruption. */
+  /** As for a backup, other line endings and blank lines are not corruption. */
   private read(isHeaderOnly: boolean): string[] {
     try {
       if (statSync(this.path).size > FILE_BYTES_MAX) this.damage = `is larger than ${FILE_BYTES_MAX} bytes`;
@@ -78,12 +84,13 @@ export class ChangeFile {
         if (CHECKPOINT_START.test(last)) this.unverifiedEnd = objectIn(last) as Checkpoint | undefined;
         return first === '' ? [] : [first];
       } else {
-        const text = decodeText(readFileSync(this.path));
-        const lines = text.split(text.includes('\r') ? /[\r\n]/ : '\n').map((line) => line.trim());
-        return lines.filter((line) => line !== '');
+        const bytes = readFileSync(this.path);
+        this.isNotUtf8 = !isUtf8(bytes) || bytes.subarray(0, 2).includes(0);
+        return linesIn(bytes);
       }
     } catch (error) {
-      if (!['ENOENT', 'EISDIR', 'EIO'].includes(codeOf(error) ?? '')) throw error;
+      this.isNotUtf8 = error instanceof EncodingError;
+      if (!this.isNotUtf8 && !['ENOENT', 'EISDIR', 'EIO'].includes(codeOf(error) ?? '')) throw error;
       this.damage = codeOf(error) === 'ENOENT' ? 'is missing' : `cannot be read: ${messageOf(error)}`;
     }
     return [];
@@ -93,7 +100,7 @@ export class ChangeFile {
     const { lines } = this;
     const version = /^\{"format":"surfstore-changes","version":(\d+),/.exec(lines[0] ?? '')?.[1];
     if (lines.length === 0) return 'is empty';
-    if (version === undefined) return 'is damaged at line 1, or is not a file of changes; is it compressed?';
+    if (version === undefined) return 'is damaged at line 1, or is not a file of changes';
     if (Number(version) > CHANGES_FORMAT.version)
       return `has format version ${version}, which only a newer version of SurfStore can read`;
     for (const [at, line] of lines.entries()) {

@@ -24,6 +24,8 @@ export interface CheckResult {
   /** A sentence for each file that is damaged or missing. */
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
+  /** The files of which a version has blocks that the cluster could not provide. */
+  readonly absent: ReadonlySet<string>;
   /** The files of which a version has no contents, although nothing is damaged. */
   readonly withoutContents: ReadonlySet<string>;
 }
@@ -63,7 +65,7 @@ function checkQuickly(catalog: Catalog): CheckResult {
   const newer = latestEntry(catalog)?.backup;
   if (newer?.header !== undefined && !newer.hasBothEnds)
     problems.push(`${join(catalog.directory, newer.name)} is cut off`);
-  return { catalog, periods, problems, warnings: [], withoutContents: new Set() };
+  return { catalog, periods, problems, warnings: [], absent: new Set(), withoutContents: new Set() };
 }
 
 async function checkContents(catalog: Catalog, saved: SavedBlocks): Promise<CheckResult> {
@@ -88,6 +90,7 @@ async function checkContents(catalog: Catalog, saved: SavedBlocks): Promise<Chec
     periods,
     problems: [...new Set(found), ...lostBlocks(all, saved)],
     warnings: warningsOf(all),
+    absent: new Set(lacks.flatMap(({ name, absent }) => (absent.size > 0 ? name : []))),
     withoutContents: new Set(lacks.map(({ name }) => name)),
   };
 }
@@ -117,16 +120,5 @@ function warningsOf(all: readonly Contents[]): string[] {
           `the blocks of ${namesText(pending.map(({ name }) => name))}; if that lasts, its log says why`,
       );
   }
-  const absent = all.flatMap(({ lacks }) =>
-    lacks.flatMap(({ name, absent }) => (absent.size > 0 ? name : [])),
-  );
-  return absent.length === 0 ? warnings : [...warnings, absentWarning(`blocks of ${namesText(absent)}`)];
-}
-
-/** The course's clients write hashes that never have a block, so this is no failure. */
-export function absentWarning(what: string): string {
-  return (
-    `warning: the backup lacks ${what}, which the cluster could not provide; ` +
-    'unless the clients keep their blocks elsewhere, run surfstore blocks verify, and then restart backup follow'
-  );
+  return warnings;
 }

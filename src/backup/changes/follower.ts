@@ -28,7 +28,6 @@ import { blocksText, namesText, SavedBlocks } from '../savedBlocks.js';
 import { BlockFetcher } from './blockFetcher.js';
 import { ChangeFile, changePathIn, CHANGES_FOLDER, firstNumberAt } from './changeFile.js';
 import { ChangeWriter } from './changeWriter.js';
-import { absentWarning } from './check.js';
 import {
   completeMoments,
   markReplaced,
@@ -329,6 +328,14 @@ class Follower {
     }
     await sleep(this.basePauseMs, undefined, { signal: source.signal }).catch(() => undefined);
   }
+}
+
+/** The follower goes on, because every later change would be lost if it stopped. `backup check` fails instead. */
+function absentWarning(what: string): string {
+  return (
+    `warning: the backup lacks ${what}, which the cluster could not provide; ` +
+    'unless the clients keep their blocks elsewhere, run surfstore blocks verify, and then restart backup follow'
+  );
 }
 
 /** An outage of the cluster, or a disk that is full or failing. */

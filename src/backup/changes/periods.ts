@@ -11,6 +11,7 @@ import {
   momentText,
 } from '../../protocol/allChanges.js';
 import { BackupError } from '../../protocol/backupFormat.js';
+import { notUtf8 } from '../backupFile.js';
 import type { ListedBackup } from '../listedBackups.js';
 import { ChangeFile, changeNumbersIn, changePathIn, hasEndMark } from './changeFile.js';
 
@@ -165,12 +166,14 @@ export function findBases(period: Period, backups: readonly ListedBackup[], begi
       return { text: `${changePathIn(directory, number - 1)} is missing`, number };
     // The oldest file that a prune keeps still names the base before it.
     else if (backup === undefined && (number !== first?.number || (named.length === 1 && !isCutOff))) {
-      const exists = backups.some(({ name }) => name === base.file);
+      const listed = backups.find(({ name }) => name === base.file);
       // No moment needs a base between two others, so an operator may delete one that is damaged.
-      if (!exists && bases.length > 0 && named.slice(at + 1).some(([later]) => backupOf(later, backups)))
+      if (!listed && bases.length > 0 && named.slice(at + 1).some(([later]) => backupOf(later, backups)))
         return [];
-      const what = exists ? 'is cut off or unreadable, or another backup has replaced it' : 'is missing';
-      return { text: `${join(directory, base.file)} ${what}`, number };
+      const path = join(directory, base.file);
+      if (listed?.isNotUtf8 === true) return { text: `${path} ${notUtf8(path)}`, number };
+      const what = listed ? 'is cut off or unreadable, or another backup has replaced it' : 'is missing';
+      return { text: `${path} ${what}`, number };
     }
     return [];
   });

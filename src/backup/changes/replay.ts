@@ -100,7 +100,7 @@ export async function replayComplete(selection: Selection, warn: Warn): Promise<
     .map(({ name }) => name);
   warn(
     `warning: revisions ${lastComplete.revision + 1} to ${selection.revision} are recorded, but lack blocks of ${namesText(incompleteNames)} in ${saved.folder}, ` +
-      `so the changes from ${lastComplete.time} to ${period.end.through.time} are left out; to get them without those blocks, ` +
+      `so the changes from ${lastComplete.time} to ${period.end.through.time} are incomplete; to get them without those blocks, ` +
       `select revision ${selection.revision}, and give backup restore --allow-missing-blocks`,
   );
   // The heap may be too small for two states.

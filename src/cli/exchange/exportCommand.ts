@@ -3,13 +3,13 @@ import { listBackup } from '../../backup/backupPast.js';
 import type { Moment } from '../../client/index.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import type { Listing } from '../../protocol/pagedReads.js';
-import type { KeyRecord } from '../../protocol/records.js';
+import { type KeyRecord, liveRecord } from '../../protocol/records.js';
 import { withMetadataClient } from '../data/revisionCommands.js';
 import { refuseMistakenCluster } from '../shared/clusterArgument.js';
 import { clientCommand, type ClientFlags, printJsonLines, warn } from '../shared/command.js';
 import { atOption } from '../shared/moment.js';
 import { beginExport, endExport } from './exportOutput.js';
-import { END_LINE, toExportLine } from './keyFormats.js';
+import { END_LINE, type ExportHeader, toExportLine } from './keyFormats.js';
 import { BACKUP_HELP, listCluster, openBackup, prefixScope, selectPermanent } from './listings.js';
 
 interface Flags extends ClientFlags {
@@ -34,14 +34,24 @@ async function exportKeys(config: string, prefix: string, flags: Flags, command:
   const exportRecords = async (records: Listing['records'], source: string): Promise<void> => {
     if (records.size === 0) refuseMistakenCluster(command, prefix);
     if (records.size === 0 && prefix !== '') warn(`no key begins with ${JSON.stringify(prefix)}`);
-    const keys = [...selectPermanent(records, source).values()] as KeyRecord[];
+    const selected = selectPermanent(records, source);
+    const keys = [...selected.values()] as KeyRecord[];
+    const leftOut = [...records.keys()].filter(
+      (name) => !selected.has(name) && liveRecord(records.get(name)),
+    );
+    const header: ExportHeader = {
+      begin: END_LINE.end,
+      prefix,
+      count: keys.length,
+      left_out: leftOut.sort(),
+    };
     keys.sort((one, other) => (one.name < other.name ? -1 : 1));
     treatOutputAs('stream');
-    await printJsonLines([...keys.map(toExportLine), END_LINE]);
+    await printJsonLines([header, ...keys.map(toExportLine), END_LINE]);
     endExport(false);
   };
   if (fromBackup !== undefined)
-    return exportRecords(listBackup(await openBackup(fromBackup, scope, at), scope), 'the backup');
+    return exportRecords(listBackup(await openBackup(fromBackup, false, at), scope), 'the backup');
   return withMetadataClient(config, flags, async (client) =>
     exportRecords((await listCluster(client, scope, at)).records, 'the cluster'),
   );

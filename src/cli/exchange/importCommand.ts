@@ -7,16 +7,18 @@ import { counted } from '../../util/format.js';
 import { withContents } from '../data/contentCommands.js';
 import { type ClientFlags, CommandError, EXIT, parseCount, warn, writeCommand } from '../shared/command.js';
 import { WriteLedger } from '../undo/writeLedger.js';
+import { limitDeletions } from './deletions.js';
 import { historyBytesOf, planImport, requireSizes } from './importPlan.js';
 import { ImportRun, readHistory } from './importRun.js';
 import { KEY_FILE_MIB_MAX, KeyFile } from './keyFile.js';
-import { findFlagWithoutSeparator, type KeyFileFlags, withKeyFileFlags } from './keyFileFlags.js';
-import { findCommonPrefix, selectPermanent } from './listings.js';
+import { type KeyFileFlags, withKeyFileFlags } from './keyFileFlags.js';
+import { selectPermanent } from './listings.js';
 
 interface Flags extends ClientFlags, KeyFileFlags {
   readonly patch?: boolean;
   readonly dryRun?: boolean;
   readonly deleteMissing?: string;
+  readonly assumeComplete?: boolean;
   readonly all?: boolean;
   readonly transactionKeys: number;
 }
@@ -34,6 +36,10 @@ export function importCommand(kv: Command): void {
       `the output of kv export, kv get --prefix, consul kv export or etcdctl get --prefix -w json, up to ${KEY_FILE_MIB_MAX} MiB, or settings with --format; - is stdin`,
     )
     .option('--delete-missing <prefix>', 'also delete the keys with this prefix that the file lacks')
+    .option(
+      '--assume-complete',
+      'with --delete-missing: delete even if the file may lack some keys of its source',
+    )
     .option('--all', "allow the empty prefix '', which covers every key")
     .option(
       '--transaction-keys <count>',
@@ -63,22 +69,19 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
       `--delete-missing cannot reach beyond --prefix; give it a prefix that begins with ${JSON.stringify(flags.prefix)}`,
       EXIT.usage,
     );
-  const flag = prefix === undefined ? undefined : findFlagWithoutSeparator(flags);
-  if (flag !== undefined)
-    throw new CommandError(
-      `${flag} does not end with a separator, so --delete-missing would delete the keys that the file means; add the slash`,
-      EXIT.usage,
-    );
   if (flags.patch === true && !dryRun) throw new CommandError('--patch needs --dry-run', EXIT.usage);
   const file = await KeyFile.read(path, flags);
   const names = [...selectPermanent(file.records, file.title).keys()];
-  requireComplete(file, names, prefix);
+  if (prefix !== undefined && !names.some((name) => name.startsWith(prefix)))
+    throw new CommandError(
+      `${file.title} has no key that begins with ${JSON.stringify(prefix)}; to delete all those keys, use kv delete --prefix`,
+      EXIT.usage,
+    );
   await withContents(config, { timeout, note }, async ({ session, blocks }) => {
     const ledger = new WriteLedger(session.connection);
     const store = revertStore(ledger.client, blocks);
     const { comparison, plan } = await planImport(store, file, prefix);
-    const neighbors = spareNeighbors(plan, file, prefix ?? '');
-    if (prefix !== undefined && !file.hasSettings) warnOfCoverage(plan, file, prefix);
+    if (prefix !== undefined) limitDeletions(plan, file, prefix, flags.assumeComplete === true);
     await requireSizes(plan.steps, file, config);
     const history = await readHistory(store);
     if (history !== undefined) warnOfBudget(plan, comparison, history.keys);
@@ -86,66 +89,8 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
     const run = new ImportRun(store, plan, unchanged);
     if (dryRun) await run.show(flags.patch === true ? comparison : undefined);
     else await ledger.run(() => run.write(comparison, ledger, history, flags.transactionKeys));
-    const folder = JSON.stringify(`${prefix ?? ''}/`);
-    for (const name of neighbors)
-      warn(`left ${JSON.stringify(name)} alone, because every key of ${file.title} begins with ${folder}`);
     run.requireSuccess(dryRun ? 'cannot be imported' : 'could not be imported');
-    if (neighbors.length > 0)
-      throw new CommandError(
-        `--delete-missing also covers ${counted(neighbors.length, 'key')} outside ${folder}; add the slash to its prefix, or delete them with kv delete`,
-      );
   });
-}
-
-/** Only a deletion needs a complete file. Any other import gets a warning. */
-function requireComplete(
-  { whyIncomplete, title }: KeyFile,
-  names: readonly string[],
-  prefix: string | undefined,
-): void {
-  if (prefix === undefined) {
-    if (whyIncomplete !== undefined) warn(`warning: ${whyIncomplete}`);
-  } else if (whyIncomplete !== undefined)
-    throw new CommandError(`--delete-missing needs all keys, and ${whyIncomplete}`, EXIT.usage);
-  else if (!names.some((name) => name.startsWith(prefix)))
-    throw new CommandError(
-      `${title} has no key that begins with ${JSON.stringify(prefix)}; to delete all those keys, use kv delete --prefix`,
-      EXIT.usage,
-    );
-}
-
-/**
- * An export of `app/` says nothing about `app-admin/password`, which the prefix `app` covers too.
- *
- * @returns the keys whose deletion was removed from the plan
- */
-function spareNeighbors(plan: Plan, file: KeyFile, prefix: string): string[] {
-  const folder = `${prefix}/`;
-  if (prefix === '' || prefix.endsWith('/')) return [];
-  if (![...file.records.keys()].every((name) => name.startsWith(folder))) return [];
-  const neighbors = deletedOutside(plan, folder);
-  for (const name of neighbors) plan.steps.delete(name);
-  return neighbors;
-}
-
-/** Unlike a missing slash, these signs have innocent explanations too. */
-function warnOfCoverage(plan: Plan, { records, title, unsortedLine }: KeyFile, prefix: string): void {
-  const common = findCommonPrefix([...records.keys()].filter((name) => name.startsWith(prefix)));
-  const folder = common.slice(0, common.lastIndexOf('/') + 1);
-  const outside = deletedOutside(plan, folder);
-  if (outside[0] !== undefined)
-    warn(
-      `warning: ${title} may be an export of only ${JSON.stringify(folder)}, but --delete-missing also covers ` +
-        `${counted(outside.length, 'other key')}, such as ${JSON.stringify(outside[0])}`,
-    );
-  if (unsortedLine !== undefined && [...plan.steps.values()].some((step) => step.delete === true))
-    warn(
-      `warning: ${title} is not sorted at line ${unsortedLine}; if another export begins there, the previous one was cut off`,
-    );
-}
-
-function deletedOutside({ steps }: Plan, folder: string): string[] {
-  return [...steps].flatMap(([name, step]) => (step.delete === true && !name.startsWith(folder) ? name : []));
 }
 
 function warnOfBudget(plan: Plan, comparison: Comparison, { bytes_max: bytesMax }: HistoryUsage): void {

@@ -38,17 +38,17 @@ export async function planImport(
   return { comparison, plan: planRevert(comparison) };
 }
 
-/**
- * Values that shrink come first, to make room in a full store. Deletions come last, so that an interrupted import has not
- * deleted the old name of a key before it has written the new name.
- */
-export function orderSteps({ steps }: Plan, comparison: Comparison): Step[] {
+/** Values that shrink come first, to make room in a full store. */
+export function orderSteps(
+  { steps }: Plan,
+  comparison: Comparison,
+): { readonly writes: Step[]; readonly deletions: Step[] } {
   const shrinking: Step[] = [];
   const growing: Step[] = [];
-  const deleting: Step[] = [];
+  const deletions: Step[] = [];
   for (const [name, step] of steps)
-    (step.delete === true ? deleting : growthOf(comparison, name) < 0 ? shrinking : growing).push(step);
-  return [...shrinking, ...growing, ...deleting];
+    (step.delete === true ? deletions : growthOf(comparison, name) < 0 ? shrinking : growing).push(step);
+  return { writes: [...shrinking, ...growing], deletions };
 }
 
 /** How much of the history's budget the changes of a plan take, besides their one author. */

@@ -21,6 +21,7 @@ const PAST_TENSE: Readonly<Record<Verb, string>> = { add: 'added', change: 'chan
 export class ImportRun {
   private readonly written: string[] = [];
   private readonly failures = new Map<string, string>();
+  private hasWithheldDeletions = false;
 
   constructor(
     private readonly store: RevertStore,
@@ -36,7 +37,9 @@ export class ImportRun {
 
   /** @param patched the values of the plan, if they are to be shown */
   async show(patched?: Comparison): Promise<void> {
-    const names = [...this.plan.steps.keys()];
+    const names = [...this.plan.steps.keys()].filter(
+      (name) => this.verbOf(name) !== 'delete' || this.mayDelete(),
+    );
     for (const name of names) {
       print(`${this.verbOf(name)} ${quoteName(name)}`);
       if (patched === undefined) continue;
@@ -59,20 +62,22 @@ export class ImportRun {
     stepsMax: number,
   ): Promise<void> {
     const { plan, written, failures } = this;
-    const steps = orderSteps(plan, comparison);
+    const { writes, deletions } = orderSteps(plan, comparison);
     try {
-      await withProgress('importing', 'keys', (progress) => {
+      await withProgress('importing', 'keys', async (progress) => {
         const report = new Report({
           planned: () => undefined,
           warning: warn,
-          action: (_action, name) => progress(written.push(name), steps.length),
+          action: (_action, name) => progress(written.push(name), plan.steps.size),
           failure: (name, reason) =>
             failures.set(
               name,
               reason === CONCURRENT_WRITE ? 'another client has changed it meanwhile' : reason,
             ),
         });
-        return new StepWriter(this.store, comparison, report, stepsMax).write(steps, plan.texts);
+        const writer = new StepWriter(this.store, comparison, report, stepsMax);
+        await writer.write(writes, plan.texts);
+        if (deletions.length > 0 && this.mayDelete()) await writer.write(deletions, plan.texts);
       });
     } catch (error) {
       this.nameFailures('could not be imported');
@@ -86,7 +91,15 @@ export class ImportRun {
   /** @throws CommandError */
   requireSuccess(outcome: string): void {
     this.nameFailures(outcome);
-    if (this.failures.size > 0) throw new CommandError(`${counted(this.failures.size, 'key')} ${outcome}`);
+    const consequence = this.hasWithheldDeletions ? ', so nothing is deleted' : '';
+    if (this.failures.size > 0)
+      throw new CommandError(`${counted(this.failures.size, 'key')} ${outcome}${consequence}`);
+  }
+
+  /** The old name of a renamed key must stay unless its new name has been written. */
+  private mayDelete(): boolean {
+    this.hasWithheldDeletions = this.failures.size > 0;
+    return !this.hasWithheldDeletions;
   }
 
   private nameFailures(outcome: string): void {

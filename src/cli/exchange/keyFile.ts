@@ -7,17 +7,19 @@ import { CLUSTER_KEY, type KeyRecord } from '../../protocol/records.js';
 import { findSyntaxError, notJson } from '../../protocol/valueInput.js';
 import { contentOf } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
-import { counted } from '../../util/format.js';
-import { CommandError, EXIT, terminalText, warn } from '../shared/command.js';
-import { warnOfRounding } from '../shared/givenValues.js';
+import { CommandError, EXIT, terminalText } from '../shared/command.js';
+import { requireExactNumbers } from '../shared/givenValues.js';
 import { nameOf, readLongInput } from '../shared/inputFile.js';
-import { findFlagWithoutSeparator, type KeyFileFlags } from './keyFileFlags.js';
+import { Coverage } from './coverage.js';
+import { type KeyFileFlags, requireSeparators } from './keyFileFlags.js';
 import {
   END_LINE,
   isEtcdAnswer,
+  isMisreadExport,
   type JsonObject,
   readConsulEntry,
   readEtcdEntry,
+  readHeader,
   readOwnEntry,
   withConsulExportNames,
 } from './keyFormats.js';
@@ -35,17 +37,13 @@ const LINE_END = /\r\n|\r|\n/;
 export class KeyFile {
   /** Includes the keys that an export would leave out. */
   readonly records = new Map<string, KeyRecord>();
-  /** The first line whose key precedes that of the line before, which does not happen within one export. */
-  unsortedLine: number | undefined;
+  readonly coverage = new Coverage();
   private readonly lines = new Map<string, number>();
-  private lacksEnd = false;
-  private lastEndLine: number | undefined;
-  private lastKey = '';
-  private hasMore = false;
   private charsSinceHeapCheck = 0;
 
   /** @param file a path, or `-` for stdin @throws CommandError, which names the line */
   static async read(file: string, flags: KeyFileFlags): Promise<KeyFile> {
+    requireSeparators(flags);
     const keys = new KeyFile(nameOf(file), flags);
     const { format } = flags;
     const text = await readLongInput(
@@ -55,10 +53,6 @@ export class KeyFile {
     );
     if (format === undefined) keys.addExport(text);
     else await keys.addSettings(text, format);
-    const [first] = keys.records.keys();
-    const flag = findFlagWithoutSeparator(flags);
-    if (first !== undefined && flag !== undefined)
-      warn(`warning: ${flag} does not end with a separator such as /, so the names are like ${shown(first)}`);
     return keys;
   }
 
@@ -72,17 +66,10 @@ export class KeyFile {
     return this.flags.format !== undefined;
   }
 
-  /** Undefined if the file shows that it has all the keys of its source. */
-  get whyIncomplete(): string | undefined {
-    if (this.hasMore)
-      return `${this.title} is incomplete, because etcd has more keys; run etcdctl without --limit`;
-    if (!this.lacksEnd) return undefined;
-    if (this.lastEndLine !== undefined)
-      return (
-        `${this.title} may be incomplete, because keys follow the last line of kv export, which is line ${this.lastEndLine}; ` +
-        'if you have added those keys, move that line to the end'
-      );
-    return `${this.title} may be incomplete, because it lacks the last line of kv export, ${JSON.stringify(END_LINE)}`;
+  /** The name that a key under `--prefix` has in the file. */
+  originalName(name: string): string {
+    const { prefix = '', stripPrefix = '' } = this.flags;
+    return stripPrefix + name.slice(prefix.length);
   }
 
   refuseKey(name: string, reason: string): CommandError {
@@ -94,6 +81,7 @@ export class KeyFile {
   }
 
   private async addSettings(text: string, format: SettingsFormat): Promise<void> {
+    const values = new Map<string, string>();
     let line = 1;
     try {
       for (const setting of await readSettings(text, format, (bytes) => this.requireHeap(bytes))) {
@@ -107,25 +95,33 @@ export class KeyFile {
           );
         this.records.set(record.name, record);
         this.lines.set(record.name, line);
+        values.set(setting.name, setting.value);
       }
     } catch (error) {
       if (error instanceof LineError) throw this.refuseLine(error.line, error.message);
       throw error instanceof InputError ? this.refuseLine(line, error.message) : error;
     }
     if (this.records.size === 0) throw this.refuseLine(1, 'the file has no key');
+    if (isMisreadExport(values))
+      throw this.refuseLine(
+        1,
+        'this is an export of keys, and not a file of settings; omit --format, and give etcdctl -w json',
+      );
   }
 
   private addExport(text: string): void {
     // The output of Consul is indented, and so is that of etcd after jq.
     const isDocument = /^\s*(?:\[|\{\s*[\r\n])/.test(text);
+    let line = 1;
     try {
       for (const [at, part] of (isDocument ? [text] : text.split(LINE_END)).entries())
-        if (part.trim() !== '') this.addJson(isDocument ? part : part.trim(), at + 1);
+        if (part.trim() !== '') this.addJson(isDocument ? part : part.trim(), (line = at + 1));
+      this.coverage.finish();
     } catch (error) {
+      if (error instanceof InputError) throw this.refuseLine(line, error.message);
       const format =
         this.records.size === 0 && text.length <= SETTINGS_MIB_MAX * MIB ? guessFormat(text) : undefined;
       if (format === undefined || !(error instanceof CommandError)) throw error;
-      // The error of the JSON parser would quote a value.
       const reason =
         format === 'json'
           ? error.message
@@ -137,24 +133,15 @@ export class KeyFile {
   private addJson(text: string, line: number): void {
     this.requireHeap(text.length);
     const json = this.parse(text, line);
-    if (Array.isArray(json)) {
-      const items = json.map(withConsulExportNames);
-      this.addList(items, readConsulEntry, text, line);
-      warnOfConsul(items as JsonObject[]);
-      return;
-    }
     const members = Object(json) as JsonObject;
-    if (isEtcdAnswer(members)) this.addEtcd(members, text, line);
-    else if (members['end'] === END_LINE.end && Object.keys(members).length === 1) {
-      this.lacksEnd = false;
-      this.lastEndLine = line;
-    } else {
+    if (Array.isArray(json)) this.addList(json.map(withConsulExportNames), readConsulEntry, text, line);
+    else if (isEtcdAnswer(members)) this.addEtcd(members, text, line);
+    else if ('begin' in members) this.coverage.begin(readHeader(members), line);
+    else if (members['end'] === END_LINE.end && Object.keys(members).length === 1) this.coverage.end();
+    else {
       this.add(json, readOwnEntry, line);
-      const { key = '' } = members as { readonly key?: string };
-      if (this.lacksEnd && key < this.lastKey) this.unsortedLine ??= line;
-      this.lastKey = key;
-      this.lacksEnd = true;
-      if (typeof members['value'] !== 'string') warnOfRounding(text);
+      this.coverage.addKey(String(members['key'] ?? members['name']), line);
+      if (typeof members['value'] !== 'string') requireExactNumbers(text, `${this.title}, line ${line},`);
     }
   }
 
@@ -176,11 +163,17 @@ export class KeyFile {
   }
 
   private addEtcd({ kvs = [], more, count }: JsonObject, text: string, line: number): void {
-    if (!Array.isArray(kvs)) throw this.refuseLine(line, 'kvs must be a list, as in etcdctl get -w json');
+    if (!Array.isArray(kvs)) throw new InputError('kvs must be a list, as in etcdctl get -w json');
+    if (more === true || (kvs.length === 0 && Number(count) > 0))
+      throw new InputError(
+        'etcd has more keys than this answer; run etcdctl without --limit and --count-only',
+      );
     this.addList(kvs, readEtcdEntry, text, line);
-    this.hasMore ||= more === true || Number(count) > kvs.length;
+    if (Number(count) > kvs.length) this.coverage.doubt ??= 'it has fewer keys than etcd has counted';
     if (kvs.length > 0 && !kvs.some((entry: JsonObject) => 'value' in entry))
-      warn(`warning: all values in ${this.title} are empty, as they are after etcdctl get --keys-only`);
+      throw new InputError(
+        `no key has a value; run etcdctl without --keys-only, or store empty values on purpose with jq '.kvs[].value = ""'`,
+      );
   }
 
   /** Each entry has the line of its member `key`. */
@@ -239,15 +232,5 @@ export class KeyFile {
 
   private refuseLine(line: number, reason: string): CommandError {
     return new CommandError(`${this.title}, line ${line}: ${terminalText(reason, true)}`, EXIT.usage);
-  }
-}
-
-function warnOfConsul(entries: readonly JsonObject[]): void {
-  for (const member of ['flags', 'namespace', 'partition']) {
-    const having = entries.filter((entry) => Boolean(entry[member]) && entry[member] !== 'default');
-    if (having[0] !== undefined)
-      warn(
-        `warning: ignoring Consul's ${member} of ${counted(having.length, 'key')}, such as ${shown(String(having[0]['key']))}`,
-      );
   }
 }

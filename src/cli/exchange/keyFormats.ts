@@ -1,5 +1,4 @@
 // The format of `kv export`, and the other formats that `kv import` and `diff --file` read.
-import { shown } from '../../config/savedText.js';
 import { isBinaryName, nameOfBytes, stepOnKey } from '../../protocol/binaryNames.js';
 import { InputError } from '../../protocol/inputError.js';
 import { checkAnyKey, checkValue } from '../../protocol/keyInput.js';
@@ -7,9 +6,19 @@ import { CLUSTER_KEY, type KeyRecord } from '../../protocol/records.js';
 import { valueOfBytes } from '../../protocol/valueInput.js';
 import { expires } from '../../revert/plan.js';
 
+/** The first line of an export says what the export covers. */
+export interface ExportHeader {
+  readonly begin: typeof END_LINE.end;
+  readonly prefix: string;
+  /** The number of keys that follow. */
+  readonly count: number;
+  /** The keys under the prefix that exist, but are not exported. */
+  readonly left_out: readonly string[];
+}
+
 /** The last line of an export. */
 export const END_LINE = { end: 'surfstore kv export' } as const;
-/** The last line of an export that has failed. Release 0.8 refuses it for its unknown member. */
+/** The last line of an export that has failed. */
 export const FAILURE_LINE = { error: 'surfstore kv export has failed' } as const;
 
 export type JsonObject = Readonly<Record<string, unknown>>;
@@ -17,6 +26,36 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 const EXPORT_MEMBERS = ['key', 'binary_name', 'value', 'encoding'];
 const RECORD_MEMBERS = ['name', 'value', 'encoding', 'revision', 'created', 'version', 'ttl_ms', 'lease'];
 const ETCD_HEADER_MEMBERS = ['cluster_id', 'member_id', 'revision', 'raft_term'];
+
+/** A file of settings that has all the names of one of these lists is really the output of a command. */
+const SIGNATURES = [
+  ['header/revision', 'kvs'],
+  ['header/revision', 'header/raft_term'],
+  ['ClusterID', 'MemberID', 'RaftTerm'],
+  ['name', 'value', 'revision'],
+];
+
+/** Whether these settings are the members of an export, or of the answer of etcd. */
+export function isMisreadExport(settings: ReadonlyMap<string, string>): boolean {
+  return (
+    SIGNATURES.some((names) => names.every((name) => settings.has(name))) ||
+    (settings.get('kvs')?.startsWith('[{"key":') ?? false) ||
+    [settings.get('begin'), settings.get('end')].includes(END_LINE.end) ||
+    settings.get('error') === FAILURE_LINE.error
+  );
+}
+
+/** @throws InputError */
+export function readHeader({ begin, prefix, count, left_out: names }: JsonObject): ExportHeader {
+  if (
+    begin === END_LINE.end &&
+    typeof prefix === 'string' &&
+    typeof count === 'number' &&
+    Array.isArray(names)
+  )
+    return { begin, prefix, count, left_out: names.map(String) };
+  throw new InputError('the first line of an export has been changed; restore it, or remove it');
+}
 
 /** A copy of an expiring key would never expire, and a copy of the cluster's id would mislead `sync`. */
 export function isExported(record: KeyRecord): boolean {
@@ -38,11 +77,8 @@ export function readOwnEntry(entry: JsonObject): KeyRecord {
   refuseLoneItem(entry);
   const isRecord = 'name' in entry;
   const known = isRecord ? RECORD_MEMBERS : EXPORT_MEMBERS;
-  const unknown = Object.keys(entry).find((member) => !known.includes(member));
-  if (unknown !== undefined)
-    throw new InputError(
-      `the member ${shown(unknown)} is unknown; a line is like {"key":"a","value":"text"}`,
-    );
+  if (Object.keys(entry).some((member) => !known.includes(member)))
+    throw new InputError('this object has an unknown member; a line is like {"key":"a","value":"text"}');
   const name = checkAnyKey(entry[isRecord ? 'name' : 'key']);
   if (!isRecord && isBinaryName(name) !== (entry['binary_name'] === true))
     throw new InputError(
@@ -80,7 +116,16 @@ export function readConsulEntry(entry: JsonObject): KeyRecord {
         'add "flags":0 to each item, and if they are text, write one object on each line, like {"key":"a","value":"text"}',
     );
   }
-  return toRecord(checkAnyKey(key), valueOfBytes(readBase64('value', value === null ? '' : value)), false);
+  const isLock = Boolean(entry['session']);
+  const extra = ['flags', 'namespace', 'partition'].find(
+    (name) => Boolean(entry[name]) && entry[name] !== 'default',
+  );
+  if (extra !== undefined && !isLock)
+    throw new InputError(
+      `SurfStore cannot keep the ${extra} of this key of Consul; to import only names and values, pipe the input through ` +
+        "jq 'map({key: (.key // .Key), value: (.value // .Value), flags: 0})'",
+    );
+  return toRecord(checkAnyKey(key), valueOfBytes(readBase64('value', value === null ? '' : value)), isLock);
 }
 
 /** An answer without keys has only its header, which must not be confused with a setting of that name. */

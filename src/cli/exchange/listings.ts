@@ -1,7 +1,6 @@
 // The listings that `kv export`, `kv import` and `diff` work on.
 import type { FoundBackup } from '../../backup/backupAt.js';
-import { lastMomentOf } from '../../backup/changes/periods.js';
-import { blocksText, SavedBlocks } from '../../backup/savedBlocks.js';
+import { blocksText, namesUsing, SavedBlocks } from '../../backup/savedBlocks.js';
 import type { Moment } from '../../client/index.js';
 import { shown } from '../../config/savedText.js';
 import { type Listing, listRecords, type RecordReader } from '../../protocol/pagedReads.js';
@@ -12,9 +11,10 @@ import {
   liveRecord,
   type NameSpace,
 } from '../../protocol/records.js';
-import { covers, type Scope } from '../../revert/plan.js';
+import type { Scope } from '../../revert/plan.js';
 import { counted } from '../../util/format.js';
-import { explained, warnOfAbsent } from '../operate/backupCommand.js';
+import { type AbsentFlags, requireContents } from '../operate/absentBlocks.js';
+import { explained } from '../operate/backupCommand.js';
 import { foundText, readMoment } from '../operate/followCommand.js';
 import { CommandError, terminalText, warn } from '../shared/command.js';
 import { withProgress } from '../shared/progress.js';
@@ -35,40 +35,29 @@ export function listCluster(client: RecordReader, { of, name }: Scope, at?: Mome
 }
 
 /** Says on stderr which moment it has found. @throws CommandError */
-export async function openBackup(path: string, { of }: Scope, at: Moment | undefined): Promise<FoundBackup> {
+export async function openBackup(
+  path: string,
+  needsBlocks: boolean,
+  at: Moment | undefined,
+): Promise<FoundBackup> {
   const backup = await explained(`cannot read ${path}`, () =>
-    readMoment(path, at, '--at', at === undefined && of === 'files'),
+    readMoment(path, at, '--at', at === undefined && needsBlocks),
   );
   warn(foundText(backup));
   return backup;
 }
 
-/**
- * Reads the blocks of the files in the scope. Hashes that never had a block cause only a warning.
- *
- * @param at as for {@link openBackup}
- * @throws CommandError if a restore would lack blocks
- */
-export async function verifyBackup(backup: FoundBackup, scope: Scope, at: Moment | undefined): Promise<void> {
-  const files = [...backup.state.files.list()].filter(([name]) => covers(scope, name));
-  const advice = 'backup check names the backups and moments that can be restored';
+/** Reads the blocks of the files under the prefix. @throws CommandError if a restore would lack blocks */
+export async function verifyBackup(backup: FoundBackup, prefix: string, flags: AbsentFlags): Promise<void> {
+  const files = [...backup.state.files.list()].filter(([name]) => name.startsWith(prefix));
   const { lost, absent } = await withProgress('checking', 'blocks', async (progress) =>
     (await SavedBlocks.beside(backup.file, progress)).readFiles(files, backup.absent),
   );
   if (lost.size > 0)
     throw new CommandError(
-      `the backup lacks ${await blocksText([files], lost)}, so it cannot be restored; ${advice}`,
+      `the backup lacks ${await blocksText([files], lost)}, so it cannot be restored; backup check names the backups and moments that can be restored`,
     );
-  // The reader has gone back to an earlier moment, although the follower had saved the blocks of a later one.
-  if (
-    'period' in backup &&
-    at === undefined &&
-    (lastMomentOf([backup.period])?.revision ?? 0) > backup.revision
-  )
-    throw new CommandError(
-      `the backup has lost blocks of the files after revision ${backup.revision}; ${advice}`,
-    );
-  await warnOfAbsent([files], absent);
+  requireContents(await namesUsing([files], absent), flags);
 }
 
 /** The files that exist, and the keys that an export has. The other keys are counted on stderr. */

@@ -11,7 +11,7 @@ import { FIRST_REVISION_MAX, describeTimeline } from '../../backup/newTimeline.j
 import { pruneBackups } from '../../backup/prune.js';
 import { restoreBackup, type RestoreTarget } from '../../backup/restore.js';
 import { saveBackup } from '../../backup/save.js';
-import { type BackupFiles, blocksText, SavedBlocks } from '../../backup/savedBlocks.js';
+import { blocksText, namesUsing, SavedBlocks } from '../../backup/savedBlocks.js';
 import { blockLocationOf } from '../../config/bucketLocation.js';
 import { type ClusterConfig, serverOf } from '../../config/clusterFile.js';
 import { shellWord } from '../../config/ownCommand.js';
@@ -24,21 +24,24 @@ import { makeDirectory } from '../../server/storage/directory.js';
 import { StorageError } from '../../server/storage/storage.js';
 import { messageOf } from '../../util/errors.js';
 import { counted } from '../../util/format.js';
-import { parseAge } from '../shared/age.js';
+import { parseAge, parseInterval } from '../shared/age.js';
 import { CLUSTER_HELP, findMembers, readCluster } from '../shared/clusterArgument.js';
 import { CommandError, EXIT, parseDuration, print, warn } from '../shared/command.js';
 import { MOMENT_HELP, parseMoment, timeText } from '../shared/moment.js';
 import { withProgress } from '../shared/progress.js';
-import { checkDirectory, followCluster, foundText, readMoment, retireFollower } from './followCommand.js';
+import { type AbsentFlags, absentOption, requireContents } from './absentBlocks.js';
+import {
+  checkDirectory,
+  type CheckFlags,
+  followCluster,
+  foundText,
+  readMoment,
+  requireRevision,
+  retireFollower,
+} from './followCommand.js';
 
-interface SaveFlags {
+interface SaveFlags extends AbsentFlags {
   readonly timeout: number;
-  readonly allowMissingBlocks?: boolean;
-}
-
-interface CheckFlags {
-  readonly maxAge?: number;
-  readonly quick?: boolean;
 }
 
 interface PruneFlags {
@@ -47,13 +50,12 @@ interface PruneFlags {
   readonly dryRun?: boolean;
 }
 
-interface RestoreFlags {
+interface RestoreFlags extends AbsentFlags {
   readonly dataDir: string;
   readonly at?: Moment;
   readonly blocks?: string;
   readonly reusePrefix?: boolean;
   readonly firstRevision?: number;
-  readonly allowMissingBlocks?: boolean;
 }
 
 const EXIT_CODES = {
@@ -80,6 +82,7 @@ export function backupCommand(program: Command): void {
         .default(30_000, '30s'),
     )
     .option('--allow-missing-blocks', 'skip blocks whose only copy may be on a server that is down')
+    .addOption(absentOption())
     .action((config: string, folder: string, flags: SaveFlags) =>
       explained(`cannot save to ${folder}`, () => save(config, folder, flags)),
     );
@@ -92,7 +95,7 @@ export function backupCommand(program: Command): void {
     .argument('<folder>', 'directory of the backups')
     .addOption(
       new Option('--base-every <age>', 'save a new base (a full backup) at least this often')
-        .argParser(parseAge)
+        .argParser(parseInterval)
         .default(86_400_000, '1d'),
     )
     .option('--allow-missing-blocks', 'skip blocks whose only copy may be on a server that is down')
@@ -119,6 +122,7 @@ export function backupCommand(program: Command): void {
       '--quick',
       'only list the periods that backup follow has recorded, without reading the full backups and their blocks',
     )
+    .addOption(absentOption())
     .action((path: string, flags: CheckFlags) => explained(`cannot check ${path}`, () => check(path, flags)));
   backup
     .command('extract')
@@ -168,6 +172,7 @@ export function backupCommand(program: Command): void {
       'with --blocks: accept a prefix that already holds blocks; use this only if no other cluster will use that prefix again',
     )
     .option('--allow-missing-blocks', 'restore even if blocks of the backup are missing or damaged')
+    .addOption(absentOption())
     .addOption(firstRevisionOption())
     .addOption(momentOption())
     .action((file: string, config: string, id: string, flags: RestoreFlags) =>
@@ -197,9 +202,13 @@ async function save(config: string, folder: string, flags: SaveFlags): Promise<v
   const source = new BackupSource(servers, { timeoutMs, allowMissingBlocks });
   try {
     const saved = await withProgress('saving', 'blocks', (progress) => saveBackup(source, folder, progress));
-    await warnOfAbsent(readFiles(saved.file), saved.absent);
     warnOfOtherClusters(folder, saved.header.cluster);
     print(`${saved.file}: ${contentText(saved, saved.blocks)} (${saved.fetched} new)`);
+    requireContents(
+      await namesUsing(readFiles(saved.file), saved.absent),
+      flags,
+      'everything else is saved, but ',
+    );
   } finally {
     source.close();
   }
@@ -224,8 +233,9 @@ function withBlocks<Result>(
   return withProgress(label, unit, async (progress) => action(await SavedBlocks.beside(file, progress)));
 }
 
-async function check(path: string, { maxAge: maxAgeMs, quick }: CheckFlags): Promise<void> {
-  if (hasRecordedChanges(path)) return checkDirectory(path, maxAgeMs, quick);
+async function check(path: string, flags: CheckFlags): Promise<void> {
+  const { maxAge: maxAgeMs, quick } = flags;
+  if (hasRecordedChanges(path)) return checkDirectory(path, flags);
   const file = maxAgeMs !== undefined && isDirectory(path) ? newestIn(path) : path;
   if (file === undefined || quick === true)
     throw new CommandError(
@@ -233,7 +243,7 @@ async function check(path: string, { maxAge: maxAgeMs, quick }: CheckFlags): Pro
     );
   const backup = await withProgress('reading the backup', '', () => summarizeBackup(file));
   const { folder } = await SavedBlocks.beside(file);
-  const { blocks, bytes, lost } = await withBlocks(file, 'checking', 'blocks', (saved) =>
+  const { blocks, bytes, lost, absent } = await withBlocks(file, 'checking', 'blocks', (saved) =>
     saved.readAll(backup),
   );
   if (lost.size > 0)
@@ -241,13 +251,17 @@ async function check(path: string, { maxAge: maxAgeMs, quick }: CheckFlags): Pro
       'damaged',
       `${file} lacks ${await blocksText(readFiles(file), lost)}: missing or damaged in ${folder}; use another backup`,
     );
-  await warnOfAbsent(readFiles(file), backup.absent);
+  const incomplete = await namesUsing(readFiles(file), absent);
+  // The files of a backup that comes through a pipe cannot be read again.
+  requireContents(absent.size > 0 && incomplete.length === 0 ? [...absent] : incomplete, flags);
   const { time } = backup.header;
   if (Math.abs(Date.now() - Date.parse(time)) > (maxAgeMs ?? Infinity))
     throw new CommandError(
       `${file} was saved at ${timeText(time)}; check that backup save runs, and the clock`,
     );
-  print(`${file} is whole: ${contentText(backup, blocks)} (${counted(bytes, 'byte')})`);
+  print(
+    `${file} is whole${absent.size > 0 ? ', except for those contents' : ''}: ${contentText(backup, blocks)} (${counted(bytes, 'byte')})`,
+  );
 }
 
 function newestIn(directory: string): string | undefined {
@@ -322,6 +336,8 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
     if (!isChosen && isDirectory(file))
       throw new CommandError(`${file} is a directory; name one of the .jsonl files in it`, EXIT.usage);
     const backup = await readMoment(file, flags.at, '--at', allowMissingBlocks !== true);
+    if (flags.at === undefined && 'period' in backup)
+      requireRevision(backup, backup.period.end.through.revision, '--at');
     if (isChosen) warn(foundText(backup));
     // With "all", this directory is only the parent of the data directories, and would otherwise get the default mode.
     await makeDirectory(resolve(flags.dataDir));
@@ -330,7 +346,6 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
       restoreBackup(backup, saved, target),
     );
     const { files, keys } = backup.state;
-    await warnOfAbsent([files.list()], backup.absent);
     if (result.lost.size > 0) warn(`restored without ${await blocksText([files.list()], result.lost)}`);
     if (backup.header.bucket && blocks === undefined)
       warn(
@@ -340,6 +355,11 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
     print(`restored ${content} as the new cluster ${result.cluster}`);
     print(describeTimeline(result.firstRevision, result.level));
     print(whatToDo(config, id, flags, directories.size < withoutPlaceholders(cluster.servers).length));
+    requireContents(
+      await namesUsing([files.list()], result.absent),
+      flags,
+      'everything else is restored, and the cluster can start, but ',
+    );
   } finally {
     bucket?.close();
   }
@@ -371,11 +391,6 @@ function contentText(
 ): string {
   const parts = [counted(files, 'file'), counted(keys, 'key'), counted(blocks, 'block')];
   return `entry ${header.index}, ${parts.join(', ')}`;
-}
-
-export async function warnOfAbsent(files: BackupFiles, absent: ReadonlySet<string>): Promise<void> {
-  if (absent.size > 0)
-    warn(`the cluster could not provide ${await blocksText(files, absent)} when this backup was saved`);
 }
 
 /** Ends the command with one line for every error that is not a bug. */

@@ -15,12 +15,20 @@ import { FIND_MS, findMembers } from '../shared/clusterArgument.js';
 import { CommandError, EXIT, print, warn } from '../shared/command.js';
 import { timeText } from '../shared/moment.js';
 import { withProgress } from '../shared/progress.js';
+import { type AbsentFlags, requireContents } from './absentBlocks.js';
 
 /** The follower reports a longer outage, and then keeps trying. */
 const RETRY_MS = 3_000;
+/** While files are being written, the last complete moment is always a little behind the last recorded change. */
+const FETCH_LAG_MS = 60_000;
 const REPAIR_ADVICE =
   'copy the named files back, or restart backup follow, which then fetches lost blocks, and saves a base if it needs one';
 const STALE_ADVICE = 'check that backup follow runs, what it reports, and the clock';
+
+export interface CheckFlags extends AbsentFlags {
+  readonly maxAge?: number;
+  readonly quick?: boolean;
+}
 
 export async function followCluster(
   config: string,
@@ -45,11 +53,12 @@ export async function retireFollower(config: string): Promise<void> {
   print('the servers expect no continuous backup, until backup follow runs again');
 }
 
-export async function checkDirectory(directory: string, maxAgeMs = Infinity, isQuick = false): Promise<void> {
+export async function checkDirectory(directory: string, flags: CheckFlags = {}): Promise<void> {
+  const { maxAge: maxAgeMs = Infinity, quick: isQuick = false } = flags;
   const result = await withProgress('checking', 'blocks', (progress) =>
     checkRecording(directory, progress, isQuick),
   );
-  const { catalog, periods, problems, warnings, withoutContents } = result;
+  const { catalog, periods, problems, warnings, absent, withoutContents } = result;
   printMoments(result);
   const ofClusters = [
     ...otherClusterWarnings(catalog, latestEntry(catalog)?.cluster),
@@ -69,6 +78,7 @@ export async function checkDirectory(directory: string, maxAgeMs = Infinity, isQ
   const { time } = (isQuick ? last : lastMomentOf(readCatalog(directory).periods)) ?? last;
   if (Math.abs(Date.now() - Date.parse(time)) > maxAgeMs)
     throw new CommandError(`the store was last confirmed at ${timeText(time)}; ${STALE_ADVICE}`);
+  requireContents([...absent], flags);
   const exception =
     withoutContents.size === 0 ? '' : `, except for the contents of ${counted(withoutContents.size, 'file')}`;
   if (!isQuick) print(`${directory} is whole${exception}`);
@@ -105,9 +115,27 @@ export async function readMoment(
     throw new CommandError(`${path} has only one moment; with --at, name its directory`, EXIT.usage);
   const read = (): Promise<FoundBackup> => readBackupAt(path, at, { needsBlocks, warn });
   const backup = await withProgress('reading the backup', '', read);
+  if ('period' in backup && at === undefined) {
+    const { through } = backup.period.end;
+    const saved = lastMomentOf([backup.period]) ?? through;
+    const isBehind = Date.parse(through.time) - Date.parse(saved.time) > FETCH_LAG_MS;
+    requireRevision(backup, (isBehind ? through : saved).revision, flag);
+  }
   if ('period' in backup || typeof at !== 'string' || backup.header.time <= at) return backup;
   const advice = 'name the directory of the backups, or an earlier file';
   throw new CommandError(`${foundText(backup)}, which is after ${flag}; ${advice}`, EXIT.usage);
+}
+
+/** @throws CommandError if the reader has gone back before this revision, to a moment whose blocks it has */
+export function requireRevision(
+  { revision }: { readonly revision: number },
+  least: number,
+  flag: string,
+): void {
+  if (revision < least)
+    throw new CommandError(
+      `the backup lacks blocks of the files after revision ${revision}; to do without all later changes, add ${flag} ${revision}`,
+    );
 }
 
 export function foundText(backup: FoundBackup): string {
