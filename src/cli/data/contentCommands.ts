@@ -1,11 +1,13 @@
 // Commands for the content of one file: put, cat and rm.
 import { open } from 'node:fs/promises';
+import { devNull } from 'node:os';
 import { basename } from 'node:path';
 import { InvalidArgumentError, type Command } from 'commander';
 import { FILE_BYTES_MAX, splitContent } from '../../client/api/contents.js';
 import { type Moment, SurfStoreClient } from '../../client/index.js';
 import { codeOf, messageOf } from '../../util/errors.js';
 import { counted } from '../../util/format.js';
+import { shellWord } from '../../util/shellWord.js';
 import { standardInput, treatOutputAs } from '../../process/stdio.js';
 import {
   writeCommand,
@@ -18,6 +20,7 @@ import {
   withClientOf,
   type ClientFlags,
 } from '../shared/command.js';
+import { keepPrivate } from './privateFile.js';
 import { carried } from './clientCommands.js';
 import { FileContents } from '../shared/fileContents.js';
 import { noSuchFile } from '../shared/hints.js';
@@ -33,6 +36,10 @@ interface Source {
   readonly chunks: AsyncIterable<Buffer>;
   /** 0 if unknown, as for a pipe. */
   readonly size: number;
+  /** The permissions of a regular file. */
+  readonly mode?: number;
+  /** An empty pipe usually means that the program before it has failed. */
+  readonly mayBeEmpty?: boolean;
 }
 
 export function contentCommands(program: Command): void {
@@ -90,16 +97,20 @@ async function sourceAt(path: string): Promise<Source> {
     throw new CommandError(`${path}: ${reason}`, EXIT.usage);
   });
   const status = await file.stat();
-  if (!status.isDirectory()) return { chunks: file.createReadStream(), size: status.size };
+  const { size, mode } = status;
+  if (status.isFile()) return { chunks: file.createReadStream(), size, mode: mode & 0o777, mayBeEmpty: true };
+  if (!status.isDirectory()) return { chunks: file.createReadStream(), size, mayBeEmpty: path === devNull };
   await file.close();
-  throw new CommandError(`${path} is a directory: use sync --tree to store a whole folder`, EXIT.usage);
+  throw new CommandError(`${path} is a directory: use sync to store a whole folder`, EXIT.usage);
 }
 
-async function put(contents: FileContents, name: string, { chunks, size }: Source): Promise<void> {
+async function put(contents: FileContents, name: string, source: Source): Promise<void> {
+  const { chunks, size, mode, mayBeEmpty = false } = source;
   if (size > FILE_BYTES_MAX)
     throw new CommandError(`a file can have at most ${FILE_BYTES_MAX} bytes: split it`, EXIT.usage);
   const tooLong = (bytesMax: number): string =>
     `at most ${bytesMax} bytes can be read from a pipe: store a file`;
+  if (mode !== undefined) await keepPrivate(contents, name, mode);
   let bytes = 0;
   const version = await withProgress('storing', 'bytes', (progress) => {
     async function* blocks(): AsyncIterable<Buffer> {
@@ -108,6 +119,11 @@ async function put(contents: FileContents, name: string, { chunks, size }: Sourc
         progress(bytes, size);
         yield block;
       }
+      if (bytes === 0 && !mayBeEmpty)
+        throw new CommandError(
+          `the input is empty, so nothing was stored; to store an empty file, run: surfstore put ${devNull} ${shellWord(name)}`,
+          EXIT.usage,
+        );
     }
     return contents.write(name, blocks());
   });

@@ -80,6 +80,20 @@ export class FileContents {
     }
   }
 
+  /** Replaces a small file by a function of its content, again if another client is faster. */
+  async edit(name: string, change: (bytes: Buffer) => Uint8Array[]): Promise<void> {
+    for (let version = 0; ;) {
+      const file = await getFile(this.session, this.timeoutMs, name);
+      version = requireNewer((file?.version ?? 0) + 1, version);
+      const parts: Uint8Array[] = [];
+      for await (const block of readContent(this.blocks, name, file?.hashList ?? [])) parts.push(block);
+      const blocks = change(Buffer.concat(parts));
+      const commit = (hashes: Content, epoch: number | undefined): Promise<string> =>
+        this.update(name, version, hashes, epoch);
+      if ((await writeContent(this.blocks, blocks, commit)) === 'applied') return;
+    }
+  }
+
   private async nextVersion(name: string): Promise<number> {
     return ((await getFile(this.session, this.timeoutMs, name))?.version ?? 0) + 1;
   }
