@@ -4,7 +4,7 @@
 
 usage='usage: run-client.sh HOST:PORT BASEDIR BLOCKSIZE [flags...]
   HOST:PORT  any server of the cluster, or a cluster file; the client finds the leader
-  BASEDIR    the folder that is synced
+  BASEDIR    the folder that is synced; its subfolders and dotfiles are skipped without --tree
   BLOCKSIZE  block size in bytes, such as 4096
   flags      are passed on to `surfstore sync`; run-client.sh HOST:PORT BASEDIR BLOCKSIZE --help lists them'
 
@@ -22,4 +22,10 @@ require_arguments 3 "$@"
 require_node
 require_build
 
-exec node "$root/dist/src/cli/main.js" sync "$@"
+# The course's client skips subfolders and dotfiles.
+profile=--flat
+for argument in "$@"; do
+  if [ "$argument" = --tree ]; then profile=--tree; fi
+done
+
+exec node "$root/dist/src/cli/main.js" sync "$profile" "$@"

@@ -158,7 +158,7 @@ async function syncPrefix({ cluster }: BenchStore): Promise<void> {
 
 function startSync(port: number, folder: string, ...flags: readonly string[]): Program {
   const env = { XDG_STATE_HOME: temporaryFolder() };
-  return surfstore(['sync', `127.0.0.1:${port}`, folder, String(BLOCK_BYTES), ...flags], { env });
+  return surfstore(['sync', `127.0.0.1:${port}`, folder, String(BLOCK_BYTES), '--flat', ...flags], { env });
 }
 
 function secondsSince(startedAt: number): string {

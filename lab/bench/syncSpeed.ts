@@ -123,7 +123,10 @@ async function toolsFor(
   const credentials = ['--s3-access-key-id', key, '--s3-secret-access-key', secret];
   const remote = ['--s3-provider', 'Ceph', '--s3-endpoint', endpoint, ...credentials, '--transfers', '8'];
   return [
-    { name: 'surfstore', command: [...surfstoreCommand, 'sync', server, source, String(blockBytes)] },
+    {
+      name: 'surfstore',
+      command: [...surfstoreCommand, 'sync', server, source, String(blockBytes), '--flat'],
+    },
     { name: 'rclone', command: ['rclone', 'sync', source, `:s3:${store.host}/rclone-${folder}`, ...remote] },
     { name: 'rsync', command: ['rsync', '-a', `${source}/`, join(root, `copy-${folder}`)] },
   ];

@@ -96,12 +96,12 @@ export function directoryOf(path: string): string {
 }
 
 /** Notepad saves the rules under this name, and Windows does not show the difference. */
-export const MISNAMED_FILE = `${IGNORE_FILE}.txt`;
+const MISNAMED_FILE = `${IGNORE_FILE}.txt`;
 
 /** The start of the name under which a folder's own rules end up when they conflict with the store's. */
-export const CONFLICT_COPY = `${IGNORE_FILE} (conflict, `;
+const CONFLICT_COPY = `${IGNORE_FILE} (conflict, `;
 
-/** Sync obeys these files at the top of a folder. With `--prefix`, that can be any folder of the store. */
+/** Whether a file, in any folder, has ignore rules or was meant to have them. */
 export function isIgnoreFile(path: string): boolean {
   const name = path.slice(path.lastIndexOf('/') + 1);
   return name === IGNORE_FILE || name === MISNAMED_FILE || name.startsWith(CONFLICT_COPY);

@@ -1,12 +1,21 @@
-// Sync itself holds back what a change of the rules uncovers. Its older releases do not, so a revert removes no rule.
+// Sync holds back only the existing files that a change of the rules uncovers, so a revert removes no rule.
+import { compareDepths, doubtAboutLine, isRule, linesOf, patternOf } from '../protocol/ignoreLines.js';
 import { liveRecord, type NamedRecord } from '../protocol/records.js';
-import { folderOf, IGNORE_FILE, isAttributesEntry, isIgnoreFile } from '../protocol/treeNames.js';
-import { decodeText } from '../util/decodeText.js';
+import { IGNORE_FILE, isAttributesEntry, isIgnoreFile } from '../protocol/treeNames.js';
+import { EncodingError, utf8Text } from '../util/utf8.js';
 import { printableWord } from '../config/advice.js';
 import { type Comparison, covers, foldersOf, namesIn, type Plan, refuse } from './plan.js';
 import { bytesOf, fileIfPermitted, type Past, RevertError, type RevertStore } from './store.js';
 
 const BYTES_MAX = 1024 * 1024;
+
+/** The texts of an ignore file; undefined if they cannot be read. */
+interface Versions {
+  readonly now: string | undefined;
+  readonly then: string | undefined;
+  /** After the revert. */
+  readonly next: string | undefined;
+}
 
 /** Corrects the plan for a prefix, or for a name that a program has suggested, and adds warnings to it. */
 export async function respectIgnoreRules(store: RevertStore, scope: Comparison, plan: Plan): Promise<void> {
@@ -15,7 +24,8 @@ export async function respectIgnoreRules(store: RevertStore, scope: Comparison, 
   const returns = (name: string): boolean => plan.steps.has(name) && !liveRecord(present.records.get(name));
   const remedy = isSuggested ? 'give its name to surfstore revert' : 'give its name';
   const above = [IGNORE_FILE, ...foldersOf(`${prefix}x`).map((folder) => `${folder}/${IGNORE_FILE}`)];
-  for (const file of new Set([...above, ...names.filter(isIgnoreFile)])) {
+  const files = new Map<string, Versions>();
+  for (const file of [...new Set([...above, ...names.filter(isIgnoreFile)])].sort(compareDepths)) {
     const isListed = covers(scope, file);
     const shown = JSON.stringify(file);
     const record = isListed ? present.records.get(file) : await fileIfPermitted(store, file);
@@ -30,24 +40,33 @@ export async function respectIgnoreRules(store: RevertStore, scope: Comparison, 
     const then = await readText(store, past, old);
     if (now === undefined && old?.revision === record?.revision && past.backup === undefined) continue;
     if (plan.steps.has(file) && (isSuggested || file !== prefix)) keepRules(plan, file, remedy, now, then);
-    // Rules that cannot be read may ignore anything.
-    const rules = plan.steps.has(file) ? (plan.texts.get(file) ?? then ?? '') : now;
-    const ruleNow = await matcher(file, rules ?? '*');
-    const ruleThen = await matcher(file, then ?? '');
-    for (const name of names) {
-      const rule = ruleNow(name);
-      const isOldRule = rules !== undefined && ruleThen(name) !== undefined;
-      if (rule === undefined || plan.steps.get(name)?.delete === true) continue;
-      const reason = `the rule ${JSON.stringify(rule)} in ${shown} ignores it now`;
-      const cause = rules === undefined ? `${shown} cannot be read, and may ignore it` : reason;
-      const isStored = plan.steps.has(name) || liveRecord(present.records.get(name)) !== undefined;
-      if (returns(name) && !isOldRule) refuse(plan, name, `${cause}; change that file, or ${remedy}`);
-      else if (rules !== undefined && isStored && (plan.steps.has(name) || rules !== then || now !== then))
-        plan.warnings.push(
-          `${JSON.stringify(name)} is in the store after the revert, although ${reason}, so sync leaves its local copies alone; to delete it, run: surfstore rm ${name.startsWith('-') ? '-- ' : ''}${printableWord(name)}`,
-        );
-    }
+    files.set(file, { now, then, next: plan.steps.has(file) ? (plan.texts.get(file) ?? then ?? '') : now });
   }
+  // Rules that sync does not trust may ignore anything.
+  const ruleNext = await matcher(files, ({ next, then }) =>
+    isTrusted(next) || next === then ? (next ?? '*') : '*',
+  );
+  const ruleThen = await matcher(files, ({ then }) => then ?? '');
+  for (const name of names) {
+    const { file = '', rule } = ruleNext(name) ?? {};
+    const { now, then, next } = files.get(file) ?? {};
+    if (rule === undefined || plan.steps.get(name)?.delete === true) continue;
+    const shown = JSON.stringify(file);
+    const isKnown = isTrusted(next);
+    const reason = `the rule ${JSON.stringify(rule)} in ${shown} ignores it now`;
+    const cause = isKnown ? reason : `${shown} cannot be read or has a doubtful rule, and may ignore it`;
+    const isStored = plan.steps.has(name) || liveRecord(present.records.get(name)) !== undefined;
+    if (returns(name) && !(next !== undefined && ruleThen(name) !== undefined))
+      refuse(plan, name, `${cause}; change that file, or ${remedy}`);
+    else if (isKnown && isStored && (plan.steps.has(name) || next !== then || now !== then))
+      plan.warnings.push(
+        `${JSON.stringify(name)} is in the store after the revert, although ${reason}, so sync leaves its local copies alone; to delete it, run: surfstore rm ${name.startsWith('-') ? '-- ' : ''}${printableWord(name)}`,
+      );
+  }
+}
+
+function isTrusted(text: string | undefined): boolean {
+  return text !== undefined && linesOf(text).every((line) => doubtAboutLine(line) === undefined);
 }
 
 /** Changes the step of an ignore file that would lose a rule. A text is undefined if it cannot be read. */
@@ -64,7 +83,7 @@ function keepRules(plan: Plan, file: string, remedy: string, now?: string, then?
   } else plan.texts.set(file, text);
   if (then !== undefined && !isDeleted)
     plan.warnings.push(
-      `${JSON.stringify(file)} ${text === now ? 'already has' : 'gets'} its old rules, followed by its newer ones, so that older clients upload no ignored file; ${advice}`,
+      `${JSON.stringify(file)} ${text === now ? 'already has' : 'gets'} its old rules, followed by its newer ones, so that no ignored file is uploaded; ${advice}`,
     );
 }
 
@@ -83,24 +102,34 @@ export function lostRules(now = '', then = ''): string[] {
 }
 
 function positionsOfRules(text: string): Map<string, number> {
-  const rules = text.split(/[\r\n]/).filter((line) => line.trim() !== '' && !line.startsWith('#'));
-  return new Map(rules.map((line, at) => [line, at]));
+  return new Map(
+    linesOf(text)
+      .filter(isRule)
+      .map((line, at) => [line, at]),
+  );
 }
 
-/** Returns a function that finds the rule which ignores a name. */
-async function matcher(file: string, text: string): Promise<(name: string) => string | undefined> {
+/** Returns a function that finds the rule which ignores a name. @param files those of outer folders first */
+async function matcher(
+  files: ReadonlyMap<string, Versions>,
+  textOf: (versions: Versions) => string,
+): Promise<(name: string) => { readonly file: string; readonly rule: string } | undefined> {
+  const origins = [...files].flatMap(([file, versions]) =>
+    linesOf(textOf(versions))
+      .filter(isRule)
+      .map((rule) => ({ file, rule })),
+  );
+  if (origins.length === 0) return () => undefined;
   // The client library needs no other package, so this one is loaded on first use.
   const { default: ignore } = await import('ignore');
-  const folder = folderOf(file);
-  const rules = ignore().add(text.split(/[\r\n]/));
-  return (name) => {
-    const path = name.slice(folder.length).normalize();
-    const result = name.startsWith(folder) && ignore.isPathValid(path) ? rules.test(path) : undefined;
-    return result?.ignored === true ? result.rule?.pattern : undefined;
-  };
+  const rules = ignore();
+  for (const [at, { file, rule }] of origins.entries())
+    rules.add({ pattern: patternOf(file, rule), mark: String(at) });
+  return (name) =>
+    ignore.isPathValid(name) ? origins[Number(rules.test(name.normalize()).rule?.mark)] : undefined;
 }
 
-/** Empty if the file is missing or is not text, which sync refuses as rules. Undefined if it cannot be read. */
+/** Empty if the file is missing. Undefined if it cannot be read, or is not UTF-8. */
 async function readText(
   store: RevertStore,
   source: Pick<Past, 'read'>,
@@ -109,10 +138,10 @@ async function readText(
   const file = liveRecord(record);
   if (file === undefined || !('hashlist' in file)) return '';
   try {
-    const text = decodeText(await bytesOf(source.read(file), BYTES_MAX)).normalize();
-    return text.includes('\0') ? '' : text;
+    return utf8Text(await bytesOf(source.read(file), BYTES_MAX), file.name).normalize();
   } catch (error) {
-    if (error instanceof RevertError || store.kindOf(error) === 'ofFile') return undefined;
+    if (error instanceof RevertError || error instanceof EncodingError || store.kindOf(error) === 'ofFile')
+      return undefined;
     throw error;
   }
 }

@@ -1,4 +1,3 @@
-import { shown } from '../config/savedText.js';
 import { problemOfName, OWN_FOLDER } from '../protocol/treeNames.js';
 import { pushAll } from '../util/arrays.js';
 import { AttributeSync } from './attributes/attributeSync.js';
@@ -13,6 +12,8 @@ import {
 } from './plan/safetyChecks.js';
 import { baseOfCopy, isCopy } from './plan/copiedFolder.js';
 import { reasonOf, systemCodeOf, unlessRefused } from './folder/fileSystem.js';
+import { FolderError } from './folder/folder.js';
+import { refuseDotfiles, refuseSubfolders } from './plan/profile.js';
 import { applyPurges, recordPurges } from './plan/purgedNames.js';
 import { HeldBack } from './plan/heldBack.js';
 import { findHeldRenames } from './plan/heldRenames.js';
@@ -24,9 +25,8 @@ import { CACHE_FILE } from './remote/mapCache.js';
 import type { LeftFile } from './plan/names.js';
 import { carryOut, type RoundOutcome } from './operations.js';
 import { isSame, plan, type AnyOperation, type Content, type SyncOperation } from './plan/plan.js';
-import { ruleFor } from './folder/nearMisses.js';
 import { storeUnder } from './remote/prefix.js';
-import { changesRules, isCovered, RuleChange } from './plan/ruleChange.js';
+import { changesRules, isSafeWithoutRules, RuleChange } from './plan/ruleChange.js';
 import { BUSY, rescanFiles, scanFolder, type Scan } from './folder/scan.js';
 import { NeedsFullRound, type Scope } from './plan/scope.js';
 import { selectFiles, type Selection, type View } from './plan/selection.js';
@@ -35,7 +35,7 @@ import { SyncState } from './folder/state.js';
 import type { SyncOptions, SyncResult } from './syncOptions.js';
 import { Temporaries } from './folder/temporaries.js';
 import { Trash } from './folder/trash.js';
-import { uncoveredWarning } from './folder/uncoveredPaths.js';
+import { uncoveredReason } from './folder/uncoveredPaths.js';
 
 /** Other clients may write at the same time; after this many plans in a row the rest is left to the next sync. */
 const ROUNDS_MAX = 10;
@@ -44,23 +44,36 @@ const ROUNDS_MAX = 10;
  * Makes folder and store equal, except for files that cannot be synced.
  *
  * @param kept shared by the syncs of a watch, which then examine only the changed names where they can
- * @throws when the store fails, the folder cannot be listed, or the base cannot be read or created
+ * @throws when the store fails, the folder cannot be listed, the base cannot be read or created, or the ignore rules
+ *   cannot be trusted
  */
 export async function syncFolder(options: SyncOptions, kept?: IncrementalState): Promise<SyncResult> {
   const { prefix = '' } = options;
   const store =
     prefix === '' && kept === undefined ? options.store : storeUnder(prefix, options.store, kept?.remote);
   const sync = new Sync({ ...options, store }, kept);
+  let result: SyncResult;
   try {
-    const result = (kept && (await sync.runIncremental(kept))) ?? (await sync.runFull());
+    result = (kept && (await sync.runIncremental(kept))) ?? (await sync.runFull());
     kept?.end(result, options);
-    return result;
   } catch (error) {
     if (kept !== undefined) kept.state = undefined;
     throw error;
   } finally {
     await sync.end();
   }
+  const { problem } = sync.rules.current;
+  if (problem === undefined || result.failedChecks.length > 0 || result.isStopped) return result;
+  if (kept !== undefined) kept.state = undefined;
+  const hasNewRules = !options.isDryRun && result.operations.some((each) => changesRules(each, options));
+  const rules = hasNewRules ? await options.reread?.() : undefined;
+  if (rules === undefined || rules.problem !== undefined)
+    throw new FolderError(
+      `${rules?.problem ?? problem}; nothing is uploaded or deleted until this is corrected`,
+    );
+  // The paths that the corrected rules have uncovered are new to the user, who cannot have meant to release them.
+  const rest = await syncFolder({ ...options, ...rules, releases: [] }, kept);
+  return { ...rest, operations: [...result.operations, ...rest.operations] };
 }
 
 /** A sync that has passed the safety checks. */
@@ -79,9 +92,7 @@ class Sync {
   private readonly surprises = new Set<string>();
   private readonly index: IndexFile;
   private readonly temporaries: Temporaries;
-  private readonly rules: IncomingRules;
-  /** The notes that this sync has emitted. */
-  private readonly notes = new Set<string>();
+  readonly rules: IncomingRules;
   /** In a tree only. */
   private attributes: AttributeSync | undefined;
   /** The paths that this sync has downloaded or created. */
@@ -147,7 +158,9 @@ class Sync {
       state.setHeader({ mounts: scan.mounts.length === 0 ? undefined : scan.mounts });
       const selected = selection ?? this.select(view, state);
       ({ left } = selected);
-      const operations = plan(selected.trees, { host });
+      const operations = plan(selected.trees, { host }).filter(
+        (operation) => this.trustsRules || isSafeWithoutRules(operation, this.options),
+      );
       const renames = renamesIn(operations, selected.wanted);
       if (scope !== undefined) this.kept?.admit(operations, selected.trees, renames, this.options);
       const held = checksOnPlan(operations, selected.trees, renames, this.kept?.deletions.inStore);
@@ -156,7 +169,7 @@ class Sync {
       for (const { name, reason } of exposed)
         if (reason !== BUSY || rounds >= ROUNDS_MAX / 2) this.failed.set(name, reason);
       if (exposed.length > 0) continue;
-      this.announce(operations, view);
+      this.announce(operations, scan);
       last = operations.length === 0 || isDryRun ? { scan, map, scope, trees: selected.trees } : undefined;
       if (isDryRun) {
         pushAll(this.done, operations);
@@ -172,10 +185,15 @@ class Sync {
     if (!isStopping()) await this.temporaries.clearPartials();
     await this.stampChangedFiles(this.done, state);
     const leftAttributes = await this.settleAttributes(last, state);
-    for (const path of (await this.ruleChange?.end(this.lastView)) ?? []) this.note(uncoveredWarning(path));
+    for (const path of (await this.ruleChange?.end(this.lastView)) ?? [])
+      this.failed.set(path, uncoveredReason(path));
     const leftOwn = await this.finish(session);
     for (const { name, reason } of waiting) this.failed.set(name, reason);
     return this.result([...left, ...this.failures(left), ...leftAttributes, ...leftOwn], []);
+  }
+
+  private get trustsRules(): boolean {
+    return this.rules.current.problem === undefined;
   }
 
   /** Records what the folder keeps back, if the plan changes its rules. @returns the operations that are safe then */
@@ -188,7 +206,7 @@ class Sync {
     const changes = operations.filter((operation) => changesRules(operation, options));
     if (changes.length === 0) return operations;
     try {
-      await (this.ruleChange ??= new RuleChange(state.uncovered, options)).record(view);
+      await (this.ruleChange ??= new RuleChange(state, options)).record(view);
       return operations;
     } catch (error) {
       const reason = reasonOf('the files that it ignores cannot be recorded', error);
@@ -222,17 +240,18 @@ class Sync {
     const { state, marker, problem } = await SyncState.load(files, fresh, known);
     state.uncovered.release(this.options.releases ?? []);
     // The folder's own rules cover these paths again, so the user's next edit of the rules decides.
-    state.uncovered.forget((path) => isCovered(path, this.options));
+    state.uncovered.forget(this.options.isIgnored);
     const last = await registry?.lookUp();
     const cluster = await store.clusterId(false);
     // A client of the course knows no prefix, so its index describes other files.
-    const view =
+    let view =
       marker === undefined && prefix === undefined ? await this.firstLook(state) : await this.look(state);
+    const { header } = state;
+    const isOlder = marker !== undefined && header.edition === undefined;
+    if (isOlder && this.uncoverExceptions(state, view.scan)) view = await this.look(state);
     this.kept?.remote.changes.clear();
     this.index.know(view.map.files.keys());
-    const { header } = state;
-    if (marker === undefined || header.prefix !== prefix || view.map.files.size === 0)
-      await this.checkPrefix();
+    const isNewPrefix = prefix !== undefined && state.base.size === 0 && view.map.files.size === 0;
     const isCopied = marker !== undefined && (await isCopy(state, view.scan, last !== undefined));
     if (this.options.fetchesMissing === true) fetchMissing(state, view.scan);
     const selection = this.select(view, state);
@@ -241,6 +260,7 @@ class Sync {
       baseProblem: problem,
       isOtherFolder: last !== undefined && last !== marker,
       prefixes: { last: header.prefix, now: prefix },
+      otherSpelling: isNewPrefix ? await this.options.otherSpellingOf?.(prefix) : undefined,
       hasOtherFiles:
         view.scan.skipped.some(({ reason }) => reason === BUSY) ||
         [...view.scan.files.keys()].some((name) => problemOfName(name, profile) === undefined),
@@ -248,6 +268,8 @@ class Sync {
         header.cluster === undefined ? undefined : { last: header.cluster, now: cluster ?? 'unknown' },
     });
     if (this.isHeld(failedChecks)) return failedChecks.filter(({ kind }) => !allowed.has(kind));
+    if (this.options.isProfileImplied === true && (marker === undefined || problem !== undefined))
+      refuseDotfiles(plan(trees, this.options), this.rules.current.problem);
     if (failedChecks.length > 0) state.forgetBase(usableBase(trees, failedChecks));
     if (isCopied) this.distrustCopy(state, view.scan);
     const { unmounted } = view.scan;
@@ -265,7 +287,9 @@ class Sync {
       [...trees.remote].flatMap(([name, { content }]) => (isMissing(name, content) ? [name] : [])),
     );
     const named = cluster ?? (await store.clusterId(true));
-    state.setHeader({ cluster: named, servers, prefix });
+    if (isOlder) await state.uncovered.save();
+    const edition = isOlder && !this.trustsRules ? undefined : 2;
+    state.setHeader({ cluster: named, servers, prefix, profile, edition });
     await state.settleIn().catch(async (error: unknown) => {
       if (!['ENOSPC', 'EDQUOT'].includes(systemCodeOf(error))) throw error;
       // Partial downloads, or the cache, may be what fills the disk.
@@ -278,6 +302,14 @@ class Sync {
     if (state.intents.size === 0) return session;
     await this.settleIntents(state);
     return { ...session, view: undefined };
+  }
+
+  /** An earlier version has ignored what only a subfolder's `!rule` admits. @returns whether there are such paths */
+  private uncoverExceptions({ uncovered }: SyncState, scan: Scan): boolean {
+    const paths = [...[...scan.folders.keys()].map((name) => `${name}/`), ...scan.files.keys()];
+    const exceptions = paths.filter((path) => this.options.isIgnoredAtTop?.(path) === true);
+    for (const path of exceptions) if (uncovered.find(path) === undefined) uncovered.add(path);
+    return exceptions.length > 0;
   }
 
   /** A client of the course may have synced the folder: its index becomes the base. */
@@ -333,7 +365,7 @@ class Sync {
   /** Permissions, times and empty folders. @param last undefined when something has changed since */
   private async settleAttributes(last: SyncedView | undefined, state: SyncState): Promise<LeftFile[]> {
     const { attributes } = this;
-    if (attributes === undefined) return [];
+    if (attributes === undefined || !this.trustsRules) return [];
     const look = async (): Promise<SyncedView> => {
       const view = await this.look(state);
       return { ...view, trees: this.select(view, state).trees };
@@ -357,7 +389,7 @@ class Sync {
     const spellings = new Spellings();
     spellings.addFiles(base);
     spellings.addFolders(attributes.keys());
-    let heldBack = new HeldBack(this.rules.current, state);
+    const heldBack = new HeldBack(state);
     const scanNow = (): Promise<Scan> =>
       scanFolder(files, {
         ...this.options,
@@ -376,24 +408,19 @@ class Sync {
     spellings.addFiles(map.files);
     const isRespelled = unknown.some((path) => spellings.otherFormOf(path) !== undefined);
     const hasNewRules = await this.rules.follow(map, scan, base);
-    if (hasNewRules) heldBack = new HeldBack(this.rules.current, state);
     if (isRespelled || hasNewRules) scan = await scanNow();
     // A folder that is released may contain names that release others.
     while (heldBack.learn(scan, map)) scan = await scanNow();
+    if (this.options.isProfileImplied === true && this.trustsRules) refuseSubfolders(scan);
     followIgnoreRules(state, scan, this.rules.current.isIgnored);
-    const unsent = [
-      ...this.rules.heldBack(scan, map),
-      ...scan.nearMisses.filter(({ isOnlyCase }) => !isOnlyCase),
-    ];
     const invalid = [...scan.files.keys()].filter(
       (name) => !base.has(name) && problemOfName(name, this.options.profile) !== undefined,
     );
-    const held = [...heldBack.pathsIn(scan, map), ...invalid, ...unsent.map(({ name }) => name)];
+    const held = [...heldBack.pathsIn(scan, map), ...invalid, ...scan.nearMisses.map(({ name }) => name)];
     const heldRenames = await findHeldRenames(files, { scan, map }, state, held);
     state.setHeader({ heldRenames: heldRenames.size === 0 ? undefined : [...heldRenames] });
     this.kept?.noteHeld(held);
     this.lastView = { scan, map, heldBack, heldRenames };
-    if (scan.occupied.size > 0) this.options.onSkippedFolders?.(scan.occupied);
     return this.lastView;
   }
 
@@ -403,41 +430,10 @@ class Sync {
 
   private select(view: View, state: SyncState): Selection {
     const { options, rules, failed } = this;
-    return selectFiles(view, state, {
-      profile: options.profile,
-      rules,
-      failed: failed.keys(),
-      note: (text) => this.note(text),
-    });
+    return selectFiles(view, state, { profile: options.profile, rules, failed: failed.keys() });
   }
 
-  private async checkPrefix(): Promise<void> {
-    const { prefix, otherSpellingOf } = this.options;
-    if (prefix === undefined) return;
-    const other = await otherSpellingOf?.(prefix);
-    if (other === undefined) return;
-    const difference = other.normalize() === prefix.normalize() ? 'Unicode form' : 'letter case';
-    this.note(
-      `warning: the store has the folder ${JSON.stringify(other)}, which differs from --prefix ${shown(prefix)} in ${difference}, ` +
-        'so its files are not synced: if you meant that folder, copy its name from this message',
-    );
-  }
-
-  /** Emits a note once for each key. */
-  private note(text: string, key = text): void {
-    if (this.notes.size < this.notes.add(key).size) this.options.emit({ kind: 'note', text });
-  }
-
-  private announce(operations: readonly SyncOperation[], { scan, heldBack }: View): void {
-    for (const { kind, name } of operations) {
-      const rule = kind === 'upload' ? heldBack.ruleMeantFor(name) : undefined;
-      if (rule === undefined) continue;
-      const advice = `to ignore it, add the line ${ruleFor(name)}`;
-      this.note(
-        `warning: ${shown(name)} is synced, because the rule ${shown(rule)} does not match it: ${advice}`,
-        rule,
-      );
-    }
+  private announce(operations: readonly SyncOperation[], scan: Scan): void {
     const sizes = operations.map(({ kind, name }) =>
       kind === 'upload' ? (scan.files.get(name)?.stat.size ?? 0) : 0,
     );

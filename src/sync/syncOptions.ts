@@ -19,6 +19,8 @@ export interface SyncOptions extends IgnoreRules {
   /** The cache through which `store` reads the map. It is saved when the base is. */
   readonly cache?: MapCache | undefined;
   readonly profile: Profile;
+  /** The user has named no profile, so the sync stops where this one might be a surprise. */
+  readonly isProfileImplied?: boolean;
   readonly blockSize: number;
   /** The name of this machine, for conflict copies. */
   readonly host: string;
@@ -46,8 +48,6 @@ export interface SyncOptions extends IgnoreRules {
   readonly sleep: (ms: number) => Promise<void>;
   /** Returns a globally unique id. */
   readonly newId: () => string;
-  /** Called after each full scan that has skipped subfolders, as the classic profile does. */
-  readonly onSkippedFolders?: (names: ReadonlySet<string>) => void;
   readonly emit: (event: SyncEvent) => void;
   readonly isStopping: () => boolean;
 }

@@ -218,17 +218,6 @@ describe('the client of connect(), with a limited token', function () {
       expect(stdout).to.match(/use kv set[^]*use put[^]*use cat/);
     });
 
-    it('says on stderr that sync has skipped subfolders', async () => {
-      const { status, stdout, stderr } = await server.run(
-        'mkdir sub; touch a; surfstore sync . --prefix app/s/ --json',
-      );
-      expect([status, stderr]).to.deep.equal([
-        0,
-        'surfstore: skipped the subfolder "sub"; to sync subfolders too, add --tree\n',
-      ]);
-      expect(stdout).not.to.include('sub');
-    });
-
     it('shows the cluster as optional', async () => {
       expect(await server.output('surfstore kv set --help')).to.include('kv set [options] [config] <key>');
     });

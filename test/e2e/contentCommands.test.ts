@@ -31,10 +31,9 @@ describe('put, cat and rm, with the address of one server as the default cluster
     await stopEverything();
   });
 
-  const run = (script: string, { onTerminal = false } = {}) => {
-    const options = { cwd: folder, env: { SURFSTORE_CLUSTER: `localhost:${cluster.port(1)}` } };
-    return onTerminal ? runScript(script, options, true) : runScriptInProcess(script, options);
-  };
+  const options = () => ({ cwd: folder, env: { SURFSTORE_CLUSTER: `localhost:${cluster.port(1)}` } });
+  const run = (script: string, { onTerminal = false } = {}) =>
+    onTerminal ? runScript(script, options(), true) : runScriptInProcess(script, options());
 
   async function withContents<Result>(action: (contents: FileContents) => Promise<Result>) {
     const contents = new FileContents(session, 30_000);
@@ -52,7 +51,7 @@ describe('put, cat and rm, with the address of one server as the default cluster
     mkdirSync(join(folder, 'synced'));
     writeFileSync(join(folder, 'synced', 'b.bin'), content.subarray(1));
     const { stdout, stderr } = await run(
-      'surfstore put ./a.bin && surfstore put - empty </dev/null && surfstore sync synced 4096 && surfstore cat b.bin >b.bin',
+      'surfstore put ./a.bin && surfstore put /dev/null empty && surfstore sync synced 4096 && surfstore cat b.bin >b.bin',
     );
     expect(stderr).to.equal('');
     expect(stdout).to.include(
@@ -61,6 +60,26 @@ describe('put, cat and rm, with the address of one server as the default cluster
     expect(readFileSync(join(folder, 'synced', 'a.bin')).equals(content)).to.equal(true);
     expect(readFileSync(join(folder, 'synced', 'empty'))).to.have.length(0);
     expect(readFileSync(join(folder, 'b.bin')).equals(content.subarray(1))).to.equal(true);
+  });
+
+  it('keep the stored file when a pipe is empty, and say how to store an empty file', async () => {
+    await run('echo dump | surfstore put - db.sql');
+    for (const script of ['false | surfstore put - db.sql', 'surfstore put <(false) db.sql']) {
+      const { status, stderr } = await runScript(script, options());
+      expect(status).to.equal(2);
+      expect(stderr).to.match(/input is empty.* \/dev\/null db\.sql\n$/);
+    }
+    expect((await run('surfstore cat db.sql')).stdout).to.equal('dump\n');
+    expect((await run(': >db.sql; surfstore put db.sql')).stdout).to.include('version 2, 0 bytes');
+  });
+
+  it('keep a private file private in synced folders, also when it replaces a public one', async () => {
+    const sync = 'surfstore sync keys --prefix keys/';
+    const { stdout, stderr } = await run(
+      `umask 022; mkdir keys; echo 1 | tee keys/old keys/open id; chmod 600 id; ${sync}; echo 2 >id; ` +
+        `surfstore put id keys/old; surfstore put id keys/sub/new; ${sync}; ${sync}; stat -c %a keys/old keys/sub/new keys/open`,
+    );
+    expect([stderr, stdout.split('\n').slice(-4)]).to.deep.equal(['', ['600', '600', '644', '']]);
   });
 
   it('continue the versions of a deleted file, and point to the commands for keys', async () => {

@@ -67,7 +67,7 @@ describe('surfstore member, while clients that know only server 0 are running', 
     original = await start(0, first);
     folder = temporaryFolder();
     writeFileSync(join(folder, 'before.txt'), 'before');
-    sync = surfstore(['sync', first, folder, '--watch']);
+    sync = surfstore(['sync', first, folder, '--flat', '--watch']);
     const { servers } = readClusterFile(first);
     client = new SurfStoreClient({ servers });
     metadata = new MetadataClient({ servers });

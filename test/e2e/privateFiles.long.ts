@@ -24,6 +24,11 @@ describe('what is private', function () {
   const isStored = async (name: string): Promise<boolean> =>
     (await server.client.getRecords({ files: [name] })).files.some((file) => 'hashlist' in file);
 
+  async function expectHeld(script: string, path: string): Promise<void> {
+    const { status, stdout } = await server.run(script.replace(' >/dev/null', ''));
+    expect([status, stdout.includes(`--allow uncovered=${path}`)], stdout).to.deep.equal([6, true]);
+  }
+
   describe('an ignored file', () => {
     it('stays local when every file is overwritten, and a revert brings its rule back', async () => {
       const sync = syncOf('garbage');
@@ -32,8 +37,7 @@ describe('what is private', function () {
       await server.output(
         `for name in .surfignore main.c; do printf 'garbage\\n!.env\\n' | surfstore put - app/garbage/$name; done`,
       );
-      for (let syncs = 0; syncs < 2; syncs += 1)
-        await server.expectFailure(sync, 0, '--allow uncovered=.env');
+      for (let syncs = 0; syncs < 2; syncs += 1) await expectHeld(sync, '.env');
       await server.expectFailure(`admin revert app/garbage/ --prefix ${to}`, 0, 'followed by its newer ones');
       expect(await server.output(`${sync}; ${sync}; cat .surfignore main.c`)).to.equal(
         '.env\ngarbage\ngood\n',
@@ -47,23 +51,15 @@ describe('what is private', function () {
       const sync = syncOf('conflict');
       await server.output(`echo .env >.surfignore; echo secret >.env; ${sync}; echo '*.o' >>.surfignore`);
       await server.run(`echo other | surfstore put - app/conflict/.surfignore; ${sync}`);
-      await server.expectFailure(`rm .*conflict*; ${sync}`, 0, '--allow uncovered=.env');
+      await expectHeld(`rm .*conflict*; ${sync}`, '.env');
       expect(await isStored('app/conflict/.env')).to.equal(false);
     });
 
     it('is uploaded once --allow names it', async () => {
       const sync = syncOf('allowed');
       await server.output(`echo '*.key' >.surfignore; echo 1 | tee a.key b.key main.c; ${sync}`);
-      await server.expectFailure(
-        `surfstore rm app/allowed/.surfignore; ${sync}`,
-        0,
-        '"a.key" is not uploaded',
-      );
-      await server.expectFailure(
-        `${sync} --allow mass-deletion uncovered=a.key`,
-        0,
-        '"b.key" is not uploaded',
-      );
+      await expectHeld(`surfstore rm app/allowed/.surfignore; ${sync}`, 'a.key');
+      await expectHeld(`${sync} --allow mass-deletion uncovered=a.key`, 'b.key');
       expect([await isStored('app/allowed/a.key'), await isStored('app/allowed/b.key')]).to.deep.equal([
         true,
         false,

@@ -80,8 +80,8 @@ describe('surfstore sync', () => {
     write('a', 'large', 'x'.repeat(50_000));
     write('a', 'notes.txt', 'first');
     write('a', 'empty', '');
-    expect((await sync('a')).status).to.equal(0);
-    expect((await sync('b')).status).to.equal(0);
+    expect((await sync('a', '--flat')).status).to.equal(0);
+    expect((await sync('b', '--flat')).status).to.equal(0);
     expect(contents('b')).to.deep.equal(contents('a'));
     const leader = await client.findLeader();
     await client.crash(leader.id);
@@ -154,7 +154,7 @@ describe('surfstore sync', () => {
   it('watches both sides with --watch, until Ctrl-C', async () => {
     mkdirSync(join(root, 'watched'));
     const [address = ''] = cluster.addresses;
-    const command = [...surfstoreCommand, 'sync', address, join(root, 'watched'), '4096', '--watch'];
+    const command = [...surfstoreCommand, 'sync', address, join(root, 'watched'), '--flat', '--watch'];
     const program = new Program(command, { env: { XDG_STATE_HOME: join(root, 'state') } });
     await program.firstLine();
     write('watched', 'from here', 'here');

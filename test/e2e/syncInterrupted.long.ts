@@ -56,7 +56,16 @@ describe('surfstore sync, slowed down and interrupted', () => {
   }
 
   function start(folder: string, flags: readonly string[], under: readonly string[] = []): Program {
-    const command = [...under, ...surfstoreCommand, 'sync', address, folder, String(FILE_BYTES), ...flags];
+    const command = [
+      ...under,
+      ...surfstoreCommand,
+      'sync',
+      address,
+      folder,
+      String(FILE_BYTES),
+      '--flat',
+      ...flags,
+    ];
     return new Program(command, { env: { XDG_STATE_HOME: join(root, 'state'), TERM: 'xterm' } });
   }
 

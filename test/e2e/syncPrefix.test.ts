@@ -26,9 +26,9 @@ describe('sync with a prefix that the store spells differently', () => {
     ['Fotos/', undefined],
     ['gone/', undefined],
   ] as const)
-    it(`${stored === undefined ? 'does not warn' : 'names that spelling'} for ${prefix}`, async () => {
+    it(`${stored === undefined ? 'goes on' : 'stops, and names that spelling'} for ${prefix}`, async () => {
       const sync = callSurfstore(['sync', config, temporaryFolder(), '--tree', '--prefix', prefix]);
-      expect(await sync.closed, sync.stderr).to.equal(0);
+      expect(await sync.closed, sync.stderr).to.equal(stored === undefined ? 0 : 4);
       expect(/the store has the folder "(.*?)"/.exec(sync.stderr)?.[1]).to.equal(stored);
     });
 

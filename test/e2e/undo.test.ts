@@ -86,12 +86,28 @@ describe('undoing a mistake', function () {
     it('does not bring back a deleted file that a rule above its prefix ignores now', async () => {
       const revision = await server.write({ file: 'app/leak/sub/.env', hashlist: [] });
       await server.write({ file: 'app/leak/sub/.env', delete: true });
-      await server.output('echo .env | iconv -t UTF-16 | surfstore put - app/leak/.surfignore');
+      await server.output('echo .env | surfstore put - app/leak/.surfignore');
       await server.expectFailure(
         `surfstore revert app/leak/sub/ --prefix --to ${revision}`,
         1,
         'ignores it now',
       );
+    });
+
+    it('follows the rules and exceptions of subfolders, and distrusts doubtful rules', async () => {
+      const names = ['kept/.env', 'shop/id', 'doubted/a'].map((name) => `app/nested/${name}`);
+      const revision = await server.write(...names.map((file) => ({ file, hashlist: [] })));
+      await server.write(...names.map((file) => ({ file, delete: true as const })));
+      const rules = { '': '.env', 'kept/': '!.env', 'shop/': '/id', 'doubted/': 'a # private' };
+      for (const [folder, rule] of Object.entries(rules))
+        await server.output(`echo '${rule}' | surfstore put - app/nested/${folder}.surfignore`);
+      const { status, stdout, stderr } = await server.run(
+        `surfstore revert app/nested/ --prefix --to ${revision}`,
+      );
+      expect([status, stdout.includes('1 restored')], stdout + stderr).to.deep.equal([1, true]);
+      expect(stdout + stderr)
+        .to.include('the rule "/id" in "app/nested/shop/.surfignore"')
+        .and.include('"app/nested/doubted/.surfignore" cannot be read or has a doubtful rule');
     });
 
     it('does not bring back a deleted file below rules that it cannot read', async () => {

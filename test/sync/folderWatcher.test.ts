@@ -21,6 +21,7 @@ describe('the watcher of a folder', () => {
       isDeep: true,
       onChanged: (name) => names.push(name),
       onNote: (note) => notes.push(note),
+      onLost: (reason) => notes.push(`lost: ${reason}`),
       ...options,
     });
     await watcher.follow({ isIgnored: (name) => /^ignored\/|\.log$/.test(name) });
@@ -103,15 +104,15 @@ describe('the watcher of a folder', () => {
       });
     });
 
-  it('warns once when the symbolic link that named the folder leads elsewhere', async () => {
+  it('gives up when the symbolic link that named the folder leads elsewhere', async () => {
     const givenPath = join(root, 'link');
     fs.symlinkSync(at(''), givenPath);
     await start({ givenPath, locateMs: 10 });
     fs.unlinkSync(givenPath);
     fs.symlinkSync(root, givenPath);
-    await until('a warning', () => notes.length > 0);
+    await until('the end', () => notes.length > 0);
     expect(notes).to.deep.equal([
-      `warning: ${givenPath} now leads to ${root}, which is not synced: this watch stays in ${at('')}`,
+      `lost: ${givenPath} leads to ${root}, and no longer to ${at('')}: check the link, and sync again`,
     ]);
   });
 

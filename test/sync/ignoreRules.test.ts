@@ -1,10 +1,9 @@
 import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
 import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import type { Profile } from '../../src/protocol/treeNames.js';
+import { dirname, join } from 'node:path';
 import { ignoreRules } from '../../src/sync/folder/ignoreRules.js';
 import { IncrementalState } from '../../src/sync/watch/incremental.js';
-import type { SyncEvent } from '../../src/sync/plan/plan.js';
 import type { MemoryStore } from './memoryStore.js';
 import { kindsOf, twoFolders, type SyncedFolder } from './syncedFolder.js';
 
@@ -25,177 +24,154 @@ describe('the ignore file of a folder', () => {
     return ignoreRules(a.path);
   }
 
-  /** A sync that must skip nothing. */
-  async function syncUnder(
-    content: string | Buffer,
-    profile: Profile = 'classic',
-  ): Promise<{ uploaded: string[]; notes: string[] }> {
-    const notes: string[] = [];
-    const emit = (event: SyncEvent): void => {
-      if (event.kind === 'note') notes.push(event.text);
-    };
-    const { operations, left } = await a.sync({ emit, profile, ...(await rulesOf(content)) });
-    expect(left).to.deep.equal([]);
-    return { uploaded: operations.map(({ name }) => name).sort(), notes };
+  async function writeAll(texts: Readonly<Record<string, string>>): Promise<void> {
+    for (const [name, text] of Object.entries(texts)) {
+      await mkdir(dirname(join(a.path, name)), { recursive: true });
+      await a.write(name, text);
+    }
   }
+
+  const syncA = async (): ReturnType<SyncedFolder['sync']> =>
+    a.sync({ profile: 'tree', ...(await ignoreRules(a.path)) });
 
   const text = 'secret.key\r\nclé*\r\n';
   for (const [how, content] of [
-    ['in UTF-16', Buffer.from(`\ufeff${text}`, 'utf16le')],
-    ['in UTF-16 with the high byte first', Buffer.from(`\ufeff${text}`, 'utf16le').swap16()],
-    ['in Latin-1', Buffer.from(text, 'latin1')],
     ['with a byte order mark', `\ufeff${text}`],
     ['with CR alone', text.replaceAll('\n', '')],
     ['with decomposed accents', text.normalize('NFD')],
   ] as const)
     it(`is read ${how}`, async () => {
-      const { isIgnored, doubtAbout } = await rulesOf(content);
+      const { isIgnored, doubtAbout, problem } = await rulesOf(content);
       const names = ['secret.key', 'clé.pem', 'clé.pem'.normalize('NFD'), 'other'];
       expect(names.map(isIgnored)).to.deep.equal([true, true, true, false]);
-      expect(names.flatMap((name) => doubtAbout?.(name) ?? [])).to.deep.equal([]);
+      expect([problem, ...names.flatMap((name) => doubtAbout?.(name) ?? [])]).to.deep.equal([undefined]);
     });
 
-  it('sends nothing that differs from a rule only by case, and says so in a note', async () => {
-    for (const name of ['BUILD', 'README.md', 'other']) await a.write(name, name);
-    store.write('Notes.TXT', 'of others');
-    const notes: string[] = [];
-    const emit = (event: SyncEvent): void => {
-      if (event.kind === 'note') notes.push(event.text);
+  it('is refused in other encodings', async () => {
+    for (const encoding of ['utf16le', 'latin1'] as const)
+      expect((await rulesOf(Buffer.from(text, encoding))).problem).to.include('.surfignore is not UTF-8');
+  });
+
+  it('applies in every subfolder, exactly as in git', async () => {
+    const rules = {
+      '': '*.log\nbuild/\n/top\nhidden/\n',
+      'shop/': '.env\n!keep.log\n!build/\n/top\nlib/x\ncache/  \n',
+      'shop/lib/': '!.env\n**/top\n',
+      'a [1]*/': '*\n!x\n',
+      'hidden/': '!*\n',
     };
-    const first = await a.sync({ emit, ...(await rulesOf('build\nreadme.md\n*.txt\n')) });
-    expect([kindsOf(first), first.left]).to.deep.equal([['upload other'], []]);
-    expect(notes.map((note) => note.split(' ')[0])).to.have.members([
-      '"BUILD"',
-      '"README.md"',
-      '"Notes.TXT"',
-    ]);
-    expect(notes).to.include(
-      '"BUILD" is ignored: the rule "build" in .surfignore almost matches it: write the rule as the name is spelled, or add "!BUILD" to sync it',
+    const names = [...Object.keys(rules), 'other/', 'shop/deep/', 'a 1/'].flatMap((folder) =>
+      ['.env', 'keep.log', 'top', 'x', 'build/x', 'cache/x', 'lib/x'].map((name) => folder + name),
     );
-    const rules = await rulesOf('build\n!BUILD\nREADME.md\n*.TXT\n');
+    await writeAll(Object.fromEntries(names.map((name) => [name, name])));
+    for (const [folder, lines] of Object.entries(rules)) await writeAll({ [`${folder}.surfignore`]: lines });
+    const git = (...args: string[]): string => execFileSync('git', args, { cwd: a.path }).toString();
+    git('init', '-q', '--separate-git-dir', join(root, 'git'));
+    const listed = git('ls-files', '-z', '--others', '--exclude-per-directory=.surfignore').split('\0');
+    await rm(join(a.path, '.git'));
+    const { operations, left } = await syncA();
+    expect(left).to.deep.equal([]);
+    expect(operations.filter(({ kind }) => kind === 'upload').map(({ name }) => name)).to.have.members(
+      listed.slice(0, -1),
+    );
+  });
+
+  it('applies at once when it appears in a subfolder of a watched folder', async () => {
+    await writeAll({ 'shop/main.c': 'main' });
+    const kept = new IncrementalState();
+    const rules = await ignoreRules(a.path);
+    await a.sync({ profile: 'tree', ...rules }, kept);
+    await writeAll({ 'shop/.surfignore': '.env\n', 'shop/.env': 'secret' });
+    kept.changedHere('shop/.env');
+    const result = await a.sync({ profile: 'tree', ...(await ignoreRules(a.path, 'tree', rules)) }, kept);
+    expect(kindsOf(result)).to.include('upload shop/.surfignore').and.not.include('upload shop/.env');
+  });
+
+  it('need not name the state of a subfolder that is synced on its own', async () => {
+    await writeAll({ 'shop/.surfstore/trash/key': 'secret' });
+    expect(kindsOf(await syncA()).join()).not.to.include('.surfstore');
+  });
+
+  it('holds back and reports what a rule misses only by letter case, brackets or #', async () => {
+    await writeAll({ BUILD: '', 'scan [1].pdf': '', '#draft#': '', other: '' });
+    store.write('Notes.TXT', 'of others');
+    const first = await a.sync(await rulesOf('build\nscan [1].pdf\n#draft#\n*.txt\n'));
+    expect(kindsOf(first)).to.deep.equal(['upload other']);
+    expect(first.left.map(({ name, reason }) => `${name}: ${reason.slice(0, 21)}`)).to.have.members([
+      'BUILD: line 1 of .surfignore',
+      'scan [1].pdf: line 2 of .surfignore',
+      '#draft#: line 3 of .surfignore',
+      'Notes.TXT: line 4 of .surfignore',
+    ]);
+    const rules = await rulesOf('build\n!BUILD\nscan \\[1].pdf\n\\#draft#\n*.TXT\n');
     const second = await a.sync(rules);
     expect([kindsOf(second), second.left]).to.deep.equal([['upload BUILD'], []]);
     expect(rules.isIgnored('build')).to.equal(true);
   });
 
   it('names a folder that almost matches once, whatever is in it', async () => {
-    await mkdir(join(a.path, 'Build'));
-    await a.write('Build/here', '1');
+    await writeAll({ 'Build/here': '1', '.surfignore': 'build/\n' });
     store.write('Build/there', '2');
-    const { left, operations } = await a.sync({ profile: 'tree', ...(await rulesOf('./Build/\n')) });
+    const { left, operations } = await syncA();
     expect(left.map(({ name }) => name)).to.deep.equal(['Build']);
     expect(operations.map(({ name }) => name)).to.deep.equal(['.surfignore']);
   });
 
-  for (const [rule, shown] of [
-    ['keys\\secret', '"keys\\\\secret"'],
-    ['./keys/secret', '"./keys/secret"'],
-    [' secret\t', '" secret\\t"'],
-    ['secret\u200b', '"secret\\u200b"'],
-  ] as const)
-    it(`holds back what the rule ${shown} is meant for, and shows the rule`, async () => {
-      const { isIgnored, doubtAbout } = await rulesOf(`${rule}\n`);
-      expect(['keys/secret', 'keys/other'].map(isIgnored)).to.deep.equal([true, false]);
-      expect(doubtAbout?.('keys/secret')?.reason).to.include(`the rule ${shown} in .surfignore`);
-    });
-
-  it('is read in Windows-1252, also where such lines were appended to UTF-8', async () => {
-    const ansi = Buffer.from('Kim\x92s taxes.pdf\r\n\x80 2026.txt\r\n', 'latin1');
-    const { isIgnored, doubtAbout } = await rulesOf(Buffer.concat([Buffer.from('\ufeffclé.pem\n'), ansi]));
-    for (const name of ['clé.pem', 'Kim’s taxes.pdf', '€ 2026.txt'])
-      expect([isIgnored(name), doubtAbout?.(name)], name).to.deep.equal([true, undefined]);
-  });
-
-  for (const [rule, name] of [
-    ['secret.key # private', 'secret.key'],
-    ['secret.key #1 priority', 'secret.key'],
-    ['secret.key # and *.pem?', 'secret.key'],
-    ['"my notes.txt"', 'my notes.txt'],
-    ['scan [1].pdf', 'scan [1].pdf'],
-    ["'scan [1].pdf'\t# signed", 'scan [1].pdf'],
-    ['ROOT/a/secret.key', 'secret.key'],
-    ['ROOT/link/secret.key', 'secret.key'],
-    ['~/projects/a/secret.key', 'secret.key'],
-    ['"C:\\Users\\kim\\a\\my notes.txt"', 'my notes.txt'],
-    ['*.{key,pem}', 'id.pem'],
-    ['#draft#', '#draft#'],
-    // As cmd.exe writes it, in code page 850.
-    ['cl\x82.pem ', 'clé.pem'],
-  ] as const)
-    it(`holds back ${name} under the rule ${JSON.stringify(rule)}, and gives a rule that matches it`, async () => {
+  for (const rule of [
+    'secret.key # private',
+    'secret.key\t#1',
+    'keys\\secret.key',
+    './keys/secret.key',
+    ' secret.key',
+    'secret.key\t',
+    'secret\u200b.key',
+    '"secret.key"',
+    '*.{key,pem}',
+    'ROOT/a/keys/secret.key',
+    'ROOT/link/keys/secret.key',
+    '~/a/keys/secret.key',
+    'C:/a/keys/secret.key',
+  ])
+    it(`doubts the rule ${JSON.stringify(rule)}, and names only its line`, async () => {
       await symlink(a.path, join(root, 'link'));
-      for (const each of [name, 'other', 'cle.txt']) await a.write(each, each);
-      const line = Buffer.from(`${rule.replace('ROOT', root)}\n`, 'latin1');
-      const { uploaded, notes } = await syncUnder(line);
-      expect(uploaded).to.have.members(['other', 'cle.txt']);
-      expect(notes).to.have.length(1);
-      const { isIgnored, doubtAbout } = await rulesOf(notes[0]?.split('add the line ')[1] ?? '');
-      expect([isIgnored(name), doubtAbout?.(name)]).to.deep.equal([true, undefined]);
+      const { problem, mayCover } = await rulesOf(`# keys\n${rule.replace('ROOT', root)}\n`);
+      expect(problem)
+        .to.match(/^line 2 of \.surfignore /)
+        .and.not.include('secret');
+      expect(['keys/secret.key', 'main'].map((name) => mayCover?.(name))).to.deep.equal([true, false]);
     });
 
-  for (const rule of ['* #*', 'Invoice #*', 'Invoice #1', 'Invoice #[0-9]'])
-    it(`takes the rule "${rule}" literally, without a warning`, async () => {
-      for (const name of ['Invoice', 'Invoice #1', 'other']) await a.write(name, name);
-      expect(await syncUnder(rule)).to.deep.equal({ uploaded: ['Invoice', 'other'], notes: [] });
-    });
-
-  it('takes a rule literally if it has a wildcard after the #, or matches a name in the store', async () => {
-    for (const name of ['Track', 'Invoice']) await a.write(name, name);
-    store.write('Invoice #1', 'of others');
-    expect(await syncUnder('Track #*\nInvoice #1')).to.deep.equal({
-      uploaded: ['Invoice', 'Track'],
-      notes: [],
-    });
+  it('accepts the spellings that its messages advise', async () => {
+    const { problem, isIgnored } = await rulesOf('  # note\n \t\nTrack \\#*\nstar[*]\n*.py[cod]  \n~$*\n');
+    expect(problem).to.equal(undefined);
+    const names = ['Track #1', 'star*', 'a.pyc', '~$a.doc', 'Track', 'stars'];
+    expect(names.filter(isIgnored)).to.deep.equal(names.slice(0, 4));
   });
 
-  describe('with a rule that has a comment', () => {
-    const RULE = '*.key # private\n';
-
-    it('syncs the files that the store already has, also without a base', async () => {
-      await a.write('old.key', 'old');
-      for (const name of ['old.key', 'theirs.key']) store.write(name, 'old');
-      expect(await syncUnder(RULE)).to.deep.equal({ uploaded: ['old.key', 'theirs.key'], notes: [] });
-      await a.write('old.key', 'edited');
-      const { notes } = await syncUnder(RULE);
-      expect(store.read('old.key')).to.equal('edited');
-      expect(notes.join()).to.include('"old.key" is synced, because');
-    });
-
-    it('does not send a new file as the conflict copy of a file in the store', async () => {
-      await a.write('id.key', 'mine');
-      store.write('id.key', 'theirs');
-      expect((await syncUnder('id.key # private')).uploaded).to.deep.equal([]);
-      expect([await a.contents(), store.lists.size]).to.deep.equal([{ 'id.key': 'mine' }, 1]);
-    });
-
-    it('holds back a whole folder with one warning, until the rule is removed', async () => {
-      await mkdir(join(a.path, 'deps/bin'), { recursive: true });
-      await a.write('deps/file', 'new');
-      await symlink('../file', join(a.path, 'deps/bin/link'));
-      const { uploaded, notes } = await syncUnder('deps/ # large', 'tree');
-      expect([uploaded, notes.length]).to.deep.equal([['.surfignore'], 1]);
-      expect(store.read('.surfattributes')).not.to.include('deps');
-      await rm(join(a.path, 'deps/bin/link'));
-      expect((await syncUnder('', 'tree')).uploaded).to.include('deps/file');
-    });
-
-    it('holds back a new file in a watched folder, also under rules that have just arrived', async () => {
-      await syncUnder(RULE, 'tree');
-      const kept = new IncrementalState();
-      for (const name of ['first.key', 'second.key']) {
-        await b.write(name, name);
-        kept.changedHere(name);
-        for (let round = 0; round < 2; round += 1)
-          await b.sync({ profile: 'tree', ...(await ignoreRules(b.path)) }, kept);
-      }
-      expect([...store.lists.keys()]).to.have.members(['.surfignore', '.surfattributes']);
-    });
+  it('stops uploads and deletions while a rule is doubtful, but fetches the corrected rules', async () => {
+    await writeAll({ 'shop/db.env': 'old', gone: '1', theirs: '2' });
+    await syncA();
+    store.write('shop/.surfignore', 'db.env # private\n');
+    store.write('theirs', null);
+    await writeAll({ 'shop/db.env': 'secret', 'private/new': 'new' });
+    await rm(join(a.path, 'gone'));
+    const before = JSON.stringify([...store.lists]);
+    for (let syncs = 0; syncs < 2; syncs += 1)
+      expect(await syncA().catch(String)).to.include('line 1 of shop/.surfignore has a comment after a rule');
+    expect([JSON.stringify([...store.lists]), await a.text('theirs')]).to.deep.equal([before, '2']);
+    store.write('shop/.surfignore', 'db.env\n');
+    const result = await syncA();
+    expect(kindsOf(result)).to.include.members([
+      'deleteLocal theirs',
+      'deleteRemote gone',
+      'upload private/new',
+    ]);
+    expect([result.left, store.read('shop/db.env')]).to.deep.equal([[], 'old']);
   });
 
   it('is refused when it is a symbolic link to a missing file', async () => {
     await symlink('../gone', join(a.path, '.surfignore'));
-    const error = await ignoreRules(a.path).catch((thrown: unknown) => thrown);
-    expect(error).to.have.property('message').that.includes('a symbolic link to a missing file');
+    expect((await ignoreRules(a.path)).problem).to.include('a symbolic link to a missing file');
   });
 
   describe('in the store of a tree', () => {
@@ -215,20 +191,17 @@ describe('the ignore file of a folder', () => {
       expect(store.read('.surfattributes')).to.not.include('id.key');
     });
 
-    it('does not release what the rules that it displaces were holding back', async () => {
+    it('stops uploads until the user has merged the rules that it displaces', async () => {
       await b.write('.surfignore', 'other\n');
-      expect(kindsOf(await syncB())).to.include('conflict .surfignore');
-      const { left } = await syncB();
-      expect([store.read('id.key'), store.read('other')]).to.deep.equal([undefined, undefined]);
-      expect(left.map(({ name }) => name)).to.deep.equal(['other']);
-      expect(left[0]?.reason).to.include('move the rules that you need to .surfignore');
+      for (let syncs = 0; syncs < 2; syncs += 1)
+        expect(await syncB().catch(String)).to.include('move those that you need to .surfignore');
+      expect([...store.lists.keys()]).to.have.members(['.surfignore', '.surfattributes']);
     });
 
-    it('stops the upload of new files while it cannot be read', async () => {
+    it('stops uploads while it cannot be read', async () => {
       store.blocks.clear();
-      const { left } = await syncB();
+      expect(await syncB().catch(String)).to.include('.surfignore in the store cannot be read');
       expect(store.read('id.key')).to.equal(undefined);
-      expect(left.find(({ name }) => name === 'id.key')?.reason).to.include('in the store cannot be read');
     });
   });
 
@@ -272,26 +245,7 @@ describe('the ignore file of a folder', () => {
     });
   });
 
-  it('holds back what it names when Notepad has added .txt to its name', async () => {
-    const { isIgnored, doubtAbout } = await rulesOf('secret\n', '.surfignore.txt');
-    expect(isIgnored('secret')).to.equal(true);
-    expect(doubtAbout?.('secret')?.reason).to.equal(
-      '.surfignore.txt has the rule "secret": rename that file to .surfignore',
-    );
-  });
-
-  it('is refused when two shells have written it in two encodings', async () => {
-    const narrow = Buffer.from('secret1\n');
-    const wide = Buffer.from('\ufeffsecret2\r\n', 'utf16le');
-    for (const parts of [
-      [narrow, wide],
-      [wide, narrow],
-    ]) {
-      const error = await rulesOf(Buffer.concat(parts)).catch((thrown: unknown) => thrown);
-      expect(error).to.include({
-        name: 'FolderError',
-        message: '.surfignore cannot be read: it is not text, or mixes two encodings; save it as UTF-8',
-      });
-    }
+  it('is refused when Notepad has added .txt to its name', async () => {
+    expect((await rulesOf('secret\n', '.surfignore.txt')).problem).to.include('.surfignore.txt is not read');
   });
 });

@@ -75,7 +75,7 @@ describe('what belongs to the user of a synced folder', () => {
       expect(await leftOf(a)).to.deep.equal(kept);
     });
 
-    it('of another client is the base in UTF-16, too, with its deleted files', async () => {
+    it('of another client is the base, with its deleted files, but is refused in UTF-16', async () => {
       await syncBoth({ f: '1', 'gone 2': '2' });
       await rm(join(a.path, 'gone 2'));
       await syncBoth({});
@@ -83,6 +83,8 @@ describe('what belongs to the user of a synced folder', () => {
       await writeFile(join(b.path, 'index.txt'), text, 'utf16le');
       await rm(join(b.path, '.surfstore'), { recursive: true });
       await b.write('f', 'edited');
+      expect(await b.sync().catch(String)).to.include('index.txt is not UTF-8');
+      await b.write('index.txt', text);
       expect(kindsOf(await b.sync())).to.deep.equal(['upload f']);
       expect(await b.text('index.txt')).to.match(/^f 2 [0-9a-f ]+\ngone 2 2 0\n$/);
     });
@@ -221,20 +223,23 @@ describe('what belongs to the user of a synced folder', () => {
     expect(await a.text('sub/f')).to.equal('sub/f');
   });
 
-  for (const [how, save] of [
-    [
-      'with CRLF, a mark and an empty line',
-      (text) => Buffer.from(`\ufeff${text}\n`.replaceAll('\n', '\r\n')),
-    ],
-    ['in UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
-  ] as const satisfies readonly (readonly [string, (text: string) => Buffer])[])
-    it(`the records of the client hold when an editor has saved them ${how}`, async () => {
-      await syncBoth({ café: '1', gone: '2' });
-      for (const name of ['.surfstore/base', '.surfstore/id'])
-        await writeFile(join(b.path, name), save(await b.text(name)));
-      await rm(join(b.path, 'gone'));
-      expect(kindsOf(await b.sync())).to.deep.equal(['deleteRemote gone']);
-    });
+  it('the records of the client hold when an editor has saved them with CRLF, a mark and an empty line', async () => {
+    await syncBoth({ café: '1', gone: '2' });
+    for (const name of ['.surfstore/base', '.surfstore/id'])
+      await b.write(name, `\ufeff${await b.text(name)}\n`.replaceAll('\n', '\r\n'));
+    await rm(join(b.path, 'gone'));
+    expect(kindsOf(await b.sync())).to.deep.equal(['deleteRemote gone']);
+  });
+
+  it('the base may end in the middle of a character, but must be UTF-8', async () => {
+    await syncBoth({ café: '1' });
+    const path = join(b.path, '.surfstore/base');
+    const text = await b.text('.surfstore/base');
+    await writeFile(path, Buffer.from(`${text}{"name":"é`).subarray(0, -1));
+    expect((await b.sync()).failedChecks).to.deep.equal([]);
+    await writeFile(path, text, 'latin1');
+    expect((await b.sync()).failedChecks[0]?.reason).to.include('.surfstore/base is not UTF-8');
+  });
 
   it('a line of the base that is JSON but not a record stops the sync with a safety check', async () => {
     await syncBoth({ f: '1' });

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { chmod, mkdir, rename, rm, symlink } from 'node:fs/promises';
+import { chmod, mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ignoreRules } from '../../src/sync/folder/ignoreRules.js';
@@ -25,19 +25,41 @@ describe('a path that rules from the store uncover', () => {
 
   afterEach(() => rm(root, { recursive: true }));
 
-  /** Two syncs, because the first one still obeys the rules that it replaces. @returns the last one's notes */
+  /** Two syncs, because the first one still obeys the rules that it replaces. @returns why the last one has left files alone */
   async function sync(changes: Partial<SyncOptions> = {}): Promise<string[]> {
-    let notes: string[] = [];
-    const emit: SyncOptions['emit'] = (event) => {
-      if (event.kind === 'note') notes.push(event.text);
-    };
+    let reasons: string[] = [];
     for (const options of [changes, {}]) {
-      notes = [];
       // Renames are recognized by stamps, for which the real client waits until the file system's clock has ticked.
-      await a.sync({ profile: 'tree', emit, sleep, ...(await ignoreRules(a.path)), ...options }, kept);
+      const { left } = await a.sync(
+        { profile: 'tree', sleep, ...(await ignoreRules(a.path)), ...options },
+        kept,
+      );
+      reasons = left.map(({ reason }) => reason);
     }
-    return notes;
+    return reasons;
   }
+
+  it('stays local when an ignore file in a subfolder brings an exception, but not when the user writes it', async () => {
+    for (const folder of ['theirs', 'mine']) {
+      await mkdir(join(a.path, folder));
+      await a.write(`${folder}/.env`, 'secret');
+    }
+    await sync();
+    store.write('theirs/.surfignore', '!.env\n');
+    await a.write('mine/.surfignore', '!.env\n');
+    expect((await sync()).join()).to.include('--allow uncovered=theirs/.env');
+    expect(['theirs/.env', 'mine/.env'].map((name) => store.read(name))).to.deep.equal([undefined, 'secret']);
+  });
+
+  it('stays local when the ignore file of its subfolder is deleted', async () => {
+    await mkdir(join(a.path, 'shop'));
+    await a.write('shop/.surfignore', 'id\n');
+    await a.write('shop/id', 'secret');
+    await sync();
+    store.write('shop/.surfignore', null);
+    expect((await sync()).join()).to.include('--allow uncovered=shop/id');
+    expect(store.read('shop/id')).to.equal(undefined);
+  });
 
   it('stays local after an editor has saved the list of such paths', async () => {
     store.write('.surfignore', null);
@@ -54,10 +76,10 @@ describe('a path that rules from the store uncover', () => {
   ] as const)
     it(`stays local when the ignore file is ${change}, until the user releases it`, async () => {
       store.write('.surfignore', rules);
-      const notes = await sync();
+      const reasons = await sync();
       expect(store.read('.env')).to.equal(undefined);
-      expect(notes).to.have.length(1);
-      expect(notes[0]).to.include('--allow uncovered=.env');
+      expect(reasons).to.have.length(1);
+      expect(reasons[0]).to.include('--allow uncovered=.env');
       expect(await sync({ releases: ['uncovered=.env'] })).to.deep.equal([]);
       expect(store.read('.env')).to.equal('secret');
     });
@@ -87,7 +109,7 @@ describe('a path that rules from the store uncover', () => {
     ]);
   });
 
-  it('is not released by a flag that was given before the warning', async () => {
+  it('is not released by a flag that was given before it was reported', async () => {
     store.write('.surfignore', null);
     await sync({ releases: ['uncovered'] });
     expect(store.read('.env')).to.equal(undefined);
@@ -114,7 +136,7 @@ describe('a path that rules from the store uncover', () => {
     await sync();
     expect(store.read('.surfattributes')).not.to.include('keys');
     store.write('keys/readme', 'public');
-    expect(await sync()).to.have.length(1);
+    expect(await sync()).to.have.length(2);
     expect(await a.text('keys/readme')).to.equal('public');
     expect(store.read('keys/id')).to.equal(undefined);
     expect(store.read('keys/.surfattributes')).not.to.include('customer');
@@ -134,7 +156,7 @@ describe('a path that rules from the store uncover', () => {
         await a.write('docs/guide', 'guide');
         await chmod(join(a.path, 'docs/guide'), 0o600);
         await chmod(join(a.path, 'docs'), 0o700);
-        store.write('.surfignore', 'token # private\n./typo\n');
+        store.write('.surfignore', 'TOKEN\n');
         store.write('keys/plan', 'plan');
         await sync();
         await sync();
@@ -145,7 +167,6 @@ describe('a path that rules from the store uncover', () => {
         ['main.c', 'keys/old/program'],
         ['main.c', '.env'],
         ['main.c', 'token'],
-        ['main.c', 'typo'],
         ['docs', 'keys/manual', '/guide'],
       ] as const)
         it(`holds back both halves of the rename of ${from} to ${to}, and then sends both`, async () => {
@@ -202,20 +223,6 @@ describe('a path that rules from the store uncover', () => {
       });
     });
 
-  it('stays local when the rule was in a conflict copy that another client deletes, also in a watch', async () => {
-    await a.write('.surfignore', '.env\n# mine\n');
-    store.write('.surfignore', 'theirs\n');
-    kept = new IncrementalState(Infinity);
-    await sync();
-    const copy = [...store.lists.keys()].find((name) => name.includes('conflict')) ?? '';
-    store.write(copy, null);
-    await sync();
-    await a.write('.env', 'edited');
-    kept.changedHere('.env');
-    await sync();
-    expect([store.read(copy), store.read('.env')]).to.deep.equal([null, undefined]);
-  });
-
   it('stays local when the ignore file is a link to a synced file that another client changes', async () => {
     await a.write('.gitignore', '.env\n.surfignore\n');
     await rm(join(a.path, '.surfignore'));
@@ -226,13 +233,16 @@ describe('a path that rules from the store uncover', () => {
     expect([await a.text('.surfignore'), store.read('.env')]).to.deep.equal(['.surfignore\n', undefined]);
   });
 
-  it('stays local when a mistyped rule was holding it back', async () => {
-    await a.write('.surfignore', '.env # private\n');
-    await sync();
-    store.write('.surfignore', '');
-    await sync();
-    expect(store.read('.env')).to.equal(undefined);
-  });
+  for (const rules of ['secret.key # private\n', '"*.{key,pem}"\n', Buffer.from('secret.key\n', 'utf16le')])
+    it(`stays local when the store removes the unusable rule ${JSON.stringify(String(rules))}`, async () => {
+      await writeFile(join(a.path, '.surfignore'), rules);
+      store.write('.surfignore', String(rules));
+      await a.write('secret.key', 'secret');
+      expect(await sync().catch(String)).to.include('nothing is uploaded');
+      store.write('.surfignore', '.env\n');
+      expect((await sync()).join()).to.include('--allow uncovered=secret.key');
+      expect(store.read('secret.key')).to.equal(undefined);
+    });
 
   it('stays local when the sync that replaces the rules does not reach its end', async () => {
     store.write('.surfignore', 'garbage');

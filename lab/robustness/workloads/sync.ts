@@ -120,7 +120,7 @@ class Folders implements Load {
   private startSync(folder: string, ...flags: readonly string[]): Program {
     const { access, cluster } = this.bed;
     const clusterFile = temporaryFile('cluster.txt', readFileSync(cluster.configFile, 'utf8'));
-    const args = ['sync', clusterFile, folder, String(BLOCK_BYTES), '--prefix', 'sync/', ...flags];
+    const args = ['sync', clusterFile, folder, String(BLOCK_BYTES), '--flat', '--prefix', 'sync/', ...flags];
     return access.command(args, 'write', this.env);
   }
 }

@@ -6,6 +6,8 @@ import type { SimFolder } from './simFolder.js';
 import { matches } from './simRules.js';
 import type { UserNames } from './simUser.js';
 
+export const UNFETCHED_RULES = 'the rules cannot be fetched';
+
 /** The text of an ignore file, each line of which is the name of a file or folder. */
 export function randomRules({ files, folders }: UserNames, random: Prng): string {
   const rules = [...files, ...folders.map((folder) => `${folder}/`)].filter(() => random.chance(0.4));
@@ -58,7 +60,11 @@ export class RuleFile {
     return {
       ...rules,
       releases: isReleased ? ['uncovered'] : [],
-      parse: (bytes) => Promise.resolve(this.parse(bytes.toString())),
+      parse: (files) => {
+        const bytes = files.get(IGNORE_FILE);
+        const unreadable = { isIgnored: () => false, problem: UNFETCHED_RULES };
+        return Promise.resolve(bytes === undefined ? unreadable : this.parse(bytes.toString()));
+      },
       reread: () => Promise.resolve(this.read()),
     };
   }

@@ -5,6 +5,7 @@ import { systemCodeOf } from '../../../src/sync/folder/fileSystem.js';
 import type { LeftFile } from '../../../src/sync/plan/names.js';
 import { CACHE_FILE, MapCache } from '../../../src/sync/remote/mapCache.js';
 import type { AnyOperation, SyncOperation } from '../../../src/sync/plan/plan.js';
+import { FolderError } from '../../../src/sync/folder/folder.js';
 import { syncFolder } from '../../../src/sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../../../src/sync/syncOptions.js';
 import { Drive } from './drive.js';
@@ -13,7 +14,7 @@ import { ClientProcess, type LastStep } from './clientProcess.js';
 import { MachineFaults } from './machineFaults.js';
 import { isVisible } from './memoryFileSystem.js';
 import type { PrivateModes } from './privateModes.js';
-import { RuleFile } from './ruleFile.js';
+import { RuleFile, UNFETCHED_RULES } from './ruleFile.js';
 import { SimFolder } from './simFolder.js';
 import { SimRules } from './simRules.js';
 import { SimStore, type StoreWorld } from './simStore.js';
@@ -423,6 +424,13 @@ export class SimClient {
     if (error instanceof DeadlinePassed) {
       this.world.counts.deadlines += 1;
       this.kill(clientProcess);
+      return;
+    }
+    // The store's rules may be replaced, and their blocks collected, after the client has read the map.
+    if (error instanceof FolderError && error.message.startsWith(UNFETCHED_RULES)) {
+      this.clientProcess = undefined;
+      this.note('end', UNFETCHED_RULES);
+      this.onEnd({ operations: [], left: [], failedChecks: [], isStopped: true });
       return;
     }
     if (systemCodeOf(error) === 'ENOSPC' && !hasPlan) {

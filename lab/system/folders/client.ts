@@ -52,7 +52,7 @@ export class FolderClient {
   /** Syncs, and is killed at this moment if it is still running. */
   async syncUntil(moment: KillMoment, moments: KillMoments): Promise<SyncEnd> {
     const log = join(this.base, `${this.name}-${this.runs}.strace`);
-    const command = [...killedAtStep(moment, log), ...surfstoreCommand, 'sync'];
+    const command = [...killedAtStep(moment, log), ...surfstoreCommand, 'sync', '--flat'];
     const end = await this.run(command, moment, log);
     if (end.killedAt === undefined) moments.outlived(moment, end.tookMs, log);
     else moments.killed(moment);

@@ -7,6 +7,9 @@ import { InvalidArgumentError, Option, type Command } from 'commander';
 import { StoreRefusal } from '../../client/cluster/httpBlocks.js';
 import { ConfigError, readClusterFile } from '../../config/clusterFile.js';
 import { SYNC_BLOCK_BYTES } from '../../protocol/blocks.js';
+import type { Profile } from '../../protocol/treeNames.js';
+import { EncodingError } from '../../util/utf8.js';
+import { impliedProfile } from '../../sync/plan/profile.js';
 import { ClientError, type ServerInfo } from '../../client/index.js';
 import { safetyCheckKinds, type SafetyCheckKind } from '../../sync/plan/safetyChecks.js';
 import { Limiter } from '../../sync/remote/blockTransport.js';
@@ -32,7 +35,7 @@ import type { SyncOptions, SyncResult } from '../../sync/syncOptions.js';
 import { RELEASE, type Release } from '../../sync/folder/uncoveredPaths.js';
 import { SyncSchedule, WATCH_TIMES, watchStore } from '../../sync/watch/watch.js';
 import { CLUSTER_HELP, notACluster, readCluster } from '../shared/clusterArgument.js';
-import { EXIT, CommandError, parseDuration, warn, NOTE_HELP, parseNote } from '../shared/command.js';
+import { EXIT, CommandError, parseDuration, NOTE_HELP, parseNote } from '../shared/command.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
 
 /** Exit codes of a sync, besides those of all commands. The contract lists these names; `brake` is a safety check. */
@@ -54,6 +57,7 @@ interface SyncFlags {
   readonly deadline?: number;
   readonly dryRun?: boolean;
   readonly fetchMissing?: boolean;
+  readonly flat?: boolean;
   readonly json?: boolean;
   readonly limit?: number;
   readonly note?: string;
@@ -75,13 +79,13 @@ interface SyncArguments {
 interface SyncJob extends SyncArguments {
   /** The folder as the user named it. */
   readonly path: string;
+  readonly profile: Profile;
   readonly cache: MapCache;
   /** The store of the last sync, if the next one may reuse it. */
   kept?: { readonly store: ClusterStore; readonly addresses: string } | undefined;
   connection?: Connection;
   /** A watch fetches missing files and releases paths only at its start: the flags are not meant for later changes. */
   hasSynced?: true;
-  hasSkippedFolders?: true;
   watch?: { readonly watcher: FolderWatcher; readonly incremental: IncrementalState };
   /** The rules of the last incremental round. They cache a result for each name, so a full round discards them. */
   rules?: IgnoreRules | undefined;
@@ -92,7 +96,7 @@ export function syncCommand(program: Command): void {
     .command('sync')
     .description('synchronize a folder with the store in both directions; see docs/teams/files.md')
     .argument('<server>', CLUSTER_HELP)
-    .argument('<folder>', 'the folder; its subfolders are skipped without --tree')
+    .argument('<folder>', 'the folder, which remembers --tree or --flat; a new one is synced as a tree')
     .argument('[blocksize]', 'block size in bytes', parseBlockSize, SYNC_BLOCK_BYTES)
     .option('-n, --dry-run', 'print what would be done, and change nothing')
     .addOption(
@@ -115,7 +119,8 @@ export function syncCommand(program: Command): void {
     )
     .option('--limit <rate>', 'limit the transfer rate, such as 2MB/s', parseRate)
     .option('--trash-days <days>', 'keep replaced and deleted files for this many days', parseDays, 30)
-    .option('--tree', 'sync subfolders, too: their files get names with / in the store')
+    .option('--tree', 'sync subfolders, dotfiles, permissions and times')
+    .addOption(new Option('--flat', 'skip all of those, as the clients of the course do').conflicts('tree'))
     .option('--prefix <subfolder>', 'sync only this subfolder of the store, such as photos/', parsePrefix)
     .option('--note <text>', `${NOTE_HELP} (default: the name of this host)`, parseNote)
     .option('--json', 'print the report as lines of JSON')
@@ -138,13 +143,12 @@ async function run(path: string, args: SyncArguments): Promise<void> {
     const folder = await openFolder(path);
     // Read the file here only to print its warnings.
     if (existsSync(args.server)) readCluster(args.server);
+    const files = new NodeFileSystem(folder);
+    const profile =
+      flags.flat === true ? 'classic' : flags.tree === true ? 'tree' : await impliedProfile(files);
     const release =
       flags.dryRun === true ? undefined : await lockFolder(folder, (reason) => stopper.lose(reason));
-    const job: SyncJob = {
-      ...args,
-      path,
-      cache: new MapCache(new NodeFileSystem(folder), flags.prefix ?? ''),
-    };
+    const job: SyncJob = { ...args, path, profile, cache: new MapCache(files, flags.prefix ?? '') };
     try {
       process.exitCode = await (flags.watch === true ? keepInSync : syncAndReport)(folder, job, stopper);
     } finally {
@@ -153,7 +157,7 @@ async function run(path: string, args: SyncArguments): Promise<void> {
       await release?.();
     }
   } catch (error) {
-    if (error instanceof FolderError) throw new CommandError(error.message, EXIT.usage);
+    if (isOfFolder(error)) throw new CommandError(error.message, EXIT.usage);
     throw stopper.explain(error);
   } finally {
     stopper.end();
@@ -179,12 +183,15 @@ async function syncOrReportError(folder: string, job: SyncJob, stopper: Stopper)
   try {
     return await syncAndReport(folder, job, stopper);
   } catch (error) {
-    const isOfFile =
-      error instanceof FolderError || error instanceof ConfigError || error instanceof CommandError;
+    const isOfFile = isOfFolder(error) || error instanceof ConfigError || error instanceof CommandError;
     if (stopper.signal.aborted || !(isOfFile || isExpected(error))) throw error;
     stopper.report.note(`this sync has failed, and the watch continues: ${error.message}`);
     return EXIT.failure;
   }
+}
+
+function isOfFolder(error: unknown): error is Error {
+  return error instanceof FolderError || error instanceof EncodingError;
 }
 
 /** Whether the error comes from the cluster or the operating system, and so is not a bug in this program. */
@@ -210,10 +217,11 @@ async function keepInSync(folder: string, job: SyncJob, stopper: Stopper): Promi
     schedule.changedHere();
   };
   const watcher = new FolderWatcher(folder, {
-    isDeep: job.flags.tree === true,
+    isDeep: job.profile === 'tree',
     givenPath: job.path,
     onChanged,
     onNote: (message) => stopper.report.note(message),
+    onLost: (reason) => stopper.lose(reason),
   });
   const sweep = new StampSweep(new NodeFileSystem(folder));
   const sweeps = setInterval(() => {
@@ -281,7 +289,7 @@ function quietWhenEqual(report: SyncReport): SyncReport {
 }
 
 async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise<SyncResult> {
-  const { blockSize, flags, cache, watch } = job;
+  const { blockSize, flags, profile, cache, watch } = job;
   const files = new NodeFileSystem(folder);
   const onWaiting = (reason: string | undefined): void => stopper.waiting(reason);
   const connection = await connectJob(job, files, stopper.signal, onWaiting);
@@ -299,7 +307,7 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       : new ClusterStore({ connection, signal: stopper.signal, limiter, cache, onWaiting, newId });
   let isReusable = false;
   try {
-    const rules = await ignoreRules(folder, job.rules);
+    const rules = await ignoreRules(folder, profile, job.rules);
     await watch?.watcher.follow(rules);
     if (watch?.watcher.isPolling === true) watch.incremental.changedHere();
     const options: SyncOptions = {
@@ -311,7 +319,8 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
         store.hasFeed
           ? otherSpellingInFeed(prefix, connection, stopper.signal)
           : otherSpellingInMap(prefix, store),
-      profile: flags.tree === true ? 'tree' : 'classic',
+      profile,
+      isProfileImplied: flags.tree !== true && flags.flat !== true,
       blockSize,
       host: hostname(),
       allowed: new Set(flags.allow.filter((what) => !isRelease(what))),
@@ -326,8 +335,8 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       nowMs: () => Date.now(),
       sleep,
       newId,
-      emit: (event) => (event.kind === 'note' ? stopper.noteOnce(event.text) : stopper.report.event(event)),
-      onSkippedFolders: (names) => reportSkippedFolders(job, names),
+      emit: (event) =>
+        event.kind === 'note' ? stopper.report.note(event.text) : stopper.report.event(event),
       isStopping: () => stopper.isStopping,
     };
     const result = await syncFolder(options, watch?.incremental);
@@ -341,14 +350,6 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
     job.kept = isReusable ? { store, addresses } : undefined;
     if (!isReusable) store.close();
   }
-}
-
-/** Not a note, which `--json` would print on stdout. */
-function reportSkippedFolders(job: SyncJob, [first = '', ...others]: ReadonlySet<string>): void {
-  const more = others.length > 0 ? ` and ${others.length} more` : '';
-  if (job.hasSkippedFolders !== true)
-    warn(`skipped the subfolder ${JSON.stringify(first)}${more}; to sync subfolders too, add --tree`);
-  job.hasSkippedFolders = true;
 }
 
 /** The connection of all syncs and of the watch of the store, with the servers for the next sync. */
@@ -375,7 +376,7 @@ async function givenServers(
   // Each sync of a watch reads a regular file again, because the file may have been edited.
   if (existsSync(text)) return (statSync(text).isFile() ? readClusterFile : readCluster)(text).servers;
   if (parseServerAddresses(text) === undefined) throw notACluster(text);
-  return findServers(text, await SyncState.serversIn(files), signal, onWaiting);
+  return findServers(text, (await SyncState.headerIn(files))?.servers ?? [], signal, onWaiting);
 }
 
 function exitCodeOf(
@@ -395,9 +396,8 @@ class Stopper {
   private readonly controller = new AbortController();
   private readonly timer: NodeJS.Timeout | undefined;
   private reason: string | undefined;
-  /** Why the lock was lost; undefined while it is held. */
+  /** Why the folder or its lock was lost. */
   private loss: string | undefined;
-  private readonly notes = new Set<string>();
   private stopIdling: (() => void) | undefined;
 
   constructor(
@@ -425,12 +425,6 @@ class Stopper {
     this.report.waiting(reason);
     // The user asked to stop, and the files in progress cannot be finished while the cluster is unavailable.
     if (this.isStopping && reason !== undefined) this.exit();
-  }
-
-  /** A watch does not repeat a note at every sync. */
-  noteOnce(text: string): void {
-    if (!this.notes.has(text)) this.report.note(text);
-    this.notes.add(text);
   }
 
   lose(reason: string): void {

@@ -37,7 +37,13 @@ export interface Intent {
 export interface Header {
   /** The folder's own id. */
   readonly id: string;
+  /** That of the last sync. */
   readonly profile: Profile;
+  /**
+   * Missing in a base written by an earlier version, which recorded the profile of the first sync, and obeyed only the
+   * ignore file of the top folder.
+   */
+  readonly edition?: 2 | undefined;
   /** The subfolder of the store that the base describes; undefined for the whole store. */
   readonly prefix?: string | undefined;
   readonly cluster: string | undefined;

@@ -1,4 +1,4 @@
-import { decodeText } from '../../util/decodeText.js';
+import { utf8Text } from '../../util/utf8.js';
 import { keyOf } from '../../protocol/blocks.js';
 
 /** The facts about a file that the client needs. Symbolic links are `other`: they are never followed. */
@@ -146,16 +146,10 @@ export async function readBytes(
   }
 }
 
-/** The text of one of the client's own files, which an editor may have saved again; undefined when there is none. */
-export async function readText(
-  files: FileSystem,
-  path: string,
-  bytesMax?: number,
-): Promise<string | undefined> {
-  const bytes = await readBytes(files, path, bytesMax);
-  if (bytes === undefined) return undefined;
-  // UTF-8 that was torn in the middle of a character must not be mistaken for Windows-1252.
-  return bytes.subarray(0, 4).includes(0) ? decodeText(bytes) : new TextDecoder().decode(bytes);
+/** The text of one of the client's own files; undefined when there is none. @throws EncodingError */
+export async function readText(files: FileSystem, path: string): Promise<string | undefined> {
+  const bytes = await readBytes(files, path);
+  return bytes && utf8Text(bytes, path);
 }
 
 /**

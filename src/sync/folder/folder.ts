@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import lockfile from 'proper-lockfile';
 import { homeDirectory } from '../../config/homePaths.js';
 import { OWN_FOLDER } from '../../protocol/treeNames.js';
-import { decodeText } from '../../util/decodeText.js';
+import { utf8Text } from '../../util/utf8.js';
 import { systemCodeOf, unlessRefused } from './fileSystem.js';
 
 /** Remembers, outside of the folder, which folder was synced at this place. */
@@ -58,7 +58,7 @@ export function folderRegistry(folder: string): FolderRegistry {
   return {
     async lookUp() {
       try {
-        const { id } = JSON.parse(decodeText(await readFile(file))) as { id?: unknown };
+        const { id } = JSON.parse(utf8Text(await readFile(file), file)) as { id?: unknown };
         return typeof id === 'string' ? id : undefined;
       } catch {
         return undefined;

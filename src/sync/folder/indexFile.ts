@@ -1,7 +1,7 @@
 import { contentIn, hashListOf } from '../../protocol/hashLists.js';
 import { INDEX_FILE } from '../../protocol/treeNames.js';
-import { decodeText } from '../../util/decodeText.js';
-import { readBytes, reasonOf, replaceText, unlessRefused, type FileSystem } from './fileSystem.js';
+import { EncodingError } from '../../util/utf8.js';
+import { readText, reasonOf, replaceText, unlessRefused, type FileSystem } from './fileSystem.js';
 import type { LeftFile } from '../plan/names.js';
 import type { BaseFile } from '../plan/plan.js';
 import type { Temporaries } from './temporaries.js';
@@ -41,9 +41,9 @@ export class IndexFile {
     for (const names of lists) for (const name of names) this.names.add(name);
   }
 
-  /** The base that a client of the course has left; undefined when there is none. */
+  /** The base that a client of the course has left; undefined when there is none. @throws EncodingError */
   async read(namesInStore: () => Promise<Iterable<string>>): Promise<Map<string, BaseFile> | undefined> {
-    const text = await unlessRefused(this.text());
+    const text = await unlessRefused(indexText(this.files));
     const lines = text === undefined ? undefined : parseIndex(text);
     if (lines === undefined) return undefined;
     if (!this.isOfClient(lines)) this.know(await namesInStore());
@@ -56,7 +56,7 @@ export class IndexFile {
     try {
       const wanted = mayWrite ? formatIndex(base) : undefined;
       if ((await files.stat(INDEX_FILE)) !== undefined) {
-        const text = await this.text();
+        const text = await indexText(files);
         if (text !== undefined && text === wanted) return [];
         if (text === undefined || !this.mayReplace(text, base))
           return [{ name: INDEX_FILE, reason: FOREIGN }];
@@ -66,6 +66,7 @@ export class IndexFile {
       this.last.text = wanted;
       return [];
     } catch (error) {
+      if (error instanceof EncodingError) return [{ name: INDEX_FILE, reason: error.message }];
       return [{ name: INDEX_FILE, reason: reasonOf('it cannot be brought up to date', error) }];
     }
   }
@@ -81,13 +82,23 @@ export class IndexFile {
   private isOfClient(lines: readonly IndexLine[]): boolean {
     return lines.every(({ name, hasHash }) => hasHash || this.names.has(name));
   }
+}
 
-  /** Undefined for anything that is not a file, or is too large. */
-  private async text(): Promise<string | undefined> {
-    if (((await this.files.stat(INDEX_FILE))?.size ?? 0) > INDEX_BYTES_MAX) return undefined;
-    const bytes = await readBytes(this.files, INDEX_FILE);
-    return bytes && decodeText(bytes);
-  }
+/** Whether the folder has an index that some client has written, and not a user's file of that name. */
+export async function hasClientIndex(files: FileSystem): Promise<boolean> {
+  const text = await unlessRefused(indexText(files));
+  const lines = text === undefined ? undefined : parseIndex(text);
+  return (
+    lines !== undefined &&
+    (lines.length === 0 || lines.some(({ hasHash, file }) => hasHash || file.content === null))
+  );
+}
+
+/** Undefined for anything that is not a file, or is too large. @throws EncodingError */
+async function indexText(files: FileSystem): Promise<string | undefined> {
+  return ((await files.stat(INDEX_FILE))?.size ?? 0) > INDEX_BYTES_MAX
+    ? undefined
+    : readText(files, INDEX_FILE);
 }
 
 /** Undefined when any line is not an index line. Names may contain spaces, so the name ends where the rest matches. */

@@ -1,4 +1,12 @@
-import { isAttributesEntry, isOutside, isTemporary, type Profile } from '../../protocol/treeNames.js';
+import {
+  INDEX_FILE,
+  isAttributesEntry,
+  isIgnoreFile,
+  isOutside,
+  isTemporary,
+  OWN_FOLDER,
+  type Profile,
+} from '../../protocol/treeNames.js';
 import {
   systemCodeOf,
   isSameStatAndCtime,
@@ -10,7 +18,7 @@ import {
 } from './fileSystem.js';
 import { forEachOf } from '../../util/concurrency.js';
 import { pushAll } from '../../util/arrays.js';
-import type { Doubt, IgnoreRules } from './ignoreRules.js';
+import type { IgnoreRules } from './ignoreRules.js';
 import type { LeftFile } from '../plan/names.js';
 import { isSame, type BaseFile, type LocalFile } from '../plan/plan.js';
 import { NeedsFullRound, type Scope } from '../plan/scope.js';
@@ -32,12 +40,14 @@ export interface Scan {
   /** Entries that are skipped on both sides in this round: they are unreadable, are being changed, or are not files. */
   readonly skipped: readonly LeftFile[];
   /** Ignored because a rule almost matches them. */
-  readonly nearMisses: readonly (LeftFile & Doubt)[];
+  readonly nearMisses: readonly LeftFile[];
+  /** The ignore files in the directories that were listed, including ignored ones. */
+  readonly ruleFiles: readonly string[];
   /** The ignored entries, without the content of ignored folders. A folder's path ends with a slash, here and in `held`. */
   readonly ignored: readonly string[];
   /** The entries that were not read, because they are held back. */
   readonly held: readonly string[];
-  /** Names of entries that can never be synced: no file from the store can take these names. */
+  /** The subfolders that a flat sync skips: no file from the store can take these names. */
   readonly occupied: ReadonlySet<string>;
   /** Subfolders that are mount points, including former ones that are missing now. */
   readonly mounts: readonly string[];
@@ -97,8 +107,7 @@ export const BUSY = 'it is being changed at this moment';
 /** The content of every file of the folder; those whose stat is the one in the base are not read again. */
 export async function scanFolder(files: FileSystem, options: ScanOptions): Promise<Scan> {
   const findings = noFindings();
-  const { folders, skipped, nearMisses, ignored, held, occupied, closed, others, mounts, temporaries } =
-    findings;
+  const { skipped, closed, others, mounts } = findings;
   const device = options.profile === 'tree' ? (await files.stat(''))?.device : undefined;
   await findFiles(files, '', device, options, findings);
   const found = await readFiles(files, findings, options);
@@ -118,21 +127,7 @@ export async function scanFolder(files: FileSystem, options: ScanOptions): Promi
     skipped,
     unmounted.map((name) => ({ name, reason: UNMOUNTED })),
   );
-  const allMounts = [...mounts, ...missed].sort();
-  return {
-    files: found,
-    folders,
-    skipped,
-    nearMisses,
-    ignored,
-    held,
-    occupied,
-    mounts: allMounts,
-    unmounted,
-    closed,
-    temporaries,
-    isIgnored,
-  };
+  return { ...findings, files: found, mounts: [...mounts, ...missed].sort(), unmounted, isIgnored };
 }
 
 /**
@@ -170,7 +165,7 @@ function isInside(name: string, folders: ReadonlySet<string>): boolean {
 
 function noFindings(): Findings {
   return {
-    ...{ names: [], folders: new Map(), skipped: [], nearMisses: [], occupied: new Set() },
+    ...{ names: [], folders: new Map(), skipped: [], nearMisses: [], ruleFiles: [], occupied: new Set() },
     ...{ ignored: [], held: [], closed: [], others: [], mounts: [], temporaries: [] },
   };
 }
@@ -253,7 +248,8 @@ interface Findings {
   readonly names: string[];
   readonly folders: Map<string, number>;
   readonly skipped: LeftFile[];
-  readonly nearMisses: (LeftFile & Doubt)[];
+  readonly nearMisses: LeftFile[];
+  readonly ruleFiles: string[];
   readonly ignored: string[];
   readonly held: string[];
   readonly occupied: Set<string>;
@@ -275,6 +271,7 @@ async function findFiles(
   const entries = await files.list(directory);
   for (const { name: part, kind } of entries) {
     const listed = directory === '' ? part : `${directory}/${part}`;
+    if (isIgnoreFile(part)) findings.ruleFiles.push(listed);
     if (options.scope?.has(listed) === false) continue;
     const known = options.spellings.otherFormOf(listed);
     const name = known !== undefined && (await isOneFile(files, listed, known, entries)) ? known : listed;
@@ -284,14 +281,16 @@ async function findFiles(
         reason: 'the name is reserved: the store keeps permissions and times under it',
       });
     if (kind === 'file' && isTemporary(name)) findings.temporaries.push(name);
-    if (isOutside(name, profile)) continue;
     const path = kind === 'directory' ? `${name}/` : name;
-    if (isIgnored(path)) {
+    const isSkippedFolder = kind === 'directory' && profile === 'classic';
+    if (isSkippedFolder && name !== OWN_FOLDER && name !== INDEX_FILE && !isIgnored(path))
+      findings.occupied.add(name);
+    else if (isOutside(name, profile)) continue;
+    else if (isIgnored(path)) {
       findings.ignored.push(path);
-      const doubt = kind === 'directory' && profile === 'classic' ? undefined : doubtAbout?.(path);
-      if (doubt !== undefined) findings.nearMisses.push({ name, ...doubt });
-    } else if (kind === 'directory' && profile === 'classic') findings.occupied.add(name);
-    else if (options.isHeldBack(path)) {
+      const reason = isSkippedFolder ? undefined : doubtAbout?.(path);
+      if (reason !== undefined) findings.nearMisses.push({ name, reason });
+    } else if (options.isHeldBack(path)) {
       findings.held.push(path);
       if (kind === 'directory') findings.closed.push(name);
     } else if (kind === 'file') findings.names.push(name);

@@ -1,4 +1,5 @@
 import { OWN_FOLDER } from '../../protocol/treeNames.js';
+import { EncodingError, utf8Text } from '../../util/utf8.js';
 import type { KnownAttributes } from '../attributes/attributeMerge.js';
 import {
   formatOf,
@@ -17,6 +18,7 @@ import {
   type Journal,
   isSameStat,
   isSameStatAndCtime,
+  readBytes,
   readText,
   replaceText,
   unlessRefused,
@@ -29,7 +31,8 @@ const BASE_FILE = `${OWN_FOLDER}/base`;
 const MARKER_FILE = `${OWN_FOLDER}/id`;
 const GIT_IGNORE_FILE = `${OWN_FOLDER}/.gitignore`;
 
-const HEADER_BYTES_MAX = 64 * 1024;
+const HEADER_BYTES_MAX = 1024 * 1024;
+const LINE_FEED = 0x0a;
 
 /** No line removes the attributes of a file, but a reader drops this empty record once it finds that the file is gone. */
 const NO_ATTRIBUTES: KnownAttributes = { stored: {}, seen: {} };
@@ -92,14 +95,14 @@ export class SyncState {
     if (known !== undefined && (await known.isCurrent()))
       return { state: known, marker: known.header.id, problem: undefined };
     const marker = (await readText(files, MARKER_FILE))?.trim().match(/.+/)?.[0];
-    const text = await readText(files, BASE_FILE);
+    const bytes = await readBytes(files, BASE_FILE);
     const state = new SyncState(files, marker === undefined ? fresh : { ...fresh, id: marker });
     await state.uncovered.load();
-    if (text === undefined) {
+    if (bytes === undefined) {
       state.isChanged = true;
       return { state, marker, problem: marker === undefined ? undefined : 'it is missing' };
     }
-    const problem = state.read(text);
+    const problem = state.read(bytes);
     if (problem === undefined) await state.settlePlacings();
     else {
       state.base.clear();
@@ -110,10 +113,11 @@ export class SyncState {
     return { state, marker: marker ?? (problem === undefined ? state.header.id : undefined), problem };
   }
 
-  /** The addresses that the last sync has recorded. */
-  static async serversIn(files: FileSystem): Promise<readonly string[]> {
-    const [first = ''] = (await readText(files, BASE_FILE, HEADER_BYTES_MAX))?.split('\n', 1) ?? [];
-    return parsedLine(first)?.header?.servers ?? [];
+  /** What the last sync has recorded about the folder; undefined if that cannot be read. */
+  static async headerIn(files: FileSystem): Promise<Header | undefined> {
+    const bytes = await readBytes(files, BASE_FILE, HEADER_BYTES_MAX);
+    const lines = bytes && completeLines(bytes);
+    return Array.isArray(lines) ? parsedLine(lines[0] ?? '')?.header : undefined;
   }
 
   /** Whether loading the state again would change nothing. */
@@ -282,7 +286,7 @@ export class SyncState {
     await this.closeJournal();
     if (this.hasUnsaved && !this.isChanged) await unlessRefused(this.append());
     await this.closeJournal();
-    // Another program may have replaced the file, or saved it in another encoding.
+    // Another program may have replaced the file.
     const { compact, appended } = this.bytes;
     if (this.isChanged || (await this.stat())?.size !== compact + appended) await this.rewrite();
     this.savedStats ??= await this.stats();
@@ -396,11 +400,11 @@ export class SyncState {
     if (closing !== undefined && (await unlessRefused(closing)) !== true) this.isChanged = true;
   }
 
-  /** @returns why the text is not a valid base; undefined when it is */
-  private read(text: string): string | undefined {
-    const lines = text.split('\n');
-    const torn = lines.pop();
-    if (torn !== '') this.isChanged = true;
+  /** @returns why the bytes are not a valid base; undefined when they are */
+  private read(bytes: Uint8Array): string | undefined {
+    const lines = completeLines(bytes);
+    if (lines instanceof EncodingError) return lines.message;
+    if (bytes.at(-1) !== LINE_FEED) this.isChanged = true;
     for (const [index, line] of lines.entries()) {
       if (index > 0 && line.trim() === '') continue;
       const parsed = parsedLine(line);
@@ -413,7 +417,7 @@ export class SyncState {
     }
     this.takeUnsaved();
     const isCompact = lines.length <= 1 + this.base.size + this.attributes.size + this.ignored.size;
-    this.bytes[isCompact ? 'compact' : 'appended'] = Buffer.byteLength(text);
+    this.bytes[isCompact ? 'compact' : 'appended'] = bytes.length;
     return lines.length === 0 ? `${BASE_FILE} is empty` : undefined;
   }
 
@@ -474,5 +478,17 @@ export class SyncState {
     if (attributes === undefined) return;
     this.attributes.set(name, attributes);
     this.placings.delete(name);
+  }
+}
+
+/** The lines of a base without a torn last one, which may end in the middle of a character. */
+function completeLines(bytes: Uint8Array): string[] | EncodingError {
+  try {
+    return utf8Text(bytes.subarray(0, bytes.lastIndexOf(LINE_FEED) + 1), BASE_FILE)
+      .split('\n')
+      .slice(0, -1);
+  } catch (error) {
+    if (error instanceof EncodingError) return error;
+    throw error;
   }
 }

@@ -1,4 +1,3 @@
-import { shown } from '../../config/savedText.js';
 import { foldedName, OWN_FOLDER } from '../../protocol/treeNames.js';
 import { shellWord } from '../../util/shellWord.js';
 import { parentOf, readText, replaceText, type FileSystem } from './fileSystem.js';
@@ -62,9 +61,9 @@ export class UncoveredPaths {
   }
 }
 
-export function uncoveredWarning(path: string): string {
+export function uncoveredReason(path: string): string {
   return (
-    `warning: ${shown(path)} is not uploaded, because this folder ignored it until the rules were changed in the store: ` +
+    'it is not uploaded, because this folder ignored it until rules from elsewhere uncovered it: ' +
     `to keep it private, add a rule for it; to upload it, sync once with --allow ${shellWord(`${RELEASE}=${path}`)}`
   );
 }

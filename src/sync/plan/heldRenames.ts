@@ -80,9 +80,9 @@ export async function findHeldRenames(
   return renames;
 }
 
-export function heldRenameWarning(name: string, newName: string): string {
+export function heldRenameReason(newName: string): string {
   return (
-    `warning: ${shown(name)} is not deleted in the store, because it may have been renamed to ${shown(newName)}, ` +
+    `it is not deleted in the store, because it may have been renamed to ${shown(newName)}, ` +
     'which is not uploaded: the deletion follows once that file is uploaded, ignored or removed'
   );
 }

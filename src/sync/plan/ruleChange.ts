@@ -1,20 +1,21 @@
 import { foldedName, isIgnoreFile } from '../../protocol/treeNames.js';
 import { unlessRefused } from '../folder/fileSystem.js';
 import type { IgnoreRules } from '../folder/ignoreRules.js';
-import type { SyncOperation } from './plan.js';
+import { unsentFiles } from './heldBack.js';
+import type { AnyOperation } from './plan.js';
 import type { View } from './selection.js';
-import type { UncoveredPaths } from '../folder/uncoveredPaths.js';
+import type { SyncState } from '../folder/state.js';
 
 /** Whether an operation creates, replaces or removes a local file from which the rules are read. */
-export function changesRules({ kind, name }: SyncOperation, { linkTarget }: IgnoreRules): boolean {
+export function changesRules({ kind, name }: AnyOperation, { linkTargets = [] }: IgnoreRules): boolean {
   if (kind !== 'download' && kind !== 'conflict' && kind !== 'deleteLocal') return false;
   const folded = foldedName(name);
-  return (!name.includes('/') && isIgnoreFile(folded)) || folded === foldedName(linkTarget ?? '');
+  return isIgnoreFile(folded) || linkTargets.some((target) => foldedName(target) === folded);
 }
 
-/** Whether a rule in force ignores a path. The rules of a conflict copy do not count, since the user will delete it. */
-export function isCovered(path: string, { isIgnored, doubtAbout }: IgnoreRules): boolean {
-  return isIgnored(path) && doubtAbout?.(path)?.isOnlyCase !== false;
+/** While the rules cannot be trusted, only these operations are carried out. They may bring the corrected rules. */
+export function isSafeWithoutRules(operation: AnyOperation, rules: IgnoreRules): boolean {
+  return operation.kind === 'adopt' || operation.kind === 'download' || changesRules(operation, rules);
 }
 
 /**
@@ -26,34 +27,27 @@ export class RuleChange {
   private readonly added = new Set<string>();
 
   constructor(
-    private readonly uncovered: UncoveredPaths,
+    private readonly state: SyncState,
     private readonly before: IgnoreRules,
   ) {}
 
   /** A folder that cannot be read now may have ignored files too. @throws if the disk refuses the record */
-  async record({ scan, map, heldBack }: View): Promise<void> {
-    const held = heldBack.pathsIn(scan, map);
+  async record({ scan, map }: View): Promise<void> {
+    const { base, uncovered } = this.state;
+    const suspects = unsentFiles(scan, map, base, (name) => this.before.mayCover?.(name) === true);
     const closed = scan.closed.map((name) => `${name}/`);
-    for (const path of [...held, ...closed].filter((each) => this.uncovered.find(each) === undefined))
-      this.add(path);
-    for (const path of scan.ignored) this.add(path);
-    await this.uncovered.save();
+    const unknown = [...suspects, ...closed].filter((path) => uncovered.find(path) === undefined);
+    for (const path of [...unknown, ...scan.ignored]) if (uncovered.add(path)) this.added.add(path);
+    await uncovered.save();
   }
 
   /** @param last has the files that were created during the change @returns the paths that the change has uncovered */
   async end(last: View | undefined): Promise<string[]> {
-    const { uncovered, added, before } = this;
+    const { uncovered } = this.state;
     if (last !== undefined) await unlessRefused(this.record(last));
-    const after = await before.reread?.();
-    const [guessBefore, guessAfter] = [before, after].map((rules) => rules?.guess?.([]));
-    const isStillHeld = (path: string): boolean =>
-      added.has(path) && guessAfter?.(path) !== undefined && guessAfter(path) === guessBefore?.(path);
-    uncovered.forget((path) => (after !== undefined && isCovered(path, after)) || isStillHeld(path));
+    const after = await this.before.reread?.();
+    if (after !== undefined) uncovered.forget(after.isIgnored);
     await unlessRefused(uncovered.save());
-    return [...added].filter((path) => uncovered.find(path) === path);
-  }
-
-  private add(path: string): void {
-    if (this.uncovered.add(path)) this.added.add(path);
+    return [...this.added].filter((path) => uncovered.find(path) === path);
   }
 }

@@ -32,6 +32,8 @@ interface Circumstances {
   readonly isOtherFolder?: boolean;
   /** The prefix of the last sync and this one's; undefined stands for the whole store. */
   readonly prefixes?: { readonly last: string | undefined; readonly now: string | undefined };
+  /** The store has no files under the prefix, but has some under this spelling of it. */
+  readonly otherSpelling?: string | undefined;
   /** The folder has files that are in no tree, because their names are refused or they are being changed. */
   readonly hasOtherFiles?: boolean;
   /** The cluster of the last sync and this one's, when both are known. */
@@ -43,7 +45,7 @@ interface Circumstances {
  * replaced. Overriding any of them makes the client discard its base; see {@link usableBase}.
  */
 export function checksBeforePlan(trees: Trees, circumstances: Circumstances): SafetyCheck[] {
-  const { baseProblem, isOtherFolder, hasOtherFiles, clusters, prefixes } = circumstances;
+  const { baseProblem, isOtherFolder, hasOtherFiles, clusters, prefixes, otherSpelling } = circumstances;
   const failedChecks: SafetyCheck[] = [];
   const add = (kind: SafetyCheckKind, reason: string): void => void failedChecks.push({ kind, reason });
   if (baseProblem !== undefined)
@@ -66,6 +68,12 @@ export function checksBeforePlan(trees: Trees, circumstances: Circumstances): Sa
     // The base describes other files, so comparing it with either side would only mislead.
     return failedChecks;
   }
+  if (otherSpelling !== undefined)
+    failedChecks.push({
+      kind: 'other-folder',
+      reason: `the store has the folder ${JSON.stringify(otherSpelling)}, which differs from --prefix only in letter case or Unicode form`,
+      advice: `give --prefix ${shellWord(otherSpelling)}, or --allow other-folder to create a second folder`,
+    });
   const known = liveFiles(trees.base);
   if (known.length > 0 && trees.local.size === 0 && hasOtherFiles !== true)
     add('empty-folder', `the folder is empty, and had ${counted(known.length, 'file')} at the last sync`);

@@ -1,14 +1,14 @@
-import { shown } from '../../config/savedText.js';
 import { isOutside, problemOfName, type Profile } from '../../protocol/treeNames.js';
 import { parentOf } from '../folder/fileSystem.js';
 import type { HeldBack } from './heldBack.js';
-import { heldRenameWarning } from './heldRenames.js';
+import { heldRenameReason } from './heldRenames.js';
 import type { IncomingRules } from './incomingRules.js';
 import { checkNames, treesOf, type LeftFile } from './names.js';
 import type { Trees } from './plan.js';
 import type { Scan } from '../folder/scan.js';
 import type { Scope } from './scope.js';
 import type { SyncState } from '../folder/state.js';
+import { uncoveredReason } from '../folder/uncoveredPaths.js';
 import type { RemoteMap } from '../remote/store.js';
 
 /** The state of folder and store at roughly the same moment. */
@@ -34,7 +34,6 @@ interface SelectionOptions {
   readonly rules: IncomingRules;
   /** The files that this sync has given up on. */
   readonly failed: Iterable<string>;
-  readonly note: (text: string) => void;
 }
 
 /** Decides which names take part in a plan. */
@@ -46,20 +45,18 @@ export function selectFiles(
   const { profile, rules } = options;
   const base = scope?.restrict(state.base) ?? state.base;
   const { isIgnored } = rules.current;
-  const left = [...scan.skipped, ...reportDoubts(map, scan, options), ...rules.heldBack(scan, map)];
+  const left = [...scan.skipped, ...reportDoubts(map, scan, options)];
   const isLive = (name: string): boolean => (map.files.get(name)?.content ?? null) !== null;
   for (const name of scan.occupied)
-    if (isLive(name)) left.push({ name, reason: 'the folder has something else of this name' });
+    if (isLive(name) && !isOutside(name, profile))
+      left.push({ name, reason: 'the folder has something else of this name' });
   for (const [name, { reason }] of map.foreign) if (!isIgnored(name)) left.push({ name, reason });
-  const held = heldBack.pathsIn(scan, map);
-  for (const path of held) options.note(heldBack.warningAbout(path));
-  const excluded = new Set([...scan.occupied, ...held, ...options.failed, ...left.map(({ name }) => name)]);
-  for (const [name, newName] of heldRenames ?? []) {
-    // A file that is to be fetched again has lost its record since the scan.
-    if (!base.has(name)) continue;
-    excluded.add(name);
-    options.note(heldRenameWarning(name, newName));
-  }
+  for (const path of heldBack.pathsIn(scan, map))
+    left.push({ name: path, reason: uncoveredReason(state.uncovered.find(path) ?? path) });
+  // A file that is to be fetched again has lost its record since the scan.
+  for (const [name, newName] of heldRenames ?? [])
+    if (base.has(name)) left.push({ name, reason: heldRenameReason(newName) });
+  const excluded = new Set([...scan.occupied, ...options.failed, ...left.map(({ name }) => name)]);
   const sound = treesOf(
     { local: scan.files, remote: map.files, base },
     (name) => !excluded.has(name) && !scan.isIgnored(name),
@@ -71,22 +68,16 @@ export function selectFiles(
   return { trees, left: [...left, ...refused], wanted };
 }
 
-/** The paths on either side that a rule only almost matches. Those that differ only in case get a note instead. */
-function reportDoubts(map: RemoteMap, scan: Scan, { profile, rules, note }: SelectionOptions): LeftFile[] {
+/** The paths on either side that a rule only almost matches. */
+function reportDoubts(map: RemoteMap, scan: Scan, { profile, rules }: SelectionOptions): LeftFile[] {
   const { doubtAbout } = rules.current;
   if (doubtAbout === undefined) return [];
   const reported = new Set([...scan.skipped, ...scan.nearMisses].map(({ name }) => name));
   const isReported = (path: string): boolean =>
     path !== '' && (reported.has(path) || isReported(parentOf(path)));
   const inStore = [...map.files].flatMap(([name, { content }]) => {
-    const doubt = content === null || isOutside(name, profile) ? undefined : doubtAbout(name);
-    return doubt === undefined || isReported(name) ? [] : [{ name, ...doubt }];
+    const reason = content === null || isOutside(name, profile) ? undefined : doubtAbout(name);
+    return reason === undefined || isReported(name) ? [] : [{ name, reason }];
   });
-  const left: LeftFile[] = [];
-  for (const { name, reason, isOnlyCase } of [...scan.nearMisses, ...inStore]) {
-    const text = `${shown(name)} is ignored: ${reason}`;
-    if (!isOnlyCase) left.push({ name, reason });
-    else note(text);
-  }
-  return left;
+  return [...scan.nearMisses, ...inStore];
 }

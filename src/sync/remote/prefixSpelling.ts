@@ -42,7 +42,7 @@ export async function otherSpellingInMap(prefix: string, store: Store): Promise<
   );
 }
 
-/** The result is only a warning, so a failed call does not fail the sync. */
+/** A token may be limited to the prefix, so a failed call does not fail the sync. */
 export async function otherSpellingInFeed(
   prefix: string,
   connection: Connection,

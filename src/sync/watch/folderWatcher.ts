@@ -1,6 +1,6 @@
 import { realpath, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { IGNORE_FILE, INDEX_FILE, isTemporary, OWN_FOLDER } from '../../protocol/treeNames.js';
+import { INDEX_FILE, isIgnoreFile, isTemporary, OWN_FOLDER } from '../../protocol/treeNames.js';
 import { messageOf } from '../../util/errors.js';
 import { DirectoryWatches, type FolderEvents } from './directoryWatches.js';
 import { systemCodeOf, unlessRefused } from '../folder/fileSystem.js';
@@ -53,8 +53,10 @@ interface WatcherOptions extends Partial<WatchHost> {
   readonly onChanged: (name?: string) => void;
   /** The folder as the user named it, possibly through symbolic links. @default its real path */
   readonly givenPath?: string;
-  /** Called with a message for the user when polling begins, or the given path leads elsewhere. */
+  /** Called with a message for the user when polling begins. */
   readonly onNote: (message: string) => void;
+  /** Called with the reason when the given path leads elsewhere, so that the user's changes would go unnoticed. */
+  readonly onLost: (reason: string) => void;
 }
 
 /** Reports the changes in a folder, except for the client's own files. Polls where events cannot be relied on. */
@@ -65,8 +67,6 @@ export class FolderWatcher {
   private locating: NodeJS.Timeout | undefined;
   /** Where the watches were set; undefined if the folder could not be watched. */
   private location: string | undefined;
-  /** Where the given path led at the last check. */
-  private target: string;
   private polling: NodeJS.Timeout | undefined;
   private inspecting = Promise.resolve();
   private rules: IgnoreRules | undefined;
@@ -77,7 +77,6 @@ export class FolderWatcher {
     options: WatcherOptions,
   ) {
     this.options = { ...SYSTEM, ...options };
-    this.target = folder;
     const { isDeep, onChanged, platform, rescanMs } = this.options;
     const events: FolderEvents = {
       changed: (name) => {
@@ -95,7 +94,7 @@ export class FolderWatcher {
       },
     };
     const isWanted = (file: string): boolean =>
-      file === IGNORE_FILE || (!isOwn(file) && this.rules?.isIgnored(file) !== true);
+      isIgnoreFile(file) || (!isOwn(file) && this.rules?.isIgnored(file) !== true);
     this.watches =
       platform === 'linux'
         ? new DirectoryWatches(folder, events)
@@ -132,20 +131,17 @@ export class FolderWatcher {
   /** Renews the watches whenever the folder's path leads to other directories than those that are watched. */
   private async locate(): Promise<void> {
     const { folder } = this;
-    const { givenPath = folder, locateMs, onNote } = this.options;
+    const { givenPath = folder, locateMs, onLost } = this.options;
     const location = await locationOf(folder);
     if (location !== this.location) {
       this.location = location;
       await this.watches.renew();
     }
-    const target = (await unlessRefused(realpath(givenPath))) ?? this.target;
+    const target = (await unlessRefused(realpath(givenPath))) ?? folder;
     if (this.isClosed) return;
-    if (target !== this.target && target !== folder)
-      onNote(
-        `warning: ${givenPath} now leads to ${target}, which is not synced: this watch stays in ${folder}`,
-      );
-    this.target = target;
-    this.locating = setTimeout(() => void this.locate(), locateMs);
+    if (target === folder) this.locating = setTimeout(() => void this.locate(), locateMs);
+    else
+      onLost(`${givenPath} leads to ${target}, and no longer to ${folder}: check the link, and sync again`);
   }
 
   private poll(why: string): void {

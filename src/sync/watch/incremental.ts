@@ -1,6 +1,6 @@
 import {
-  IGNORE_FILE,
   isAttributesEntry,
+  isIgnoreFile,
   isOutside,
   problemOfName,
   type Profile,
@@ -113,7 +113,7 @@ export class IncrementalState {
   /** Folder and store within the scope. @param whole the map, just read @throws NeedsFullRound */
   async look(scope: Scope, whole: RemoteMap, state: SyncState, options: SyncOptions): Promise<View> {
     const { baseline, remote } = this;
-    if (baseline === undefined || affectsAllNames(whole, state, options)) throw new NeedsFullRound();
+    if (baseline === undefined || hasPurged(whole, state)) throw new NeedsFullRound();
     const part = { ...whole, files: scope.restrict(remote.files), foreign: scope.restrict(remote.foreign) };
     const base = scope.restrict(state.base);
     const attributes = scope.restrict(state.attributes);
@@ -123,22 +123,23 @@ export class IncrementalState {
     spellings.addFolders(attributes.keys());
     spellings.addFiles(map.files);
     const directories = [...scope.directories].flatMap((name) => baseline.spellings.get(name) ?? []);
-    const heldBack = new HeldBack(options, state);
+    const heldBack = new HeldBack(state);
     const scan = await scanScope(options.files, directories, {
       ...options,
       ...{ base, spellings, scope, mounts: state.header.mounts ?? [] },
-      // Whether a rule means what it says depends on all names.
-      isHeldBack: (path) => heldBack.isSuspect(path),
+      isHeldBack: (path) => state.uncovered.find(path) !== undefined,
       isIgnored: (name) =>
         options.isIgnored(name) || baseline.closed.some((folder) => name.startsWith(`${folder}/`)),
     });
     const view = { scan, map, scope, heldBack };
     this.holdsUploads ||=
-      scan.nearMisses.some(({ isOnlyCase }) => !isOnlyCase) ||
+      scan.nearMisses.length > 0 ||
       [...scan.files.keys()].some((name) => problemOfName(name, options.profile) !== undefined);
     if (
       scan.temporaries.length > 0 ||
       scan.held.length > 0 ||
+      (options.isProfileImplied === true && scan.occupied.size > 0) ||
+      hasNewRules(view, base, options) ||
       (this.holdsUploads && findDeleted(view, base).length > 0) ||
       changesFolders(view, baseline.folders, options.profile) ||
       [...linkedIn(scan)].some(([name, inode]) => this.linked.get(name) !== inode) ||
@@ -194,6 +195,7 @@ export class IncrementalState {
       const isPermanent =
         reason === NOT_A_FILE ||
         this.baseline?.closed.includes(name) === true ||
+        this.state?.uncovered.find(name) !== undefined ||
         problemOfName(name, profile) !== undefined ||
         (!isAttributesEntry(name) && (isOutside(name, profile) || isIgnored(name)));
       if (!isPermanent) this.changedHere(name);
@@ -232,17 +234,21 @@ export class IncrementalState {
   }
 }
 
-/** Whether the store has purged tombstones, or has new ignore rules. */
-function affectsAllNames(
-  { files, forgotten }: RemoteMap,
-  { base, header }: SyncState,
-  options: SyncOptions,
-): boolean {
-  const known = header.forgotten;
-  if (forgotten !== undefined && (forgotten.names !== known?.names || forgotten.cluster !== known.cluster))
-    return true;
-  if (options.profile === 'classic' || options.isIgnored(IGNORE_FILE)) return false;
-  return !isSame(files.get(IGNORE_FILE)?.content ?? null, base.get(IGNORE_FILE)?.content ?? null);
+/** Whether the store has purged tombstones, which affects all names. */
+function hasPurged({ forgotten }: RemoteMap, { header: { forgotten: known } }: SyncState): boolean {
+  return forgotten !== undefined && (forgotten.names !== known?.names || forgotten.cluster !== known.cluster);
+}
+
+/** Whether the folder has an ignore file that was not read, or one has changed in the store. */
+function hasNewRules({ scan, map }: View, base: Trees['base'], { ruleFiles, profile }: SyncOptions): boolean {
+  if (ruleFiles !== undefined && scan.ruleFiles.some((name) => !ruleFiles.has(name))) return true;
+  return (
+    profile === 'tree' &&
+    [...map.files].some(
+      ([name, { content }]) =>
+        isIgnoreFile(name) && !scan.isIgnored(name) && !isSame(content, base.get(name)?.content ?? null),
+    )
+  );
 }
 
 /** Whether a local subfolder has changed, or a file of the store would create or replace a subfolder. */

@@ -1,0 +1,48 @@
+// The lines of `.surfignore`, as sync and revert read them. The syntax is that of `.gitignore`.
+import { folderOf } from './treeNames.js';
+
+/** Lines that git accepts, but reads differently from what their author most likely meant. */
+const DOUBTS: readonly { readonly form: RegExp; readonly advice: string }[] = [
+  { form: /\s#/, advice: 'has a comment after a rule: move it to a line of its own, or write \\# for a #' },
+  { form: /^!?\s/, advice: 'begins with a space: remove it' },
+  { form: /(?! )[\p{Cc}\p{Cf}\p{Z}]/u, advice: 'has an invisible character: remove it, or write * for it' },
+  { form: /^!?["'“‘].*["'”’]\/? *$/, advice: 'is in quotes: remove them' },
+  { form: /\\(?![ #![\]])/, advice: 'has a backslash: separate folders with /, and write [*] for a *' },
+  { form: /\{[^{}]*,[^{}]*\}/, advice: 'has a list in braces: write a line for each item' },
+  {
+    form: /^!?(?:\.\.?|[a-z]:|~|\$\{?HOME\}?|%\w+%|\/)\//i,
+    advice: 'does not begin with a name: write the path from the folder of this file, such as /keys/id',
+  },
+];
+
+export function linesOf(text: string): string[] {
+  return text.normalize().split(/\r?\n|\r/);
+}
+
+export function isRule(line: string): boolean {
+  return !/^\s*(?:#|$)/.test(line);
+}
+
+/** What is wrong with a line, and how to correct it; undefined if nothing is. */
+export function doubtAboutLine(line: string): string | undefined {
+  return isRule(line) ? DOUBTS.find(({ form }) => form.test(line))?.advice : undefined;
+}
+
+/**
+ * A rule of an ignore file in any folder, as a pattern for whole paths. The last pattern that matches decides, so those
+ * of a folder must follow those of its parents.
+ */
+export function patternOf(file: string, rule: string): string {
+  const folder = folderOf(file).normalize();
+  if (folder === '') return rule;
+  const sign = rule.startsWith('!') ? '!' : '';
+  const pattern = rule.slice(sign.length);
+  if (/^\/? *$/.test(pattern)) return '';
+  const isAnchored = pattern.trimEnd().slice(0, -1).includes('/');
+  return `${sign}/${folder.replaceAll(/[\\*?[\]]/g, '\\$&')}${isAnchored ? pattern.replace(/^\//, '') : `**/${pattern}`}`;
+}
+
+/** Sorts the ignore files of outer folders first. */
+export function compareDepths(a: string, b: string): number {
+  return a.split('/').length - b.split('/').length;
+}
