@@ -81,12 +81,13 @@ describe('the paths that commands are given', function () {
 
     mkdirSync(join(cwd, 'existing'), 0o750);
     const existingMode = modeOf('existing');
-    await run('backup', 'save', config, 'existing');
-    await run('backup', 'save', config, 'parent/backups');
+    const accept = '--allow-hashes-without-blocks';
+    await run('backup', 'save', config, 'existing', accept);
+    await run('backup', 'save', config, 'parent/backups', accept);
     cluster.signal('SIGTERM');
     await cluster.closed;
     const file = join('existing', namesIn('existing').find((name) => name.endsWith('.jsonl')) ?? '');
-    await run('backup', 'restore', file, config, 'all', '--data-dir', 'restored');
+    await run('backup', 'restore', file, config, 'all', '--data-dir', 'restored', accept);
     await run('recover', config, '0', '--data-dir', 'restored/server0', '--accept-loss');
 
     for (const path of ['data', 'parent/backups', 'restored']) {
