@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
+import shlex
 import unicodedata
 from collections.abc import Iterable
 from typing import NamedTuple, Union
@@ -26,6 +28,10 @@ class Address(NamedTuple):
     host: str
     port: int
 
+    @property
+    def is_loopback(self) -> bool:
+        return re.fullmatch(r"localhost\.?|127(\.[0-9]{1,3}){3}|::1", self.host) is not None
+
     def __str__(self) -> str:
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
@@ -43,12 +49,13 @@ def without_placeholders(addresses: Iterable[Address | None]) -> list[Address]:
     return [each for each in addresses if each is not None and each.host != _PLACEHOLDER]
 
 
-def resolve(location: Location | None) -> tuple[list[Address], bool]:
-    """Returns the addresses, and whether one of them demands TLS."""
+def resolve(location: Location | None) -> tuple[list[Address], list[str]]:
+    """Returns the addresses, and the scheme of each, which is empty unless a URL was given."""
     if location is None:
         location = os.environ.get("SURFSTORE_CLUSTER", "").strip()
     if isinstance(location, os.PathLike) or (isinstance(location, str) and os.path.exists(location)):
-        return _read_cluster_file(os.fspath(location)), False
+        servers = _read_cluster_file(os.fspath(location))
+        return servers, [""] * len(servers)
     texts = (location if isinstance(location, str) else ",".join(location)).split(",")
     if texts == [""]:
         raise ConfigError("give connect() an address or a cluster file, or set SURFSTORE_CLUSTER")
@@ -57,27 +64,27 @@ def resolve(location: Location | None) -> tuple[list[Address], bool]:
     addresses = [parse_address(text) for text in texts]
     if None in addresses:
         wrong = texts[addresses.index(None)].split("?")[0]
-        raise ConfigError(f"{wrong!r} is neither a cluster file nor an address such as 'localhost:9001'")
-    is_tls = any(text.strip().lower().startswith("https:") for text in texts)
-    return [each for each in addresses if each is not None], is_tls
+        # Several words may be the content of a file, such as the tokens.
+        given = "a text with spaces" if len(wrong.split()) > 1 else repr(wrong)
+        raise ConfigError(f"{given} is neither a cluster file nor an address such as 'localhost:9001'")
+    schemes = [text.strip().lower().split("://")[0] if "://" in text else "" for text in texts]
+    return [each for each in addresses if each is not None], schemes
 
 
 def read_text(path: str) -> str:
-    """Reads a file as editors and shells save it: in UTF-8, UTF-16 or Windows-1252."""
+    """Zero bytes are refused, because ASCII in UTF-16 is also valid UTF-8."""
     try:
         with open(path, "rb") as file:
             data = file.read()
     except OSError as error:
         raise_if_from_signal(error)
         raise ConfigError(f"{path} cannot be read: {error.strerror}") from None
-    if data[:2] == b"\xff\xfe" or data[1:2] == b"\0":
-        return data.decode("utf-16-le", "replace").lstrip("\ufeff")
-    if data[:2] == b"\xfe\xff" or data[:1] == b"\0":
-        return data.decode("utf-16-be", "replace").lstrip("\ufeff")
-    try:
-        return data.decode("utf-8-sig")
-    except UnicodeDecodeError:
-        return data.removeprefix(b"\xef\xbb\xbf").decode("cp1252", "replace")
+    with contextlib.suppress(UnicodeDecodeError):
+        if b"\0" not in data:
+            return data.decode("utf-8-sig")
+    command = f"iconv -f UTF-16 -t UTF-8 {shlex.quote(path)} > {shlex.quote(path + '.utf8')}"
+    advice = f"convert it with {command}, or name its own encoding after -f, such as WINDOWS-1252"
+    raise ConfigError(f"{path} is not UTF-8: {advice}")
 
 
 def _read_cluster_file(path: str) -> list[Address]:

@@ -14,8 +14,7 @@ from ._blocks import BLOCK_BYTES
 from ._bridge import CLEAN_UP_SECONDS
 from ._cancel import Event, on_cancel
 from ._errors import ClosedError, RefusedError
-from ._runtime import warn
-from ._source import TRUNCATED, Use, claim, encode, forget
+from ._source import TRUNCATED, Use, claim, encode, forget, refuse_empty
 
 #: A source that never waits returns control to the loop after this many parts.
 _PARTS_PER_STEP = 1_000
@@ -53,7 +52,8 @@ def _defines_content(kind: type) -> bool:
 class AsyncSource:
     """If its ``async with`` block fails, the content is rewound, or else remembered as incomplete."""
 
-    def __init__(self, content: Any, closed: Event) -> None:
+    def __init__(self, content: Any, size: int | None, closed: Event) -> None:
+        self._size = size
         self._content, self._closed, self._loop = content, closed, asyncio.get_running_loop()
         self._is_file = _is_file(content)
         #: The thread's requests for the next block. None ends the reader.
@@ -63,6 +63,7 @@ class AsyncSource:
         self._start: int | None = None
         self._has_ended = False
         self._length = 0
+        self._iterator: Any = None
 
     async def __aenter__(self) -> Iterator[bytes]:
         # One task reads everything, because a generator may keep a context or a cancel scope between parts.
@@ -76,6 +77,7 @@ class AsyncSource:
             return
         if self._use is None or self._start is None:
             self._reader.cancel()
+            await asyncio.wait([self._reader], timeout=CLEAN_UP_SECONDS)
             return
         # A canceled read of a file would continue in its thread, and move the position after the rewinding.
         self._steps.put_nowait(None)
@@ -90,17 +92,13 @@ class AsyncSource:
             forget(self._content)
 
     def _parts(self) -> Iterator[bytes]:
-        if getattr(self._content, "ag_frame", True) is None:
-            claim(self._content, None)
-            warn("the iterator is at its end, so an empty file is stored; give each write a new source")
-            return
         size = self._size_on_disk()
         while not self._has_ended:
             yield self._next_block()
         if self._length < size - (self._start or 0) and self._size_on_disk() < size:
             raise RefusedError(TRUNCATED)
-        if self._start and self._length == 0:
-            warn("the file object is at its end, so an empty file is stored; call seek(0)")
+        if self._length == 0 and self._size is None and self._start != 0:
+            refuse_empty(self._start)
 
     def _next_block(self) -> bytes:
         step: Future[bytes] = Future()
@@ -117,21 +115,26 @@ class AsyncSource:
             raise (ClosedError("the client is closed") if is_closed else asyncio.CancelledError()) from None
 
     async def _serve_steps(self) -> None:
-        while (step := await self._steps.get()) and not self._stopped.is_set():
-            with contextlib.suppress(InvalidStateError):
-                try:
-                    block = await self._read_block()
-                except Exception as error:
-                    step.set_exception(error)
-                else:
-                    step.set_result(block)
+        with contextlib.suppress(asyncio.CancelledError):
+            while (step := await self._steps.get()) and not self._stopped.is_set():
+                with contextlib.suppress(InvalidStateError):
+                    try:
+                        block = await self._read_block()
+                    except Exception as error:
+                        step.set_exception(error)
+                    else:
+                        step.set_result(block)
+        # A generator that is left suspended would keep what it holds, such as a lock.
+        if inspect.isasyncgen(self._iterator):
+            with contextlib.suppress(Exception):
+                await self._iterator.aclose()
 
     async def _read_block(self) -> bytes:
         """Collects small parts, because each step between the thread and the loop is slow."""
         if self._use is None:
             self._start = await self._position()
             self._use = claim(self._content, self._start)
-            self._iterator: Any = None if self._is_file else self._content.__aiter__()
+            self._iterator = None if self._is_file else self._content.__aiter__()
         block = bytearray()
         for _ in range(_PARTS_PER_STEP):
             try:

@@ -1,4 +1,4 @@
-"""The entries in which ``sync --tree`` keeps the permissions and times of the files in a folder."""
+"""The entries in which ``sync`` keeps the permissions and times of the files in a folder."""
 
 from __future__ import annotations
 
@@ -43,12 +43,6 @@ def move_line(texts: dict[str, str], old: tuple[str, int], new: tuple[str, int])
     if (line[1], time) != ("-", "- -"):
         folders[new_entry][0, _base(new_name)] = f"{line[1]} {time} {new_name.rpartition('/')[2]}"
     return {entry: "".join(f"{lines[key]}\n" for key in sorted(lines)) for entry, lines in folders.items()}
-
-
-def is_private(text: str, name: str) -> bool:
-    """Whether the entry with this text keeps the group or others from reading the file."""
-    line = _LINE.fullmatch(_lines_of(text).get((0, _base(name)), ""))
-    return line is not None and line[1] != "-" and int(line[1], 8) & 0o044 != 0o044
 
 
 def _base(name: str) -> bytes:

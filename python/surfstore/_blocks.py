@@ -140,10 +140,13 @@ class BlockReader(io.RawIOBase):
 
     def __init__(self, blocks: Iterator[bytes]) -> None:
         self._blocks, self._rest = blocks, memoryview(b"")
-        self._has_failed = False
+        self._has_failed, self._position = False, 0
 
     def readable(self) -> bool:
         return True
+
+    def tell(self) -> int:
+        return self._position
 
     def readinto(self, buffer: Any) -> int:
         if self._has_failed:
@@ -154,6 +157,7 @@ class BlockReader(io.RawIOBase):
             self._has_failed = False
         count = min(len(buffer), len(self._rest))
         buffer[:count], self._rest = self._rest[:count], self._rest[count:]
+        self._position += count
         return count
 
 

@@ -32,6 +32,7 @@ def connect(
     :param cluster: a cluster file, or addresses such as ``"a:9001,b:9001"``; by default SURFSTORE_CLUSTER.
         One address is enough, because the client asks that server for the others.
     :param token: text, or a function that is called before each request; by default SURFSTORE_TOKEN.
+        Without TLS, it is sent only to loopback, or to an ``http://`` URL and the servers that it names.
     :param ca: the cluster's ``ca.crt``, as a path or as PEM text; by default SURFSTORE_CA. It turns TLS on.
     :param note: a text that the history keeps with each change of this client.
     :param timeout: the seconds that a request may take, including its retries. The default is 30, and
@@ -41,8 +42,9 @@ def connect(
         raise TypeError(f"timeout must be a number of seconds, not {type(timeout).__name__}")
     if timeout is not None and math.isnan(timeout):
         raise ValueError("timeout must be a number of seconds, or math.inf for no limit")
-    servers, is_tls = resolve(cluster)
-    return Client(Connection(servers, Transport(token, ca, is_tls), timeout, note or ""))
+    servers, schemes = resolve(cluster)
+    transport = Transport(token, ca, "https" in schemes, dict(zip(servers, schemes)))
+    return Client(Connection(servers, transport, timeout, note or ""))
 
 
 class Client:

@@ -221,13 +221,15 @@ class Connection:
             # The answer to a poll that lasts until the deadline needs a moment to arrive.
             end = max(end, time.monotonic() + wait + 1)
         size = len(content or b"")
-        transfer = Transfer(deadline, size, lambda: self._is_ready(server), line)
+        transfer = Transfer(deadline, size, lambda padding: self._is_ready(server, padding), line)
         limits = Limits(seconds + wait + size * _SECONDS_PER_BYTE, end, transfer=transfer)
         if len(servers) > 1 and left < patience * len(servers):
             probe = Probe(self.transport, server, servers)
             limits = limits._replace(is_frozen=probe.is_frozen, probe_after=wait + seconds / 4)
         try:
             answer = self.transport.send(server, request, content, headers, limits, canceled)
+        except DeniedError as denial:
+            return denial
         except (OSError, http.client.HTTPException) as cause:
             raise_if_from_signal(cause)
             if isinstance(cause.__cause__, ssl.SSLCertVerificationError):
@@ -275,9 +277,13 @@ class Connection:
             return parse_json(answer.body) if answer.status == 200 and answer.body[:1] == b"{" else {}
         return None
 
-    def _is_ready(self, server: Address) -> bool:
+    def _is_ready(self, server: Address, padding: int) -> bool:
+        headers = {"Surfstore-Padding": "x" * padding} if padding else {}
         with contextlib.suppress(OSError, http.client.HTTPException, Error):
-            return self.transport.send(server, "GET /readyz", None, {}, Limits(_READY_SECONDS)).status == 200
+            return (
+                self.transport.send(server, "GET /readyz", None, headers, Limits(_READY_SECONDS)).status
+                == 200
+            )
         return False
 
     def notice_fork(self) -> None:

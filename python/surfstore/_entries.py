@@ -11,7 +11,6 @@ from decimal import Decimal
 from typing import Any, Generic, Literal, TypeVar, Union
 
 from ._errors import RefusedError
-from ._runtime import warn
 
 Json = dict[str, Any]
 #: A revision, or a time. A ``datetime`` without a zone is local; text needs ISO 8601 with a zone.
@@ -146,7 +145,7 @@ def encode_step(step: Json) -> Json:
     for member in ("value", "hashlist"):
         if not isinstance(step.get(member, ""), str):
             json.loads(
-                json.dumps(step[member]), parse_int=_require_exact, object_pairs_hook=_warn_of_duplicates
+                json.dumps(step[member]), parse_int=_require_exact, object_pairs_hook=_require_distinct
             )
     if "lease" in step:
         step["lease"] = getattr(step["lease"], "id", step["lease"])
@@ -164,9 +163,9 @@ def _require_exact(digits: str) -> None:
         )
 
 
-def _warn_of_duplicates(members: list[tuple[str, Any]]) -> None:
+def _require_distinct(members: list[tuple[str, Any]]) -> None:
     if len(dict(members)) < len(members):
-        warn("two keys of a dict, such as 1 and '1', are the same in JSON, so only the last one is stored")
+        raise ValueError("two keys of a dict, such as 1 and '1', are the same in JSON; rename one of them")
 
 
 def ttl_ms(seconds: float) -> int:

@@ -12,7 +12,6 @@ from ._collection import Collection, require_name
 from ._entries import FileEntry, Json, Moment, is_live
 from ._errors import ConflictError, DeniedError, NotFoundError, RefusedError
 from ._records import Fenced, conditional, transact
-from ._runtime import warn
 from ._source import Source
 
 Content = Union[str, bytes, IO[bytes], IO[str], Iterable[bytes], Iterable[str]]
@@ -49,7 +48,8 @@ class Files(Collection[FileEntry]):
         """Replaces a file atomically, and returns its new revision. After a failure, the old version stays.
 
         The content is text, bytes, a file object from its current position, or an iterable of text or bytes.
-        More than 3 GiB from a pipe or an iterable need ``size``, the approximate number of bytes.
+        More than 3 GiB from a pipe or an iterable need ``size``. A source that ends before ``size`` raises
+        ValueError. So does one without any bytes, unless it is an empty file or response, or ``size`` is 0.
 
         A failed call puts a seekable file back where it was. Any other source from which a failed call has
         read, such as a generator, raises ValueError in the next call.
@@ -93,20 +93,9 @@ class Files(Collection[FileEntry]):
                 {"file": source, "ifRevision": old["revision"], "delete": True},
                 {"file": target, "ifRevision": 0, "hashlist": old["hashlist"]},
             ]
-            is_private = True
+            updates, blocks = self._moved_attributes(old, new, timeout)
             try:
-                try:
-                    updates, blocks, is_private = self._moved_attributes(old, new, timeout)
-                    return Blocks(connection, timeout).write(blocks, commit)
-                except DeniedError as error:
-                    # The token does not cover the attributes of the folder.
-                    if error.may_have_applied:
-                        raise
-                except RefusedError as error:
-                    if error.code != "blockStoreFull" or is_private:
-                        raise
-                    warn("the block store is full, so a file is renamed without its permissions and time")
-                return transact(connection, steps, lock, note, timeout)
+                return Blocks(connection, timeout).write(blocks, commit)
             except ConflictError as error:
                 # Otherwise another client has changed the attributes.
                 if error.failed == 1:
@@ -118,21 +107,27 @@ class Files(Collection[FileEntry]):
 
     def _moved_attributes(
         self, old: Json, new: Json, timeout: float | None
-    ) -> tuple[list[Json], list[bytes], bool]:
-        """The steps that move a file's line of attributes, their blocks, and whether the file is private."""
+    ) -> tuple[list[Json], list[bytes]]:
+        """The steps that move a file's line of attributes, and their blocks."""
         if not (_attributes.is_synced(old["name"]) and _attributes.is_synced(new["name"])):
-            return [], [], False
+            return [], []
         names = list(dict.fromkeys(_attributes.entry_beside(each["name"]) for each in (old, new)))
-        records = self._connection.call("/records", {"files": names}, timeout)["files"]
+        try:
+            records = self._connection.call("/records", {"files": names[:1]}, timeout)["files"]
+        except DeniedError:
+            # The token does not cover the attributes of the folder.
+            return [], []
+        if is_live(records[0]) and names[1:]:
+            records += self._connection.call("/records", {"files": names[1:]}, timeout)["files"]
         texts = dict.fromkeys(names, "")
         for record in filter(is_live, records) if is_live(records[0]) else []:
             try:
                 blocks = self._blocks_of(self._entry_of(record), timeout)
             except RefusedError:
-                return [], [], False
+                return [], []
             data = io.BufferedReader(BlockReader(blocks)).read(_attributes.ENTRY_BYTES_MAX + 1)
             if len(data) > _attributes.ENTRY_BYTES_MAX:
-                return [], [], False
+                return [], []
             texts[record["name"]] = data.decode("utf-8-sig", "replace")
         moved = (old["name"], old["version"]), (new["name"], new.get("version", 0) + 1)
         steps, all_blocks = [], []
@@ -143,7 +138,7 @@ class Files(Collection[FileEntry]):
                 {"file": record["name"], "version": record.get("version", 0) + 1, "hashlist": hashlist}
             )
             all_blocks += parts
-        return steps, all_blocks, _attributes.is_private(texts[names[0]], old["name"])
+        return steps, all_blocks
 
     def _blocks_of(self, entry: FileEntry, timeout: float | None) -> Iterator[bytes]:
         return Blocks(self._connection, timeout).read(entry.name, hashes_in(entry.name, entry.hashlist))

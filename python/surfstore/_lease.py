@@ -12,14 +12,16 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from ._cancel import Event, run_until
-from ._connection import PATIENCE
 from ._entries import ttl_ms
 from ._errors import ClosedError, DeadlineError, Error, NotFoundError, RefusedError
 from ._keeper import Keeper, Renewal
 from ._runtime import log, start_thread
+from ._workers import delay_exit
 
 #: How long a caller waits for the clean-up after Ctrl-C or a failed wait.
 BRIEF_SECONDS = 0.25
+#: How long a revocation that has outlasted its block may keep the program from ending.
+_LINGER_SECONDS = 30
 
 Self = TypeVar("Self", bound="Renewed")
 
@@ -73,8 +75,19 @@ class Renewed:
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         # What is lost is left to expire.
-        if self.is_held:
-            self._revoke_quietly(BRIEF_SECONDS if kind is KeyboardInterrupt else self._exit_seconds)
+        if not self.is_held:
+            return
+        if kind is KeyboardInterrupt:
+            self._revoke_quietly()
+        else:
+            revoked = self._revoke_in_background()
+            run_until(None, revoked.wait, self._exit_seconds)
+            self._linger(revoked)
+
+    def _linger(self, revoked: Event) -> None:
+        """A short timeout limits the wait of a block, and must not leave a lock held for its time to live."""
+        if not revoked.is_set():
+            delay_exit(revoked, min(self._ttl, _LINGER_SECONDS) - self._exit_seconds)
 
     @property
     def _exit_seconds(self) -> float:
@@ -95,8 +108,8 @@ class Renewed:
     def _describe(self) -> str:
         return f"the lease {self._id}"
 
-    def _revoke_quietly(self, wait: float = BRIEF_SECONDS) -> None:
-        run_until(None, self._revoke_in_background().wait, wait)
+    def _revoke_quietly(self) -> None:
+        run_until(None, self._revoke_in_background().wait, BRIEF_SECONDS)
 
     def _revoke_in_background(self) -> Event:
         """Tries for as long as the lease can exist, and then sets the event."""
@@ -110,7 +123,7 @@ class Renewed:
                 except ClosedError:
                     # The key of a waiter would otherwise block the queue for its whole time to live.
                     with self._connection.reopened() as connection:
-                        connection.write("/leases/revoke", {"id": self._id}, PATIENCE)
+                        connection.write("/leases/revoke", {"id": self._id}, end - time.monotonic())
 
         if self._is_inherited:
             done.set()

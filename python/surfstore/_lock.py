@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -37,7 +38,7 @@ class Lock(Renewed):
         super().__init__(wait.keeper, wait.ttl, wait.timeout, None)
 
     def release(self, *, timeout: float | None = None) -> bool:
-        """Returns False if the lock was no longer held. If the call fails, the lock expires by itself."""
+        """Returns False if the lock was no longer held. After a timeout, the release continues."""
         if self._is_inherited:
             return False
         was_held = self.is_held
@@ -47,7 +48,7 @@ class Lock(Renewed):
                 transact(self._connection, [{**step, "delete": True} for step in self.fence], timeout=timeout)
         except ConflictError:
             was_held = False
-        except ClosedError:
+        except (ClosedError, DeadlineError):
             self._revoke_quietly()
             raise
         if not self._connection.transport.closed.is_set():
@@ -62,7 +63,7 @@ class Lock(Renewed):
         connection, wait = self._connection, self._wait
         # Formatting a member of an Enum would give its name instead of its value.
         prefix = self.name + "/"
-        # A plain lock recognizes etcd's own contenders by their empty value.
+        # An empty value marks etcd's own contenders.
         step = {
             "key": f"{prefix}{int(self._id):x}",
             "ifRevision": 0,
@@ -73,17 +74,11 @@ class Lock(Renewed):
         self.fence = [{"key": step["key"], "ifRevision": queued}]
         while True:
             queue = list_records(connection, {"of": "keys", "prefix": prefix}, wait.timeout)
-            ahead = sorted((key["created"], key["name"], key) for key in queue if key["created"] < queued)
-            foreign = next((name for _, name, key in ahead if "lease" not in key), None)
-            if foreign is not None:
-                advice = "choose a name that has no other keys below it"
-                raise RefusedError(
-                    f"the lock would wait for the key {foreign!r}, which has no lease; {advice}"
-                )
+            ahead = _contenders_before(queued, prefix, queue)
             if ahead:
                 on_queued()
                 # Each waiter follows only its predecessor, so a release wakes only the next waiter.
-                self._wait_for_change(ahead[-1][1], ahead[-1][2]["revision"])
+                self._wait_for_change(ahead[-1]["name"], ahead[-1]["revision"])
                 continue
             try:
                 steps = [{**step, "key": self.name, "value": value}]
@@ -119,6 +114,22 @@ class Lock(Renewed):
                 warn(f"the lock waits until the ordinary key {key!r} is deleted")
             seconds = min(POLL_SECONDS, self._ttl, max(0, self._wait.seconds_left))
             query.update(cursor=page["cursor"], wait_ms=math.ceil(seconds * 1000))
+
+
+def _contenders_before(revision: int, prefix: str, keys: list[Json]) -> list[Json]:
+    """The keys of the queue that were created before a revision, oldest first."""
+    ahead, names = [], {key["name"] for key in keys}
+    for key in (each for each in keys if each["created"] < revision):
+        name, own = key["name"], f"/{int(key.get('lease', 0)):x}"
+        # Waiting for a lock with a longer name would block a program that holds that lock and takes this one.
+        if "lease" in key and name != prefix + own[1:] and (name.endswith(own) or name + own in names):
+            continue
+        if "lease" not in key or not re.fullmatch("[0-9a-fA-F-]+", name[len(prefix) :]):
+            reason = "belongs to no lock" if "lease" in key else "has no lease"
+            advice = "choose a name that has no other keys below it"
+            raise RefusedError(f"the lock would wait for the key {name!r}, which {reason}; {advice}")
+        ahead.append(key)
+    return sorted(ahead, key=lambda key: (key["created"], key["name"]))
 
 
 class Wait:

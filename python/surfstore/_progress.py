@@ -18,6 +18,10 @@ _UPLOAD_BYTES_MIN = 16 * 1024
 _TURN_SECONDS = 15
 #: One transfer may break off and be repeated. A server that refuses every upload must not hold a call.
 _BROKEN_TRANSFERS_MAX = 1
+#: The padding of a question that measures the link. Proxies accept headers of up to 8 KiB.
+_PADDING_BYTES = 7_000
+#: A request has stalled after this multiple of the time that it would take at the rate of such a question.
+_STALL_FACTOR = 2
 
 
 class Deadline:
@@ -27,6 +31,8 @@ class Deadline:
         self.end, self._grace = end, grace
         self._has_earned = False
         self._broken_transfers = 0
+        #: Whether a large request has stalled. Later attempts are patient, in case that judgment was wrong.
+        self.has_stalled = False
 
     def earn(self, seconds: float) -> None:
         if self._grace and self._broken_transfers <= _BROKEN_TRANSFERS_MAX:
@@ -49,14 +55,17 @@ class Transfer:
 
     The progress of a request is invisible, because the kernel and proxies accept megabytes at once. It counts
     as moving for as long as a slow link would need for it, provided that the server keeps reporting on
-    another connection that it is ready, which a frozen server or one without a majority does not.
+    another connection that it is ready, which a frozen server or one without a majority does not. If padded
+    questions show that the link would long have carried the request, its own connection has probably died.
     """
 
     def __init__(
-        self, deadline: Deadline, size: int, is_ready: Callable[[], bool], line: Line | None
+        self, deadline: Deadline, size: int, is_ready: Callable[[int], bool], line: Line | None
     ) -> None:
         self.deadline, self._is_ready, self._line = deadline, is_ready, line
-        self._ready_at = self._asked_at = time.monotonic()
+        self._ready_at = self._asked_at = self._sent_at = time.monotonic()
+        # Blocks share the link, and are too small to be worth measuring it.
+        self._size, self._measures_after = size, math.inf if line or deadline.has_stalled else 0.0
         self._is_asking = self._has_answer = False
         seconds = size / _SLOW_LINK_BYTES_PER_SECOND if size >= _UPLOAD_BYTES_MIN else 0
         self._upload_end = self._asked_at + seconds
@@ -91,7 +100,16 @@ class Transfer:
             start("ping", self._ask)
 
     def _ask(self) -> None:
-        if self._is_ready() and self._upload_end > -math.inf:
-            self._ready_at = time.monotonic()
-            self.deadline.earn(math.inf)
+        began = time.monotonic()
+        elapsed = began - self._sent_at
+        padding = _PADDING_BYTES if elapsed >= self._measures_after else 0
+        if padding:
+            self._measures_after = 2 * elapsed
+        if self._is_ready(padding) and self._upload_end > -math.inf:
+            if padding and elapsed > _STALL_FACTOR * (time.monotonic() - began) * self._size / padding:
+                self.deadline.has_stalled = True
+                self.end_upload()
+            else:
+                self._ready_at = time.monotonic()
+                self.deadline.earn(math.inf)
         self._asked_at, self._is_asking = time.monotonic(), False

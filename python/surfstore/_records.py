@@ -10,8 +10,6 @@ from typing import Protocol
 from ._connection import Connection
 from ._entries import Json, encode_step
 from ._errors import ConflictError, DeadlineError, Error, LockLostError
-from ._runtime import warn
-from ._streams import is_exhausted
 from ._watch import Wait
 
 POLL_SECONDS = 10
@@ -41,8 +39,10 @@ def transact(
 ) -> int:
     if lock is not None and not hasattr(lock, "fence"):
         raise TypeError(f"lock must be the result of client.lock(), not {type(lock).__name__}")
-    if is_exhausted(steps):
-        warn("the generator of the steps is at its end, so nothing is changed; give transact a list")
+    if isinstance(steps, Iterator) and not (steps := list(steps)):
+        raise ValueError(
+            "the iterator of the steps is at its end, so nothing was changed; give transact a list"
+        )
     fence = [] if lock is None else lock.fence
     encoded = [encode_step(step) for step in (*fence, *steps)]
     outcome = connection.write("/transactions", {"steps": encoded, "epoch": epoch}, timeout, note)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import io
 import os
 import sys
@@ -9,16 +10,15 @@ import weakref
 from binascii import crc32
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NoReturn
 
 from . import _streams
 from ._blocks import BLOCK_BYTES
 from ._errors import RefusedError
-from ._runtime import ignoring, warn
+from ._runtime import ignoring
 
 TRUNCATED = "the file was truncated during the write, so nothing was stored; write it again"
 _ALREADY_READ = "another write has read from this source, so nothing was stored; give each write a new source"
-_MAY_BE_INCOMPLETE = "a failed write has read from this source; unless it starts afresh, a part is missing"
 
 
 @dataclass
@@ -68,6 +68,18 @@ def claim(source: object, position: int | None) -> Use:
     return use
 
 
+def refuse_empty(position: int | None) -> NoReturn:
+    """An exhausted iterator, and the pipe of a process that has failed, look like an empty source."""
+    state, advice = (
+        ("is at its end", "call seek(0)")
+        if position
+        else ("is empty or has been read", "give each write a new source")
+    )
+    raise ValueError(
+        f"the source {state}, so nothing was stored; {advice}, or for an empty file pass b'' or size=0"
+    )
+
+
 def forget(source: object) -> None:
     _uses.pop(id(source), None)
 
@@ -107,6 +119,10 @@ class Source:
                 self._record(has_failed=kind is not None)
         finally:
             del _readers[self._key]
+            # A generator that is left suspended would keep what it holds, such as a lock.
+            if self._is_touched and inspect.isgenerator(self._stream):
+                with ignoring(Exception):
+                    self._stream.close()
 
     @property
     def size(self) -> int:
@@ -114,9 +130,9 @@ class Source:
         return self._left if self._hint is None else self._hint
 
     def chunks(self) -> Iterator[bytes]:
-        use, was_at_end = self._use, bool(self._start) or _streams.is_exhausted(self._stream)
-        if self._earlier and self._earlier.has_failed and _streams.is_one_shot(self._stream):
-            self._report_earlier_use()
+        use, is_whole = self._use, isinstance(self._content, Sequence) or _streams.is_at_start(self._stream)
+        if self._earlier and id(self._stream) in _uses and _streams.is_one_shot(self._stream):
+            raise ValueError(_ALREADY_READ)
         self._is_touched = True
         for chunk in filter(None, map(encode, self._read() if self._is_file else self._stream)):
             self._compare_with_earlier_use(chunk)
@@ -132,15 +148,16 @@ class Source:
             )
         if use.length < self._left and (_streams.end_of(self._stream) or 0) < (self._end or 0):
             raise RefusedError(TRUNCATED)
-        if self._earlier and (self._earlier.has_failed or _streams.is_one_shot(self._stream)):
-            self._report_earlier_use()
+        if self._earlier and self._earlier.has_failed:
+            raise ValueError(_ALREADY_READ)
         use.has_ended = True
-        if use.length == 0 and (was_at_end or self._earlier):
-            advice = "call seek(0)" if self._start else "give each write a new source"
-            noun = "file object" if self._is_file else "iterator"
-            warn(f"the {noun} is at its end, so an empty file is stored; {advice}")
-        elif use.length < (self._hint or 0):
-            warn(f"the source has ended after {use.length} bytes, although size is {self._hint}")
+        if use.length < (self._hint or 0):
+            raise ValueError(
+                f"the source has ended after {use.length} bytes, although size is {self._hint}, "
+                "so nothing was stored; give the exact size, or a lower one"
+            )
+        if use.length == 0 and self._hint is None and not is_whole:
+            refuse_empty(self._start)
 
     def _read(self) -> Iterator[Any]:
         with _streams.reader_of(self._stream) as read:
@@ -165,20 +182,13 @@ class Source:
             return
         if earlier.length == 0:
             # The source has raised an exception, and may have skipped a part.
-            warn(_MAY_BE_INCOMPLETE)
-        elif not earlier.has_ended:
+            raise ValueError(_ALREADY_READ)
+        if not earlier.has_ended:
             missing = earlier.length - use.length
             if len(chunk) < missing:
                 return
             if earlier.is_periodic or crc32(chunk[:missing], use.checksum) != earlier.checksum:
-                self._report_earlier_use()
-        self._earlier = None
-
-    def _report_earlier_use(self) -> None:
-        if id(self._stream) in _uses:
-            raise ValueError(_ALREADY_READ)
-        # An iterable that has made a new iterator may rightly have new content.
-        warn(_MAY_BE_INCOMPLETE)
+                raise ValueError(_ALREADY_READ)
         self._earlier = None
 
     def _record(self, has_failed: bool) -> None:

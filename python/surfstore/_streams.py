@@ -75,8 +75,12 @@ def is_one_shot(stream: Any) -> bool:
     return inspect.isgenerator(inner) or isinstance(inner, http.client.HTTPResponse)
 
 
-def is_exhausted(stream: Any) -> bool:
-    return inspect.isgenerator(stream) and inspect.getgeneratorstate(stream) == inspect.GEN_CLOSED
+def is_at_start(stream: Any) -> bool:
+    """True only for a file at position 0, and for an HTTP response that has announced no content."""
+    inner = _layers_of(stream)[-1]
+    if isinstance(inner, http.client.HTTPResponse):
+        return inner.getheader("Content-Length") == "0"
+    return position_of(inner) == 0
 
 
 def is_cut_off(stream: Any) -> bool:

@@ -16,7 +16,7 @@ from typing import Any, Union
 
 from ._addresses import Address, read_text
 from ._cancel import Event
-from ._errors import ClosedError, ConfigError
+from ._errors import ClosedError, ConfigError, DeniedError
 from ._exchange import Answer, Exchange, Limits
 from ._runtime import ignoring, raise_if_from_signal
 
@@ -35,8 +35,14 @@ class NotSentError(OSError):
 
 
 class Transport:
-    def __init__(self, token: Token | None, ca: str | os.PathLike[str] | None, is_tls: bool) -> None:
-        self.closed = Event()
+    def __init__(
+        self,
+        token: Token | None,
+        ca: str | os.PathLike[str] | None,
+        is_tls: bool,
+        schemes: dict[Address, str],
+    ) -> None:
+        self.closed, self._schemes = Event(), schemes
         self._token = os.environ.get("SURFSTORE_TOKEN", "") if token is None else token
         self._ca = os.environ.get("SURFSTORE_CA", "") if ca is None else os.fspath(ca)
         self._is_tls = is_tls or self._ca != ""
@@ -63,7 +69,7 @@ class Transport:
 
     def __getstate__(self) -> dict[str, Any]:
         """A copy has only the credentials, and is open even if this transport is closed."""
-        return {name: getattr(self, name) for name in ("_token", "_ca", "_is_tls", "_ca_text")}
+        return {name: getattr(self, name) for name in ("_token", "_ca", "_is_tls", "_schemes", "_ca_text")}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         vars(self).update(state, closed=Event())
@@ -85,7 +91,13 @@ class Transport:
         canceled: Event | None = None,
     ) -> Answer:
         """Sends a request such as ``GET /path``. Raises OSError or HTTPException if no answer arrives."""
-        headers = {**headers, **self._authorization()}
+        authorization = self._authorization()
+        if authorization and not self._may_get_token(server):
+            advice = (
+                f"set ca= or SURFSTORE_CA, or give the cluster as http://{server} to send it in plain text"
+            )
+            raise DeniedError(f"{server}: the token is not sent without TLS: {advice}")
+        headers = {**headers, **authorization}
         canceled = canceled or Event()
         with self._guard:
             exchange = Exchange(server, self._take_idle(server), limits)
@@ -159,6 +171,11 @@ class Transport:
                 return sock
             sock.close()
         return None
+
+    def _may_get_token(self, server: Address) -> bool:
+        """A given address keeps its own scheme, and the servers that it names inherit an ``http://``."""
+        schemes = [self._schemes[server]] if server in self._schemes else self._schemes.values()
+        return self._is_tls or server.is_loopback or "http" in schemes
 
     def _authorization(self) -> dict[str, str]:
         try:

@@ -6,11 +6,12 @@ import atexit
 import os
 import sys
 import threading
+import time
 import weakref
 from collections import deque
 from collections.abc import Callable
 
-from ._cancel import run_until
+from ._cancel import Event, run_until
 from ._runtime import ignoring, log, start_thread
 
 _THREADS_MAX = 16
@@ -97,3 +98,27 @@ _finishing: weakref.WeakSet[Workers] = weakref.WeakSet()
 def _finish_all() -> None:
     for workers in list(_finishing):
         workers._finish()
+
+
+#: For each process, the events that its end waits for, each with the time at which it gives up.
+_awaited: dict[int, deque[tuple[Event, float]]] = {}
+_awaited_guard = threading.RLock()
+
+
+def delay_exit(event: Event, seconds: float) -> None:
+    """Uses one thread that is no daemon, because a child of multiprocessing skips the functions of atexit."""
+    pid = os.getpid()
+
+    def wait() -> None:
+        while True:
+            with _awaited_guard:
+                if not _awaited[pid]:
+                    del _awaited[pid]
+                    return
+                each, end = _awaited[pid].popleft()
+            each.wait(max(0, end - time.monotonic()))
+
+    with _awaited_guard, ignoring(RuntimeError):
+        if pid not in _awaited:
+            threading.Thread(target=run_until, args=(None, wait), name="surfstore exit", daemon=False).start()
+        _awaited.setdefault(pid, deque()).append((event, time.monotonic() + seconds))

@@ -206,11 +206,13 @@ class Files(_Collection[FileEntry]):
         write = functools.partial(
             self._plain.write, name, size=size, if_revision=if_revision, lock=lock, note=note, timeout=timeout
         )
+        if isinstance(content, File):
+            content = content._file
         if not is_asynchronous(content):
             return await self._calls.run(lambda: write(cast("_files.Content", content)))
-        async with AsyncSource(content, self._plain._connection.transport.closed) as parts:
+        async with AsyncSource(content, size, self._plain._connection.transport.closed) as parts:
             # The source may itself wait for a call of this client, so this call is outside the limit.
-            return await in_thread(lambda: write(parts))
+            return await in_thread(lambda: write(parts, size=size or 0))
 
 
 class File:
@@ -297,6 +299,8 @@ class _Renewed(Generic[_Held]):
         except asyncio.CancelledError:
             await wait_for(revoked, _lease.BRIEF_SECONDS)
             raise
+        if not is_canceled:
+            self._held._linger(revoked)
 
     async def _release(self, release: Callable[[float], bool], timeout: float | None) -> bool:
         """If the call cannot begin, the keeper revokes the lease instead."""

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 from unittest import mock
 
 import surfstore
@@ -78,16 +79,19 @@ SOURCES = {
 }
 
 
-async def stores(source, data):
-    await client.files.write("async", source)
+async def stores(source, data, **options):
+    await client.files.write("async", source, **options)
     assert await client.files.read("async") == data
 
 
 async def check_sources(sources):
     for kind, (can_seek, make) in sources.items():
         print(kind)
-        for data in (LARGE, b"small", b""):
+        for data in (LARGE, b"small"):
             await stores(make(Device(data)), data)
+        if not can_seek:
+            assert await failure(client.files.write("async", make(Device(b"")))) is ValueError
+        await stores(make(Device(b"")), b"", size=None if can_seek else 0)
         for trouble in ("conflict", "failure", "cancellation"):
             await stores("old", b"old")
             device = Device(LARGE, None if trouble == "conflict" else 1_200_000, trouble == "failure")
@@ -135,7 +139,7 @@ async def test_an_asynchronous_file_is_stored_again_only_after_it_was_rewound():
     await stores(source, b"ext")
     source = Upload(Device(b"text"))
     await source.read()
-    assert await failure(client.files.write("async", source)) is UserWarning
+    assert await failure(client.files.write("async", source)) is ValueError
 
 
 async def test_a_file_with_an_iteration_of_its_own_is_iterated():
@@ -166,10 +170,33 @@ async def test_a_generator_keeps_its_context_between_its_parts():
     await stores(parts(), LARGE * 2)
 
 
+async def test_a_canceled_write_closes_a_generator_that_holds_a_lock():
+    async def locked():
+        async with client.lock("of-async-generator", ttl=3600):
+            while True:
+                yield LARGE
+
+    source, uploading, canceled = locked(), threading.Event(), threading.Event()
+    with mock.patch("surfstore._blocks.Blocks._put_all", lambda *_: (uploading.set(), canceled.wait())):
+        task = asyncio.create_task(client.files.write("async", source))
+        await until(uploading.is_set)
+        await cancel(task)
+        canceled.set()
+    assert source.ag_frame is None or source.ag_running
+    await (await client.lock("of-async-generator")).release()
+
+
+async def test_a_stored_file_that_is_empty_is_copied_under_asyncio():
+    await client.files.write("empty", "")
+    await stores(await client.files.open("empty"), b"")
+
+
 async def test_concurrent_writes_may_share_an_empty_stream():
     empty = asyncio.StreamReader()
     empty.feed_eof()
-    assert all(await asyncio.gather(*(client.files.write(f"empty-{each}", empty) for each in range(10))))
+    assert all(
+        await asyncio.gather(*(client.files.write(f"empty-{each}", empty, size=0) for each in range(10)))
+    )
 
 
 async def test_an_asynchronous_file_that_is_truncated_during_the_write_is_refused():
@@ -232,7 +259,7 @@ async def test_stores_all_of_an_asynchronous_source_or_nothing():
 
     ended = stall()
     await ended.aclose()
-    assert await failure(client.files.write("copy", ended)) is UserWarning
+    assert await failure(client.files.write("copy", ended)) is ValueError
     stalled.clear()
     task = asyncio.create_task(client.files.write("copy", stall()))
     await stalled.wait()

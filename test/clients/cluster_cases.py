@@ -12,7 +12,7 @@ import threading
 from unittest import mock
 
 import surfstore
-from support import raises, warns
+from support import raises
 
 client = surfstore.connect()
 
@@ -47,9 +47,7 @@ def test_a_value_that_would_change_is_refused():
         for step in ({"key": "n", "value": {"ns": (number,)}}, {"file": "n", "hashlist": [number]}):
             assert "JSON text" in str(raises(ValueError, client.transact, [step]))
     assert client.keys.get("n") is None
-    with warns("only the last one"):
-        client.transact([{"key": "n", "value": {1: "a", "1": "b"}}])
-    assert client.keys.get_json("n") == {"1": "b"}
+    raises(ValueError, client.transact, [{"key": "n", "value": {1: "a", "1": "b"}}])
     for number in (2**53, 2**53 + 2, 10**18, 1798894783123456800, 10**21, 2**80, 1e300, True):
         client.transact([{"key": "n", "value": {1: number}}])
         assert client.keys.get_json("n") == {"1": number}
@@ -78,7 +76,7 @@ def test_a_loss_is_logged():
         pass
 
 
-def test_a_full_block_store_prevents_only_the_move_of_a_private_file():
+def test_a_full_block_store_prevents_the_move_of_a_file_with_permissions():
     for name in ("full/private", "full/public"):
         client.files.write(name, "")
     client.files.write("full/.surfattributes", "\ufeff600 - - private\n644 - - public\n")
@@ -86,6 +84,5 @@ def test_a_full_block_store_prevents_only_the_move_of_a_private_file():
     full.code = "blockStoreFull"
     with mock.patch("surfstore._blocks.Blocks._put", side_effect=full):
         raises(surfstore.RefusedError, client.files.move, "full/private", "full/a")
-        with warns("without its permissions"):
-            client.files.move("full/public", "full/b")
-    assert [each.name for each in client.files.list("full/")] == ["full/b", "full/private"]
+        raises(surfstore.RefusedError, client.files.move, "full/public", "full/b")
+    assert [each.name for each in client.files.list("full/")] == ["full/private", "full/public"]

@@ -8,6 +8,7 @@ import {
   Cluster,
   LONG_TIMEOUT_MS,
   stopEverything,
+  temporaryFile,
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
 import { until, within } from '../../lab/cluster/waiting.js';
@@ -72,6 +73,31 @@ with client, client.lock("forked") as lock:
 print(type(failure(lock.__enter__)).__name__)`);
       expect(output).to.equal('RefusedError\nRefusedError');
     });
+
+    for (const { module, block } of [
+      { module: 'surfstore', block: 'with client, client.lock(name, ttl=300): begin_outage(client)' },
+      {
+        module: 'surfstore.aio',
+        block: `async def main():
+    async with client, client.lock(name, ttl=300): begin_outage(client._plain)
+asyncio.run(main())`,
+      },
+    ])
+      it(`releases a lock of ${module} whose block and program end in an outage`, async () => {
+        const name = `outage of ${module}`;
+        await run(`
+import asyncio, ${module}
+name, client = "${name}", ${module}.connect()
+def begin_outage(plain):
+    plain._connection.timeout, transport, end = 0.1, type(plain._connection.transport), time.monotonic() + 2
+    send = transport.send
+    def fail(*args):
+        if time.monotonic() < end: raise ConnectionResetError()
+        return send(*args)
+    transport.send = fail
+${block}`);
+        expect(await run(`print(client.keys.entry("${name}"))`)).to.equal('None');
+      });
 
     it('reports the loss of a lease while its renewal is blocked', async () => {
       const output = await run(`
@@ -244,9 +270,16 @@ for path in sys.argv[1:]:
 print(failure(surfstore.connect))
 print(failure(surfstore.connect, "http://user:secret@localhost:1"))
 print(failure(surfstore.connect, "localhost:1", token="write secret"))
-print(failure(surfstore.connect, "localhost:1", ca=os.devnull))`;
-      expect(await python(script).output())
-        .to.match(/SURFSTORE_CLUSTER\n.*token=.*\n.*level and name\n.*ca\.crt.*$/)
+print(failure(surfstore.connect, "localhost:1", ca=os.devnull))
+print(failure(surfstore.connect, sys.argv[1]))
+print(failure(surfstore.connect, open(sys.argv[1])))
+print(failure(surfstore.connect, sys.argv[2]))
+print(failure(surfstore.connect, "localhost:1", ca=sys.argv[2]))`;
+      const files = [temporaryFile('tokens', 'peer secret\n'), temporaryFile('wide', 'M\0:\0')];
+      expect(await python(script, '', ...files).output())
+        .to.match(
+          /SURFSTORE_CLUSTER\n.*token=.*\n.*level and name\n.*ca\.crt.*\n.*:1: .*\n.*neither.*(\n.*is not UTF-8.*iconv.*){2}$/,
+        )
         .and.not.include('secret');
     });
   });

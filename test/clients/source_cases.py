@@ -1,7 +1,6 @@
 """After files.write, the file equals the source, or the call has failed and the old version stays."""
 
 import codecs
-import contextlib
 import gc
 import gzip
 import io
@@ -14,7 +13,7 @@ import weakref
 from unittest import mock
 
 import surfstore
-from support import raises, serve, warns
+from support import raises, serve
 
 client = surfstore.connect()
 folder = tempfile.TemporaryDirectory()
@@ -107,8 +106,9 @@ def stores(source, data, **options):
 
 def fails(kind, source, **options):
     revision = client.files.write("source", "old")
-    raises(kind, client.files.write, "source", source, **options)
+    error = raises(kind, client.files.write, "source", source, **options)
     assert client.files.entry("source").revision == revision
+    return str(error)
 
 
 def conflict(source):
@@ -124,8 +124,13 @@ def outage(source):
 def test_every_kind_of_source_is_stored_whole_or_not_at_all():
     for kind, (can_seek, make) in SOURCES.items():
         print(kind)
-        for data in (LARGE, b"small", b""):
+        for data in (LARGE, b"small"):
             stores(make(data, None), data)
+        if can_seek or kind == "HTTP response":
+            stores(make(b"", None), b"")
+        else:
+            fails(ValueError, make(b"", None))
+            stores(make(b"", None), b"", size=0)
         for fail, data in ((conflict, LARGE), (outage, LARGE), (outage, bytes(3_000_000))):
             source = make(data, None)
             fail(source)
@@ -205,22 +210,29 @@ def test_an_incomplete_response_is_refused_through_wrappers():
         fails(surfstore.RefusedError, source)
 
 
-def test_a_source_at_its_end_gives_a_warning():
+def test_a_source_at_its_end_is_refused():
     for make in (tempfile.NamedTemporaryFile, tempfile.SpooledTemporaryFile, lambda mode: io.StringIO()):
-        with make(mode="w+") as file, warns("seek(0)"):
+        with make(mode="w+") as file:
             file.write("text")
-            stores(file, b"")
-    source = generator(b"text")
-    list(source)
-    with warns("at its end"):
-        stores(source, b"")
-    with warns("at its end"), contextlib.suppress(surfstore.RefusedError):
-        client.transact(source)
+            assert "call seek(0), or for an empty file pass b''" in fails(ValueError, file)
+            file.seek(0)
+            stores(file, b"text")
+    packed = io.BytesIO()
+    packed.write(zipped(b"text"))
+    fails(ValueError, gzip.GzipFile(fileobj=packed))
+    for source in (generator(b"text"), iter([b"text"]), pipe(b"text"), response(b"text")):
+        list(source)
+        fails(ValueError, source)
+    raises(ValueError, client.transact, iter([]))
 
 
-def test_a_source_that_may_be_incomplete_gives_a_warning():
-    with warns("after 4 bytes"):
-        stores(generator(b"text"), b"text", size=300_000)
+def test_a_stored_file_that_is_empty_is_copied():
+    client.files.write("empty", [])
+    stores(client.files.open("empty"), b"")
+
+
+def test_a_source_that_may_be_incomplete_is_refused():
+    assert "after 4 bytes" in fails(ValueError, generator(b"text"), size=300_000)
     stores(generator(b"text"), b"text", size=1)
 
     class Rows:
@@ -228,14 +240,24 @@ def test_a_source_that_may_be_incomplete_gives_a_warning():
             yield data
 
     rows, data = Rows(), LARGE
-    conflict(rows)
-    data = b""
-    with warns("starts afresh"):
-        stores(rows, b"")
+    outage(rows)
+    data = LARGE[1:]
+    fails(ValueError, rows)
+    data = LARGE
+    stores(rows, LARGE)
     skipping = map(bytes.fromhex, ["no", "21"])
     fails(ValueError, skipping)
-    with warns("starts afresh"):
-        stores(skipping, b"!")
+    fails(ValueError, skipping)
+
+
+def test_a_failed_write_closes_a_generator_that_holds_a_lock():
+    def locked():
+        with client.lock("of-generator", ttl=3600):
+            yield from generator(LARGE)
+
+    source = locked()
+    outage(source)
+    assert client.keys.entry("of-generator") is None
 
 
 def test_a_pause_of_a_nonblocking_pipe_is_not_its_end():

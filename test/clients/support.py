@@ -1,10 +1,8 @@
 """What the Python tests share. python.test.ts runs each function ``test_*`` in a process of its own."""
 
 import asyncio
-import contextlib
 import http.server
 import threading
-import warnings
 
 
 def raises(kind, call, *args, **options):
@@ -13,15 +11,6 @@ def raises(kind, call, *args, **options):
     except kind as error:
         return error
     raise AssertionError(f"no {kind} was raised")
-
-
-@contextlib.contextmanager
-def warns(text):
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always", UserWarning)
-        yield
-    assert [text in str(each.message) for each in caught] == [True], [each.message for each in caught]
-    assert caught[0].filename.endswith("_cases.py"), caught[0].filename
 
 
 def serve(answer):
