@@ -10,6 +10,8 @@ import { findCluster } from '../src/cli/shared/clusterArgument.js';
 import { parseServerAddresses } from '../src/client/cluster/addresses.js';
 import { ClientError } from '../src/client/cluster/errors.js';
 import { credentialsOf } from '../src/client/cluster/credentials.js';
+import type { Endpoint } from '../src/wire/net/connections.js';
+import { exposureOf } from '../src/wire/net/credentials.js';
 import { readClusterFile } from '../src/config/clusterFile.js';
 import { expandHomePaths } from '../src/config/homePaths.js';
 import type { ApplicationSettings } from './application/application.js';
@@ -69,17 +71,22 @@ function createProgram(): Command {
 /** @throws UsageError, ConfigError, ClientError */
 async function serversIn(config: string): Promise<CalledServer[]> {
   const credentials = credentialsOf();
+  const called = (server: CalledServer & Endpoint): CalledServer => {
+    const exposure = credentials.token === undefined ? undefined : exposureOf(server, credentials);
+    if (exposure !== undefined) throw new UsageError(exposure);
+    const { id, label, host, port } = server;
+    return { id, label, host, port, credentials };
+  };
   const addresses = existsSync(config) ? undefined : parseServerAddresses(config);
   // `findCluster` would drop placeholder lines, but the monkey indexes the servers by id.
-  if (addresses === undefined)
-    return readClusterFile(config).servers.map((server) => ({ ...server, credentials }));
+  if (addresses === undefined) return readClusterFile(config).servers.map(called);
   // The monkey's clients use TLS only if they have a CA certificate.
   if (addresses.some(({ isTls }) => isTls) && credentials.ca?.() === undefined)
     throw new UsageError("an https address needs SURFSTORE_CA, set to the cluster's CA certificate");
   const { servers } = await findCluster(config, DISCOVERY_MS);
   if (servers.some(({ id }, place) => id !== place))
     throw new UsageError(`not all servers can be found from ${config}: give a cluster file`);
-  return servers.map(({ id, label, host, port }) => ({ id, label, host, port, credentials }));
+  return servers.map(called);
 }
 
 async function perform(config: string | undefined, flags: Flags): Promise<void> {

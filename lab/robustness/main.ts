@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
-import { redirectWarnings } from '../../src/client/cluster/ignoredArguments.js';
+import { redirectWarnings } from '../../src/client/cluster/warnings.js';
 import { exitOnBadUsage, wholeNumber, positive } from '../kit/flagValues.js';
 import { runBatch } from './batch.js';
 import { matrix, randomPlan, transientFaults } from './combinations.js';

@@ -94,7 +94,7 @@ export const scenarios = {
     },
   },
   mutexes: {
-    about: "fair locks exclude etcdctl, Go's mutex and plain locks, while servers fail",
+    about: "locks exclude etcdctl, Go's mutex and those of the last release, while servers fail",
     run: { workloads: ['mutexes'], faults: ['kill', 'pause', 'partition'] },
   },
   full: {

@@ -98,7 +98,7 @@ const EXAMPLES: readonly string[] = [
   'watch services/ --keys',
   'transact --file steps.json',
   `transact --file - <<< '{"key": "db/port", "ifRevision": 0, "value": "5432"}'`,
-  'lock locks/deploy --fair -- ./deploy.sh',
+  'lock locks/deploy -- ./deploy.sh',
   'lease grant 30s',
   'lease keep-alive 7587869213154821',
   'lease revoke 7587869213154821',

@@ -1,6 +1,6 @@
 import { type Command, CommanderError } from 'commander';
 import { ClientError, isNothingListening } from '../client/cluster/errors.js';
-import { redirectWarnings } from '../client/cluster/ignoredArguments.js';
+import { redirectWarnings } from '../client/cluster/warnings.js';
 import { ListenError } from '../server/listener/listener.js';
 import { ConfigError } from '../config/clusterFile.js';
 import { expandHomePaths } from '../config/homePaths.js';

@@ -9,8 +9,7 @@
  * Each client takes [the address of any server](#addresses), finds the leader, and retries through leader changes until
  * the operation's deadline. A retried write takes effect only once. An operation that fails rejects with a
  * {@link ClientError}, which says whether a write may have taken effect. A `TypeError` means that an argument is invalid,
- * or that the answer did not come from a SurfStore server. The lower-level clients ignore an unknown option or an
- * extra argument, with a process warning of the type `SurfStoreWarning`.
+ * or that the answer did not come from a SurfStore server. An unknown option is invalid.
  *
  * A client follows [membership changes](../../docs/teams/members.md#add-and-remove-servers). It learns of a change
  * during its next call or, while it is idle, by asking once a minute. At least one of the servers that the client knows

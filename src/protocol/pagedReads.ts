@@ -39,7 +39,7 @@ export interface Listing<R = NamedRecord> {
 
 /** The records under a prefix, including the tombstones of files and the keys with binary names. */
 export async function listRecords<Of extends NameSpace>(
-  client: RecordReader,
+  client: Pick<RecordReader, 'getChanges'>,
   query: ListingQuery<Of>,
   onPage?: (recordsSoFar: number) => void,
 ): Promise<Listing<RecordOf<Of>>> {

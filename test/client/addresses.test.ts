@@ -6,11 +6,23 @@ import { addressOf } from '../../src/wire/net/connections.js';
 
 describe('client: an address', () => {
   it('may be written as HOST:PORT or as a URL', () => {
-    for (const text of ['h:9001', ' h:9001\n', 'h:9001/', 'HTTP://h:9001/RPC2', 'http://h:9001/ui/#keys'])
+    for (const text of ['h:9001', ' h:9001\n', 'h:9001/'])
       expect(parseServerAddress(text), text).to.deep.equal({ host: 'h', port: 9001, isTls: false });
+    for (const text of ['HTTP://h:9001/RPC2', 'http://h:9001/ui/#keys'])
+      expect(parseServerAddress(text), text).to.deep.equal({
+        host: 'h',
+        port: 9001,
+        isTls: false,
+        isPlain: true,
+      });
     expect(parseServerAddress('[::1]:9001')).to.deep.equal({ host: '::1', port: 9001, isTls: false });
     expect(parseServerAddress('https://h/ui')).to.deep.equal({ host: 'h', port: 443, isTls: true });
-    expect(parseServerAddress('http://h')).to.deep.equal({ host: 'h', port: 80, isTls: false });
+    expect(parseServerAddress('http://h')).to.deep.equal({
+      host: 'h',
+      port: 80,
+      isTls: false,
+      isPlain: true,
+    });
   });
 
   it('is nothing else', () => {

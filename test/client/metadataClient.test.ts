@@ -15,7 +15,6 @@ import { clientErrorOf } from './cluster.js';
 import { MessageCluster, type MessageReply, type MessageScript } from './messageCluster.js';
 
 const applied = (revision: number): MessageReply => ({ json: { applied: true, revision } });
-const conflict: MessageReply = { json: { applied: false, failed: 0 } };
 const older: MessageReply = { page: 404, text: 'Not found.' };
 
 function fault(word: string, status = 503): MessageReply {
@@ -251,137 +250,61 @@ describe('the client for records, feeds and transactions', () => {
     });
   });
 
-  describe('a lock', () => {
-    const write = [{ key: 'k', ifRevision: 0, value: null, ttl_ms: 60_000 }];
-    const noContenders = page(6, true);
+  describe('a lease', () => {
+    const granted: MessageReply = { json: { id: '7' } };
+    const renewed: MessageReply = { json: { ended: [] } };
+    const ended: MessageReply = { json: { ended: ['7'] } };
 
-    it('waits for the removal of its own key, acts on every page, and is released on its token', async () => {
-      await start([
-        [
-          conflict,
-          page(3, true, 'k@1'),
-          page(4, true, '-k2@4'),
-          page(5, true, '-k@5'),
-          applied(6),
-          noContenders,
-          applied(7),
-        ],
-      ]);
-      const lock = await client.lock('k', { ttlMs: 60_000 });
-      await until('contenders are listed', () => sent('prefix').includes('k/'));
-      expect([lock.revision, lock.signal.aborted]).to.deep.equal([6, false]);
-      expect(await lock.release()).to.equal(true);
-      expect(lock.signal.aborted).to.equal(true);
-      const release = [{ key: 'k', ifRevision: 6, delete: true }];
-      expect(sent('steps')).to.deep.equal([
-        write,
-        undefined,
-        undefined,
-        undefined,
-        write,
-        undefined,
-        release,
-      ]);
-    });
-
-    it('is tried again if the key was removed before the listing, and is lost when the client is closed', async () => {
-      await start([[conflict, page(3, true, 'k2@1'), applied(4)]]);
-      const { signal } = await client.lock('k', { ttlMs: 60_000 });
+    it('is lost when the client is closed', async () => {
+      await start([granted]);
+      const { signal } = await client.lease(60_000);
       client.close();
-      expect(String(signal.reason)).to.equal('Error: the lock "k" is lost: the client was closed');
+      expect(String(signal.reason)).to.equal('Error: the lease 7 is lost: the client was closed');
     });
 
     it('is not granted by an answer that comes after its time, and is tried under a new request id', async () => {
-      await start([['silence', applied(4), conflict, applied(9)]], { attemptMs: 1_010 });
-      expect((await client.lock('k', { ttlMs: 1_000 })).revision).to.equal(9);
-      expect(cluster.messages.map(({ request }) => request?.sequence)).to.deep.equal([1, 1, 2, 3]);
+      await start([['silence', granted, { json: { id: '9' } }]], { attemptMs: 1_010 });
+      expect((await client.lease(1_000)).id).to.equal('9');
+      expect(cluster.messages.map(({ request }) => request?.sequence)).to.deep.equal([1, 1, 2]);
     });
 
-    it('is renewed, also after a refusal, and is lost when the condition of a renewal fails', async () => {
-      await start([[applied(4), noContenders, { page: 400 }, applied(5), conflict]]);
-      const { signal } = await client.lock('k', { ttlMs: 1_500 });
+    it('is renewed, also after a refusal, until it has ended', async () => {
+      await start([[granted, { page: 400 }, renewed, ended]]);
+      const { signal } = await client.lease(1_500);
       await once(signal, 'abort');
-      expect(String(signal.reason)).to.include('its key has expired, or was changed');
-      expect(sent('steps').slice(2)).to.deep.equal(Array(3).fill([{ key: 'k', ifRevision: 4, renew: true }]));
+      expect(String(signal.reason)).to.include('it has expired');
+      expect(sent('ids').slice(1)).to.deep.equal(Array(3).fill(['7']));
     });
 
     it('gives a renewal more time after each attempt that was too short', async () => {
-      await start([[applied(4), noContenders, fault('timedOut'), fault('timedOut'), conflict]]);
-      await once((await client.lock('k', { ttlMs: 3_000 })).signal, 'abort');
-      expect(sent('timeout_ms').slice(2)).to.deep.equal([2_700, 5_400, 8_100]);
-    });
-
-    it('gives the first attempt of a renewal a third of a long time to live', async () => {
-      await start([[applied(4), noContenders, conflict]]);
-      await once((await client.lock('k', { ttlMs: 12_000 })).signal, 'abort');
-      expect(sent('timeout_ms').slice(2)).to.deep.equal([3_600]);
-    });
-
-    it('gives that attempt the time that the user has set', async () => {
-      await start([[applied(4), noContenders, conflict]], { attemptMs: 3_000 });
-      await once((await client.lock('k', { ttlMs: 12_000 })).signal, 'abort');
-      expect(sent('timeout_ms').slice(2)).to.deep.equal([2_700]);
+      await start([[granted, fault('timedOut'), fault('timedOut'), ended]]);
+      await once((await client.lease(3_000)).signal, 'abort');
+      expect(sent('timeout_ms').slice(1)).to.deep.equal([2_700, 5_400, 8_100]);
     });
 
     it('is renewed over a new connection after the idle ones were dropped without notice', async () => {
       const writes = Array<MessageReply>(16).fill(applied(1));
-      await start([[...writes, applied(4), noContenders, conflict]], { attemptMs: 1_000 });
+      await start([[...writes, granted, ended]], { attemptMs: 1_000 });
       await Promise.all(writes.map(() => client.transact([{ key: 'a', value: 1 }])));
-      const { signal } = await client.lock('k', { ttlMs: 6_000 });
+      const { signal } = await client.lease(6_000);
       expect(cluster.dropConnections()).to.be.above(6);
       await once(signal, 'abort');
-      expect(signal.reason).to.have.property('message').that.includes('its key has expired');
+      expect(String(signal.reason)).to.include('it has expired');
     });
 
     it('is kept by a second renewal while the first has no answer', async () => {
-      await start([[applied(4), noContenders, 'silence', applied(5), conflict]]);
-      const { signal } = await client.lock('k', { ttlMs: 3_000 });
+      await start([[granted, 'silence', renewed, ended]]);
+      const { signal } = await client.lease(3_000);
       await once(signal, 'abort');
-      expect(signal.reason).to.have.property('message').that.includes('its key has expired');
+      expect(String(signal.reason)).to.include('it has expired');
     });
 
-    it('is lost when no renewal is answered in time', async () => {
-      await start([[applied(4), 'silence']]);
-      const { signal } = await client.lock('k', { ttlMs: 1_000 });
-      await once(signal, 'abort');
-      expect(String(signal.reason)).to.include('it could not be renewed within 1000 ms');
-    });
-
-    it('asks the feed for its own name only', async () => {
-      await start([[conflict, page(3, false), applied(4)]]);
-      await client.lock('k', { ttlMs: 60_000 });
-      expect([sent('name')[1], sent('prefix')[1]]).to.deep.equal(['k', undefined]);
-    });
-
-    for (const way of ['abort', 'close', 'deadline'])
-      it(`learns the outcome of a write in flight, and removes its key, after ${way}`, async () => {
-        await start([['silence', applied(4), applied(5)]]);
-        const controller = new AbortController();
-        const deadlineMs = way === 'deadline' ? 1_000 : undefined;
-        const failed = clientErrorOf(
-          client.lock('k', { ttlMs: 60_000, signal: controller.signal, deadlineMs }),
-        );
-        await until('the write has arrived', () => cluster.messages.length > 0);
-        if (way === 'abort') controller.abort();
-        if (way === 'close') client.close();
-        expect((await failed).code).to.equal(way === 'deadline' ? 'deadline' : 'aborted');
-        await until('the key is removed', () => cluster.messages.length === 3);
-        expect(sent('steps')).to.deep.equal([write, write, [{ key: 'k', ifRevision: 4, delete: true }]]);
-        expect(sent('request')[1]).to.deep.equal(sent('request')[0]);
-      });
-
-    it('aborts its signal before its key can expire', async () => {
-      await start([[applied(4), 'silence']]);
+    it('aborts its signal before it can expire, if no renewal is answered', async () => {
+      await start([[granted, 'silence']]);
       const late = sleep(1_900);
-      const { signal } = await client.lock('k', { ttlMs: 2_000 });
+      const { signal } = await client.lease(2_000);
       await late;
-      expect(signal.aborted).to.equal(true);
-    });
-
-    it('stops waiting on its signal', async () => {
-      await start([[conflict, 'silence']]);
-      const waiting = client.lock('k', { ttlMs: 60_000, signal: AbortSignal.timeout(50) });
-      expect((await clientErrorOf(waiting)).code).to.equal('aborted');
+      expect(String(signal.reason)).to.include('it could not be renewed within 2000 ms');
     });
   });
 });

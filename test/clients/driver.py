@@ -7,7 +7,6 @@ import logging
 import re
 import sys
 import threading
-import warnings
 from datetime import datetime
 
 import surfstore
@@ -17,8 +16,6 @@ package = sys.modules[sys.argv[1]]
 loop = asyncio.new_event_loop()
 threading.Thread(target=loop.run_forever, daemon=True).start()
 handles = []
-warned = []
-warnings.showwarning = lambda message, *_: warned.append(str(message))
 logging.disable()
 printing = threading.Lock()
 KINDS = {
@@ -102,8 +99,6 @@ def run(target, path, args, options):
         return package.connect(*args, **keywords(options))
     if path == "next":
         return take(target)
-    if path == "warnings":
-        return warned
     if path == "generator":
         return generate(args)
     if path == "lease":

@@ -17,7 +17,7 @@ import {
 /**
  * Calls a method such as `keys.set` of a client, lease, lock or iterator. The result has no null members. A failure is
  * an error whose message begins with its kind, such as `conflict`. The path `generator` makes a source of the
- * arguments, which fails at a null, and `warnings` returns the warnings so far.
+ * arguments, which fails at a null.
  */
 export type Driver = (target: unknown, path: string, args: unknown[], options: object) => Promise<unknown>;
 
@@ -67,9 +67,6 @@ function kindOf(error: unknown): string {
   return isCompacted(error) ? 'compacted' : error.code;
 }
 
-const warnings: string[] = [];
-process.on('warning', ({ message }) => warnings.push(message));
-
 async function* generate(parts: readonly unknown[]): AsyncIterable<unknown> {
   for (const part of parts) {
     if (part === null) throw new Error('broken');
@@ -79,7 +76,6 @@ async function* generate(parts: readonly unknown[]): AsyncIterable<unknown> {
 
 async function callInTypeScript(...[target, path, args, options]: Parameters<Driver>): Promise<unknown> {
   if (path === 'connect') return connect(args[0] as string, options);
-  if (path === 'warnings') return warnings;
   if (path === 'generator') return generate(args);
   if (path === 'next') return normalized((await (target as AsyncIterator<unknown, unknown>).next()).value);
   if (path === 'isHeld') return !(target as { signal: AbortSignal }).signal.aborted;

@@ -229,6 +229,13 @@ const scenarios: Record<string, (a: Remote, b: Remote, p: string) => Promise<voi
     expect(await b.failure('lock', [name])).to.equal('refused');
   },
 
+  async 'a lock does not wait for a lock with a longer name, and refuses other leased keys'(a, b, p) {
+    await a.open('lock', [`${p}lock/a`]);
+    await (await b.open('lock', [`${p}lock`], { deadlineMs: 0 })).call('release');
+    await a.call('keys.set', [`${p}lock/host`, ''], { lease: (await a.open('lease', [60_000])).handle });
+    expect(await b.failure('lock', [`${p}lock`])).to.equal('refused');
+  },
+
   async 'a holder learns that its key was taken away'(a, b, p) {
     const lock = await a.open('lock', [p], { ttlMs: 3_000 });
     await b.call('keys.delete', [p]);
@@ -267,6 +274,23 @@ const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surrou
     });
   },
 
+  async 'an update refuses a value that is not UTF-8'(a, p) {
+    await a.call('keys.set', [p, Buffer.of(0xe9)]);
+    expect(await a.failure('keys.update', [p, '+'])).to.equal('refused');
+    expect(await a.call('keys.getBytes', [p])).to.deep.equal(Buffer.of(0xe9));
+  },
+
+  async 'a generator that is empty, or shorter than its size, leaves the old version'(a, p) {
+    await a.call('files.write', [p, 'old']);
+    expect(await a.failure('files.write', [p, await a.call('generator', [])])).to.equal('usage');
+    expect(await a.failure('files.write', [p, await a.call('generator', ['cut'])], { size: 4 })).to.equal(
+      'usage',
+    );
+    expect(String(await a.call('files.read', [p]))).to.equal('old');
+    await a.call('files.write', [p, await a.call('generator', [])], { size: 0 });
+    expect(String(await a.call('files.read', [p]))).to.equal('');
+  },
+
   async 'a mistake is refused before anything is written'(a, p) {
     for (const [path, args, options] of [
       ['keys.set', [p, { a: 1 }]],
@@ -279,19 +303,6 @@ const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surrou
     ] as [string, unknown[], object?][])
       expect(await a.failure(path, args, options), path).to.equal('usage');
     expect(await a.call('keys.get', [p])).to.equal(undefined);
-  },
-
-  async "the server's warning reaches the program"(a, p) {
-    // The time of a write is in doubt unless the write gets its timestamp within the same millisecond.
-    await until('a read just before a timestamp gives a warning', async () => {
-      await a.call('keys.set', [p, 'v']);
-      const time = await until(
-        'the write has a time',
-        async () => (await a.call<{ time?: string }[]>('keys.versions', [p]))[0]?.time,
-      );
-      await a.call('keys.get', [p], { at: new Date(Date.parse(time) - 1).toISOString() });
-      return String(await a.call('warnings')).includes('the timestamps do not show');
-    });
   },
 
   async 'a generator is stored whole, or the old version stays'(a, p) {

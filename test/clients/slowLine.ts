@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { atEnd } from '../../lab/cluster/cluster.js';
-import { TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
+import { type ProxyConnection, TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
 
 /** A proxy whose connections share one rate in each direction. */
 export interface SlowLine {
@@ -8,10 +8,14 @@ export interface SlowLine {
   readonly address: string;
   /** The bytes that have entered the line. */
   readonly bytes: { up: number; down: number };
+  /** Silences the one connection that carries the next transaction. */
+  dropNextUpload(): void;
 }
 
 /** Puts its own port into the server's status, so that no client discovers a way around it. Both have five digits. */
 class OnlyRoute extends TcpProxy {
+  dropsUpload = false;
+
   constructor(
     private readonly target: number,
     throttle: (bytes: number, isRequest: boolean) => Promise<void>,
@@ -19,7 +23,11 @@ class OnlyRoute extends TcpProxy {
     super([target], { throttle });
   }
 
-  protected override filter(chunk: Buffer): Buffer {
+  protected override filter(chunk: Buffer, _isRequest: boolean, connection: ProxyConnection): Buffer {
+    if (this.dropsUpload && chunk.includes('POST /transactions')) {
+      this.dropsUpload = false;
+      connection.hold();
+    }
     return Buffer.from(chunk.toString('latin1').replaceAll(`:${this.target}"`, `:${this.port}"`), 'latin1');
   }
 }
@@ -38,7 +46,12 @@ export async function slowLine(port: number, bytesPerSecond: number): Promise<Sl
   const proxy = new OnlyRoute(port, throttle);
   await proxy.listen();
   atEnd(() => proxy.close());
-  return { proxy, address: `127.0.0.1:${proxy.port}`, bytes };
+  return {
+    proxy,
+    address: `127.0.0.1:${proxy.port}`,
+    bytes,
+    dropNextUpload: () => void (proxy.dropsUpload = true),
+  };
 }
 
 /** Declares tests that spend their time waiting, and therefore all run at once. */

@@ -77,6 +77,18 @@ const scenarios: Record<string, (surroundings: Surroundings) => Promise<void>> =
   },
 };
 
+/** The same for a fast line. */
+const fastScenarios: typeof scenarios = {
+  async 'a write on a connection that has died silently is sent again'({ line, direct, name, open }) {
+    const call = await open({ deadlineMs: 20_000 });
+    await call('keys.set', [name, '']);
+    line.dropNextUpload();
+    await call('keys.set', [name, 'x'.repeat(500_000)]);
+    expect(await direct.keys.get(name)).to.have.length(500_000);
+    expect(line.bytes.up).to.be.above(500_000 + 16_384);
+  },
+};
+
 describe('the clients on a slow line', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
   let cluster: Cluster;
@@ -96,7 +108,7 @@ describe('the clients on a slow line', function () {
 
   async function run(language: string, title: string, scenario: (typeof scenarios)[string]): Promise<void> {
     const driver = drivers.get(language) ?? expect.fail(`there is no driver for ${language}`);
-    const line = await slowLine(cluster.port(0), RATE);
+    const line = await slowLine(cluster.port(0), title in fastScenarios ? Infinity : RATE);
     const clients: unknown[] = [];
     const open: Surroundings['open'] = async (settings) => {
       const client = await driver(null, 'connect', [line.address], settings);
@@ -113,7 +125,7 @@ describe('the clients on a slow line', function () {
   concurrently(
     Object.fromEntries(
       ['TypeScript', 'Python', 'asyncio'].flatMap((language) =>
-        Object.entries(scenarios).map(([title, scenario]) => [
+        Object.entries({ ...scenarios, ...fastScenarios }).map(([title, scenario]) => [
           `${language}: ${title}`,
           () => run(language, title, scenario),
         ]),

@@ -257,7 +257,7 @@ describe('the waits of the client of connect()', function () {
     it('does not wait behind the other calls of its client', async () => {
       const servers = [{ id: 0, host: '127.0.0.1', port: gate.port }];
       const older = new MetadataClient({ servers, ...settings });
-      const renewals = { fair: 0, plain: 0, lease: 0 };
+      const renewals = { fair: 0, older: 0, lease: 0 };
       const ttlMs = 6_000;
       const sendBulk = (calls: number) => {
         for (let call = 0; call < calls; call += 1) {
@@ -275,7 +275,7 @@ describe('the waits of the client of connect()', function () {
         const held = [
           lease,
           await client.lock('busy/fair', { ttlMs, onRenewal: () => (renewals.fair += 1) }),
-          await older.lock('busy/plain', { ttlMs, onRenewal: () => (renewals.plain += 1) }),
+          await older.lock('busy/older', { ttlMs, onRenewal: () => (renewals.older += 1) }),
         ];
         gate.judge = (_path, body) => {
           if (body.includes(`"${lease.id}"`)) renewals.lease += 1;
@@ -283,7 +283,7 @@ describe('the waits of the client of connect()', function () {
         };
         sendBulk(10);
         await until('both clients are at their limit', () => gate.held.size === 512);
-        Object.assign(renewals, { fair: 0, plain: 0, lease: 0 });
+        Object.assign(renewals, { fair: 0, older: 0, lease: 0 });
         await until('all are renewed twice', () => Object.values(renewals).every((count) => count >= 2));
         expect(await older.renewLease(manual.id)).to.include({ id: manual.id });
         expect(held.map(({ signal }) => signal.aborted)).to.deep.equal([false, false, false]);

@@ -4,7 +4,7 @@ import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { expect } from 'chai';
 import { until } from '../../lab/cluster/waiting.js';
-import { type Client, connect, isNotFound } from '../../src/client/index.js';
+import { type Client, connect, isConflict, isNotFound } from '../../src/client/index.js';
 import { HistoryServer } from './historyServer.js';
 import { runScript } from './shell.js';
 
@@ -144,7 +144,7 @@ describe('the client of connect(), with a limited token', function () {
     });
   });
 
-  describe('a fair lock', () => {
+  describe('a lock', () => {
     const queued = (name: string, count: number) =>
       until(`${count} contenders`, async () => (await all(client.keys.list(`${name}/`))).length === count);
 
@@ -165,16 +165,6 @@ describe('the client of connect(), with a limited token', function () {
       expect(looks).to.deep.equal([1, 1, 1, 1]);
     });
 
-    it('of the command waits for a plain lock', async () => {
-      const plain = await server.client.lock('app/mixed', { ttlMs: 60_000 });
-      await server.expectFailure(
-        'surfstore lock app/mixed --fair --wait 0s -- true',
-        1,
-        'not acquired in time',
-      );
-      await plain.release();
-    });
-
     it('leaves the queue at an abort', async () => {
       await client.lock('app/left');
       const controller = new AbortController();
@@ -187,35 +177,29 @@ describe('the client of connect(), with a limited token', function () {
 
     it('refuses a name with an ordinary key below it', async () => {
       await client.keys.set('app/db/port', '1');
-      await server.expectFailure(
-        'surfstore lock app/db --fair -- true',
-        1,
-        '"app/db/port", which has no lease',
-      );
+      await server.expectFailure('surfstore lock app/db -- true', 1, '"app/db/port", which has no lease');
       await queued('app/db', 1);
     });
 
-    it("waits for etcd's contender, of which a plain lock only warns", async () => {
+    it("waits for etcd's contender", async () => {
       const lease = await client.lease(60_000);
       await client.keys.set(`app/etcd/${BigInt(lease.id).toString(16)}`, '', { lease });
-      await server.expectFailure(
-        'surfstore lock app/etcd --fair --wait 0s -- true',
-        1,
-        'held by a client of etcd',
+      await server.expectFailure('surfstore lock app/etcd --wait 0s -- true', 1, 'held by a client of etcd');
+      expect(await failureOf(server.client.lock('app/etcd', { ttlMs: 60_000, deadlineMs: 0 }))).to.satisfy(
+        isConflict,
       );
-      await server.expectFailure('surfstore lock app/etcd -- true', 0, 'use lock --fair');
+      await lease.revoke();
+      await server.output('surfstore lock app/etcd --fair -- true');
     });
   });
 
   describe('the command line', () => {
-    it('suggests kv set always, but cat and put only on a terminal', async () => {
-      const script = (name: string) =>
-        `surfstore kv put ${name} x; surfstore update ${name} 1 h; surfstore get ${name}`;
+    it('suggests cat and put only on a terminal', async () => {
+      const script = (name: string) => `surfstore update ${name} 1 h; surfstore get ${name}`;
       const { status, stderr } = await server.run(script('app/quiet'));
-      expect(status).to.equal(0);
-      expect(stderr).to.match(/^.*use kv set\n$/);
+      expect({ status, stderr }).to.deep.equal({ status: 0, stderr: '' });
       const { stdout } = await runScript(script('app/told'), { cwd: server.folder, env: server.env }, true);
-      expect(stdout).to.match(/use kv set[^]*use put[^]*use cat/);
+      expect(stdout).to.match(/use put[^]*use cat/);
     });
 
     it('shows the cluster as optional', async () => {

@@ -3,7 +3,13 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { expect } from 'chai';
 import { atEnd, Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { until, within } from '../../lab/cluster/waiting.js';
-import { isConflict, KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
+import {
+  connect,
+  isConflict,
+  KeyValueClient,
+  MetadataClient,
+  SurfStoreClient,
+} from '../../src/client/index.js';
 import { clientErrorOf } from '../client/cluster.js';
 
 function closedAtEnd<Client extends { close(): void }>(client: Client): Client {
@@ -27,16 +33,30 @@ async function warningsOf(action: () => unknown): Promise<string[]> {
 
 describe("the library's options", function () {
   this.timeout(30_000);
+  let cluster: Cluster;
   let keys: KeyValueClient;
   let client: MetadataClient;
   const recordOf = async (key: string) => (await client.getRecords({ keys: [key] })).keys[0];
 
   before(async () => {
-    const { cluster } = await Cluster.startWithLeader(1, { flags: quickElections });
+    ({ cluster } = await Cluster.startWithLeader(1, { flags: quickElections }));
     keys = closedAtEnd(new KeyValueClient(cluster.addresses));
     client = closedAtEnd(new MetadataClient(cluster.addresses));
   });
   after(stopEverything);
+
+  it('connects by a cluster file, and by SURFSTORE_CLUSTER', async () => {
+    await closedAtEnd(connect(cluster.configFile)).keys.set('found', 'yes');
+    try {
+      for (const location of [cluster.configFile, cluster.addresses.join()]) {
+        process.env['SURFSTORE_CLUSTER'] = location;
+        expect(await closedAtEnd(connect()).keys.get('found')).to.equal('yes');
+      }
+    } finally {
+      delete process.env['SURFSTORE_CLUSTER'];
+    }
+    expect(() => connect()).to.throw(TypeError, 'set SURFSTORE_CLUSTER');
+  });
 
   it('puts and deletes under a condition, and with a time to live', async () => {
     await keys.put('k', 1, { ifRevision: 0, ttlMs: 60_000 });
@@ -51,6 +71,14 @@ describe("the library's options", function () {
     expect(record).to.include({ value: 1, ttl_ms: 60_000 });
     expect(await keys.delete('k', { ifRevision: record?.revision ?? 0 })).to.equal(true);
     expect(await keys.delete('k', { ifRevision: 0 })).to.equal(false);
+  });
+
+  it('refuses to write without a condition that it was given', async () => {
+    const lock = await client.lock('lost', { ttlMs: 60_000 });
+    await lock.release();
+    for (const options of [{ lock }, { ifRevision: undefined }, { ttl: 5_000 }])
+      expect(await keys.put('unwritten', 1, options as never).catch(String)).to.match(/^TypeError/);
+    expect(await keys.get('unwritten')).to.equal(undefined);
   });
 
   it('applies a transaction with a request id once', async () => {
@@ -131,48 +159,74 @@ describe('forgetDeleted', () => {
   });
 });
 
-describe('arguments that the library ignores', () => {
+describe('an argument that the library would ignore', () => {
   // The clients are closed before their first call, and never connect.
-  const servers = [{ id: 0, host: 'localhost', port: 9001 }];
+  const servers = [{ id: 0, host: 'localhost', port: 1 }];
   type Untyped = new (
     ...args: unknown[]
-  ) => Record<string, (...args: unknown[]) => unknown> & { close(): void };
+  ) => Record<string, (...args: unknown[]) => Promise<unknown>> & { close(): void };
 
-  it('cause one warning each, which shows no value', async () => {
+  it('makes a method reject with a TypeError, which shows no value', async () => {
     const cases = [
-      [KeyValueClient, 'append', ['k', 1, { ifRevision: 'secret' }], 'ignores the option "ifRevision"'],
-      [KeyValueClient, 'put', ['k', 1, 5_000], 'ignores options that are not an object'],
-      [KeyValueClient, 'put', ['k', 1, { ifRevision: undefined }], 'has no condition'],
-      [KeyValueClient, 'get', ['k', AbortSignal.abort()], 'ignores options that are not an object'],
-      [SurfStoreClient, 'forgetDeleted', [0, { dryRun: true }], 'forgetDeleted ignores the option "dryRun"'],
-      [SurfStoreClient, 'updateFile', ['f', 1, [], {}, 'secret'], 'ignores argument 5'],
-      [MetadataClient, 'watch', [{ of: 'keys' }, { signal: 1 }], 'ignores argument 2'],
-      [MetadataClient, 'lock', ['k', { ttlMs: 1_000, wait: 0 }], 'ignores the option "wait"'],
-    ] as const;
-    for (const [Client, method, args, text] of cases) {
+      {
+        Client: KeyValueClient,
+        method: 'append',
+        args: ['k', 1, { ifRevision: 'secret' }],
+        text: 'no option "ifRevision"',
+      },
+      { Client: KeyValueClient, method: 'put', args: ['k', 1, 5_000], text: 'must be an object' },
+      {
+        Client: KeyValueClient,
+        method: 'delete',
+        args: ['k', { ifRevision: undefined }],
+        text: 'ifRevision must be',
+      },
+      { Client: KeyValueClient, method: 'get', args: ['k', AbortSignal.abort()], text: 'must be an object' },
+      { Client: KeyValueClient, method: 'list', args: [{ prefx: 'secret' }], text: 'no option "prefx"' },
+      { Client: SurfStoreClient, method: 'forgetDeleted', args: [0, { dryRun: true }], text: 'isDryRun' },
+      {
+        Client: SurfStoreClient,
+        method: 'updateFile',
+        args: ['f', 1, [], {}, 'secret'],
+        text: 'after argument 4',
+      },
+      {
+        Client: SurfStoreClient,
+        method: 'updateFilesNamed',
+        args: [[{ lock: 1 }]],
+        text: 'no option "lock"',
+      },
+      { Client: MetadataClient, method: 'transact', args: [[], { lock: 1 }], text: 'no option "lock"' },
+      {
+        Client: MetadataClient,
+        method: 'lock',
+        args: ['k', { ttlMs: 1_000, wait: 0 }],
+        text: 'no option "wait"',
+      },
+    ];
+    for (const { Client, method, args, text } of cases) {
       const client = new (Client as unknown as Untyped)({ servers });
       client.close();
-      const warnings = await warningsOf(() =>
-        Promise.allSettled([1, 2].map(() => client[method]?.(...args))),
-      );
-      expect(warnings, method).to.have.lengthOf(1);
-      expect(warnings[0]).to.include(text).and.not.include('secret');
+      expect(await client[method]?.(...args).catch(String), method)
+        .to.match(/^TypeError/)
+        .and.include(text)
+        .and.not.include('secret');
     }
   });
 
-  it('are accepted by a constructor wherever release 0.3 accepted them', async () => {
-    const warnings = await warningsOf(() => {
-      for (const args of [
-        [{ servers, href: '/settings' }],
-        [{ servers, href: undefined }],
-        [{ servers: new Set(servers) }],
-        [Object.assign(() => undefined, { servers })],
-        [{ servers }, null],
-        [{ servers }, 0, []],
-      ])
-        for (const Client of [KeyValueClient, SurfStoreClient])
-          new (Client as unknown as Untyped)(...args).close();
-    });
-    expect(warnings.join()).to.include('ignores the option "href"');
+  it('makes a watch and a constructor throw a TypeError', () => {
+    const Client = MetadataClient as unknown as Untyped;
+    const client = new Client({ servers });
+    client.close();
+    expect(() => client['watch']?.({ of: 'keys' }, { signal: 1 })).to.throw(TypeError, 'after argument 1');
+    for (const args of [
+      [{ servers, tokn: 't' }],
+      [{ servers }, { timeout: 5 }],
+      [{ servers }, 5],
+      [{ servers }, {}, {}],
+      [{ servers, backoff: { max: 1 } }],
+    ])
+      expect(() => new Client(...args), JSON.stringify(args)).to.throw(TypeError);
+    expect(() => connect('localhost:1', { timeout: 5 } as never)).to.throw(TypeError, 'no option "timeout"');
   });
 });

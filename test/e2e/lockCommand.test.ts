@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { expect } from 'chai';
 import {
   atEnd,
@@ -79,13 +80,13 @@ describe('surfstore lock', function () {
   });
 
   it('holds the lock until the children of a terminated command have ended', async () => {
-    const read = `curl -s localhost:${cluster.port(0)}/keys/k${tests}`;
+    const read = `curl -s localhost:${cluster.port(0)}/values/k${tests}`;
     const child = `trap "sleep 0.5; ${read}; exit" TERM; echo $$; for i in $(seq 200); do sleep 0.1; done`;
     const holder = surfstore(argsOf(`sh -c '${child}'; :`));
     await holder.firstLine();
     holder.signal('SIGTERM');
     expect(await holder.closed).to.equal(143);
-    expect(holder.stdout).to.include(` ${holder.pid}"]`);
+    expect(holder.stdout).to.include(`${hostname()} ${holder.pid}`);
   });
 
   for (const hasTerminal of [false, true])

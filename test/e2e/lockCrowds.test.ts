@@ -44,8 +44,8 @@ describe('the locks of a client with many tasks', function () {
   const at = (port: number) => ({ servers: [{ id: 0, host: '127.0.0.1', port }] });
   const keysBelow = async (prefix: string) => (await observer.getChanges({ of: 'keys', prefix })).records;
 
-  function open(kind: string, to = gate.port): Locker {
-    const client = kind === 'fair' ? connect(at(to)) : new MetadataClient(at(to));
+  function open(to = gate.port): Locker {
+    const client = connect(at(to));
     clients.push(client);
     return client;
   }
@@ -70,61 +70,60 @@ describe('the locks of a client with many tasks', function () {
     await stopEverything();
   });
 
-  for (const kind of ['fair', 'plain'])
-    describe(`a ${kind} lock`, () => {
-      it('ends a wait in the client like any other wait, and without a request', async () => {
-        await open(kind, port).lock(name, { ttlMs: HOUR_MS });
-        const client = open(kind);
-        const waiting = new Set<number>();
-        const controller = new AbortController();
-        const { signal } = controller;
-        let sent = 0;
-        gate.judge = (_path, body) => ((sent += Number(body.includes('"local"'))), 'pass');
-        const wait = (options: Partial<LockOptions>) =>
-          errorOf(client.lock(name, { ttlMs: HOUR_MS, value: 'local', ...options }));
-        const closed = times(2 * ADMITTED, (task) =>
-          wait({ onWait: () => waiting.add(task), ...(task < ADMITTED && { value: null }) }),
-        );
-        let reports = 0;
-        const aborted = times(50, () => wait({ signal, onWait: () => (reports += 1) }));
-        await until('all tasks wait', () => waiting.size === closed.length && reports >= aborted.length);
-        expect(await wait({ deadlineMs: 0 })).to.satisfy(isConflict);
-        expect(await wait({ deadlineMs: 20 })).to.satisfy(isConflict);
-        expect(await wait({ ttlMs: 1 })).to.be.instanceOf(TypeError);
-        expect(await wait({ value: 1n as never })).to.be.instanceOf(TypeError);
-        expect(await wait({ onWait: () => expect.fail('in onWait') })).to.include({ message: 'in onWait' });
-        controller.abort();
-        for (const error of await Promise.all(aborted))
-          expect(error).to.include({ code: 'aborted', outcome: 'notDone' });
-        expect(getEventListeners(signal, 'abort')).to.deep.equal([]);
-        client.close();
-        for (const error of await Promise.all(closed)) expect(error).to.include({ code: 'aborted' });
-        expect({ sent, reports }).to.deep.equal({ sent: 0, reports: aborted.length });
-      });
-
-      it('reports no conflict to a waiter in the client while no server answers', async () => {
-        const client = open(kind);
-        gate.judge = () => 'hold';
-        for (let task = 0; task < ADMITTED; task += 1) void errorOf(client.lock(name, { ttlMs: HOUR_MS }));
-        const error = await errorOf(client.lock(name, { ttlMs: HOUR_MS, deadlineMs: 0 }));
-        expect(error).to.be.instanceOf(ClientError).and.include({ code: 'deadline' });
-        expect(error).not.to.satisfy(isConflict);
-      });
-
-      it('is released in the background if the signal of the release is aborted', async () => {
-        const client = open(kind);
-        const lock = await client.lock(name, { ttlMs: HOUR_MS });
-        expect(await errorOf(lock.release({ signal: AbortSignal.abort() }))).to.include({ code: 'aborted' });
-        client.close();
-        await until('its keys are gone', async () => (await keysBelow(name)).length === 0);
-      });
+  describe('a lock', () => {
+    it('ends a wait in the client like any other wait, and without a request', async () => {
+      await open(port).lock(name, { ttlMs: HOUR_MS });
+      const client = open();
+      const waiting = new Set<number>();
+      const controller = new AbortController();
+      const { signal } = controller;
+      let sent = 0;
+      gate.judge = (_path, body) => ((sent += Number(body.includes('"local"'))), 'pass');
+      const wait = (options: Partial<LockOptions>) =>
+        errorOf(client.lock(name, { ttlMs: HOUR_MS, value: 'local', ...options }));
+      const closed = times(2 * ADMITTED, (task) =>
+        wait({ onWait: () => waiting.add(task), ...(task < ADMITTED && { value: null }) }),
+      );
+      let reports = 0;
+      const aborted = times(50, () => wait({ signal, onWait: () => (reports += 1) }));
+      await until('all tasks wait', () => waiting.size === closed.length && reports >= aborted.length);
+      expect(await wait({ deadlineMs: 0 })).to.satisfy(isConflict);
+      expect(await wait({ deadlineMs: 20 })).to.satisfy(isConflict);
+      expect(await wait({ ttlMs: 1 })).to.be.instanceOf(TypeError);
+      expect(await wait({ value: 1n as never })).to.be.instanceOf(TypeError);
+      expect(await wait({ onWait: () => expect.fail('in onWait') })).to.include({ message: 'in onWait' });
+      controller.abort();
+      for (const error of await Promise.all(aborted))
+        expect(error).to.include({ code: 'aborted', outcome: 'notDone' });
+      expect(getEventListeners(signal, 'abort')).to.deep.equal([]);
+      client.close();
+      for (const error of await Promise.all(closed)) expect(error).to.include({ code: 'aborted' });
+      expect({ sent, reports }).to.deep.equal({ sent: 0, reports: aborted.length });
     });
 
+    it('reports no conflict to a waiter in the client while no server answers', async () => {
+      const client = open();
+      gate.judge = () => 'hold';
+      for (let task = 0; task < ADMITTED; task += 1) void errorOf(client.lock(name, { ttlMs: HOUR_MS }));
+      const error = await errorOf(client.lock(name, { ttlMs: HOUR_MS, deadlineMs: 0 }));
+      expect(error).to.be.instanceOf(ClientError).and.include({ code: 'deadline' });
+      expect(error).not.to.satisfy(isConflict);
+    });
+
+    it('is released in the background if the signal of the release is aborted', async () => {
+      const client = open();
+      const lock = await client.lock(name, { ttlMs: HOUR_MS });
+      expect(await errorOf(lock.release({ signal: AbortSignal.abort() }))).to.include({ code: 'aborted' });
+      client.close();
+      await until('its keys are gone', async () => (await keysBelow(name)).length === 0);
+    });
+  });
+
   for (const verdict of ['refuse', 'hold'] as const)
-    it(`keeps a fair lock while the servers ${verdict} the reads of its keys, until one shows a change`, async () => {
+    it(`keeps a lock while the servers ${verdict} the reads of its keys, until one shows a change`, async () => {
       let renewals = 0;
       gate.judge = (path) => (path.startsWith('/records') ? verdict : 'pass');
-      const { signal } = await open('fair').lock(name, { ttlMs: 1_500, onRenewal: () => (renewals += 1) });
+      const { signal } = await open().lock(name, { ttlMs: 1_500, onRenewal: () => (renewals += 1) });
       await until('its time to live has passed', () => renewals > 7 || signal.aborted);
       expect(signal.reason).to.equal(undefined);
       const lost = once(signal, 'abort');

@@ -157,7 +157,7 @@ describe('what is private', function () {
       expect(await isStored('app/damaged/b')).to.equal(true);
     });
 
-    it('stays where it is if the block store is full, but only if it is private', async () => {
+    it('stays where it is if the block store is full, so that it keeps its permissions', async () => {
       await server.output(`echo 1 | tee key open; chmod 600 key; chmod 644 open; ${syncOf('full')}`);
       const blocks = new ClientBlocks(connection);
       const full: MoveStore = {
@@ -167,8 +167,8 @@ describe('what is private', function () {
         transact: (steps) => server.client.transact(steps),
       };
       const move = (name: string) => tryMove(full, `app/full/${name}`, `app/full/${name}2`).catch(String);
-      expect(await move('open')).to.be.a('number');
-      expect(await move('key')).to.match(/was not renamed, because it may be private.*no room/);
+      for (const name of ['open', 'key'])
+        expect(await move(name)).to.match(/was not renamed, because it may be private.*no room/);
     });
 
     it('cannot give permissions to another file through its name', async () => {

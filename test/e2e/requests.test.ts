@@ -42,7 +42,7 @@ const COMMANDS = `
   undelete moved.txt
   log moved.txt
   revert moved.txt --to 1 --dry-run
-  kv put pets cat
+  kv put pets cat owl
   kv append pets dog
   kv set mode fast --ttl 1h
   kv get pets
@@ -53,8 +53,7 @@ const COMMANDS = `
   kv delete --prefix mode
   lease grant 1h
   lease list
-  lock plain --ttl 1h --value me -- true
-  lock fair --ttl 1h --value me --fair -- true
+  lock fair --ttl 1h --value me -- true
   sync --prefix synced/ first
   sync --prefix synced/ second
   history status

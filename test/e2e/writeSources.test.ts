@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { close, createReadStream, open, read, writeFileSync } from 'node:fs';
+import { close, createReadStream, open, openSync, read, writeFileSync } from 'node:fs';
 import { createServer, get, request, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { PassThrough, Readable, Writable } from 'node:stream';
@@ -121,10 +121,18 @@ describe('the sources of files.write', () => {
   for (const [kind, make] of Object.entries(makers))
     describe(kind, () => {
       it('is stored whole when it is fresh', async () => {
-        for (const bytes of [small, large, Buffer.alloc(0)]) {
+        for (const bytes of [small, large]) {
           await client.files.write('f', await make(bytes));
           await expectFile(bytes);
         }
+      });
+
+      it('is stored as an empty file only if it is certainly whole, or with a size of 0', async () => {
+        const isInDoubt = ['a child process', 'a generator'].includes(kind);
+        if (isInDoubt)
+          expect((await expectRefusal(await make(Buffer.alloc(0)))).message).to.include('{ size: 0 }');
+        await client.files.write('f', await make(Buffer.alloc(0)), isInDoubt ? { size: 0 } : {});
+        await expectFile('');
       });
 
       it('is stored whole when it has begun to flow to a listener', async () => {
@@ -163,13 +171,11 @@ describe('the sources of files.write', () => {
         await expectFile(large, first?.status === 'fulfilled' ? 'a' : 'b');
       });
 
-      // A generator does not reveal whether its owner has run it.
-      if (make !== generate)
-        it('is refused after the program itself has read it to the end', async () => {
-          const source = await make(small);
-          await buffer(source as AsyncIterable<Buffer>);
-          expect(await expectRefusal(source)).to.be.instanceOf(TypeError);
-        });
+      it('is refused after the program itself has read it to the end', async () => {
+        const source = await make(small);
+        await buffer(source as AsyncIterable<Buffer>);
+        expect(await expectRefusal(source)).to.be.instanceOf(TypeError);
+      });
 
       it('leaves the old version when it fails early or late', async () => {
         for (const failAt of [0, 1_200_000]) await expectRefusal(await make(large, failAt));
@@ -208,25 +214,46 @@ describe('the sources of files.write', () => {
       await client.files.write('f', source);
       await expectFile(small);
     }
-    await client.files.write('f', Object.assign(rewinding, { next: () => Promise.resolve({ done: true }) }));
+  });
+
+  it('refuses an exhausted iterator or descriptor inside a new stream', async () => {
+    const exhausted = generate(small);
+    await buffer(exhausted);
+    const fd = openSync(fileOf(small), 'w+');
+    writeFileSync(fd, small);
+    for (const source of [Readable.from(exhausted), createReadStream('', { fd })])
+      expect((await expectRefusal(source)).message).to.include('is empty or has been read');
+  });
+
+  it('copies a stored file that is empty', async () => {
+    await client.files.write('empty', '');
+    await client.files.write('f', client.files.createReadStream('empty'));
     await expectFile('');
   });
 
   it('stores the rest of a paused stream whose header the program has read', async () => {
-    for (const body of ['body', '']) {
-      const source = new PassThrough().end(`head ${body}`);
-      source.read(5);
-      await client.files.write('f', source);
-      await expectFile(body);
-    }
+    const source = new PassThrough().end('head body');
+    source.read(5);
+    await client.files.write('f', source);
+    await expectFile('body');
   });
 
-  it('stores all of a paused stream that the program has peeked at, and listens to', async () => {
+  it('stores all of a paused stream that the program has peeked at', async () => {
     const source = createReadStream(fileOf(large));
     await once(source, 'readable');
     source.unshift(source.read(4));
-    await client.files.write('f', source.on('data', () => undefined).pause());
+    await client.files.write('f', source);
     await expectFile(large);
+  });
+
+  it('refuses a stream that a listener has paused after it has received a part', async () => {
+    const source = createReadStream(fileOf(large));
+    await once(
+      source.on('data', () => source.pause()),
+      'pause',
+    );
+    expect(await expectRefusal(source)).to.be.instanceOf(TypeError);
+    source.destroy();
   });
 
   it('refuses a stream that waits for a slow pipe', async () => {

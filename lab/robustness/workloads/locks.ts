@@ -75,9 +75,8 @@ class Shells implements Load {
   private async runCommand(host: HostFaults, prng: Prng): Promise<void> {
     const fault = prng.chance(0.25) ? prng.pick(HOLDER_FAULTS) : undefined;
     const wait = prng.chance(0.2) ? ['--wait', prng.pick(['0s', '1s'])] : [];
-    const fair = prng.chance(0.5) ? ['--fair'] : [];
     const seconds = fault === undefined ? prng.pick([0, 0.1, 0.3, 1]) : LONG_COMMAND_SECONDS;
-    const program = this.lock(['--ttl', `${prng.between(1, 3)}s`, ...wait, ...fair], seconds, host);
+    const program = this.lock(['--ttl', `${prng.between(1, 3)}s`, ...wait], seconds, host);
     if (await program.becomesReady()) {
       this.count('commands');
       if (fault !== undefined) await this.disturb(program, fault, host, prng);

@@ -3,19 +3,20 @@ import { join } from 'node:path';
 import { ClientError, connect } from '../../../src/client/index.js';
 import { temporaryFile } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
-import { Program } from '../../cluster/program.js';
+import { Program, surfstore } from '../../cluster/program.js';
 import { PYTHON_ENV } from '../../cluster/python.js';
 import { install } from '../../etcd/installation.js';
 import type { Prng } from '../../kit/prng.js';
+import { lastReleaseMain } from '../faults/upgrade.js';
 import type { Testbed } from '../testbed.js';
 import { buildGoClients, etcd, writeAccess } from './etcd.js';
 import { slowdown, type Counts, type Load, type Workload } from './workload.js';
 
-/** A plain lock does not exclude etcd's clients, so the two meet fair locks under different names. */
+/** The last release's plain lock does not exclude etcd's clients, so the two meet our locks under different names. */
 const CONTENDERS = [
   ['library', 'queued'],
   ['python', 'queued'],
-  ['fair', 'queued'],
+  ['command', 'queued'],
   ['etcdctl', 'queued'],
   ['go', 'queued'],
   ['library', 'mixed'],
@@ -39,7 +40,7 @@ class Contenders implements Load {
   private readonly counts = {
     library: 0,
     python: 0,
-    fair: 0,
+    command: 0,
     etcdctl: 0,
     go: 0,
     plain: 0,
@@ -105,13 +106,11 @@ class Contenders implements Load {
       return outputOf(new Program(['python3', ...script, ...section], { env }));
     }
     if (kind === 'go') return outputOf(new Program(section));
-    if (kind !== 'etcdctl')
-      return outputOf(
-        access.command(
-          ['lock', cluster.configFile, ...(kind === 'fair' ? ['--fair'] : []), ...lock],
-          'write',
-        ),
-      );
+    if (kind === 'command') return outputOf(access.command(['lock', cluster.configFile, ...lock], 'write'));
+    if (kind === 'plain') {
+      const env = { SURFSTORE_TOKEN: access.tokens.write, SURFSTORE_CA: access.ca };
+      return outputOf(surfstore(['lock', cluster.configFile, ...lock], { main: lastReleaseMain, env }));
+    }
     const url = `${access.isSecure ? 'https' : 'http'}://${cluster.addresses[prng.pick(members)] ?? ''}`;
     const secure = access.isSecure ? ['--cacert', access.ca, '--user', `user:${access.tokens.write}`] : [];
     return outputOf(new Program(['etcdctl', '--endpoints', url, ...secure, 'lock', ...lock]));

@@ -27,7 +27,6 @@ const HOLDER_CHARS_MAX = 100;
 interface LockFlags {
   readonly timeout: number;
   readonly ttl: number;
-  readonly fair?: boolean;
   readonly wait?: number;
   readonly value?: string;
 }
@@ -36,7 +35,7 @@ export function lockCommand(program: Command): void {
   writeCommand(program, 'lock', 'run a command while holding a lock; exits with the code of the command')
     .argument('<key>', 'the key of the lock')
     .argument('<command...>', 'after --: the command; SURFSTORE_REVISION holds its fencing token')
-    .option('--fair', "serve waiters in order, and also exclude etcd's clients (recommended)")
+    .option('--fair', "serve waiters in order, and exclude etcd's clients, as every lock does")
     .addOption(
       new Option('--ttl <duration>', 'how long the lock remains held after its holder has failed')
         .argParser(parseTimeToLive)
@@ -60,7 +59,7 @@ async function runLocked(
   { connection, client }: Session<MetadataClient>,
   key: string,
   words: readonly string[],
-  { ttl, wait, fair = false, value: given }: LockFlags,
+  { ttl, wait, value: given }: LockFlags,
 ): Promise<void> {
   if (words[0] === '') throw new CommandError('the command is empty', EXIT.usage);
   const onWait = waitExplainer(key);
@@ -74,12 +73,16 @@ async function runLocked(
   onStopSignal((name) => onSignal(name));
   const command = new LockedCommand(words);
   const onRenewal = (leftMs: number): void => command.limitTo(leftMs);
-  const hostAndPid = `${hostname()} ${process.pid}`;
-  const value = given ?? (fair ? hostAndPid : [hostAndPid]);
-  const attempt = (deadlineMs: number | undefined): Promise<Lock> => {
-    const options = { ttlMs: ttl, value, signal, onWait, onRenewal, deadlineMs };
-    return fair ? acquireFairLock(new RecordCalls(connection), key, options) : client.lock(key, options);
-  };
+  const value = given ?? `${hostname()} ${process.pid}`;
+  const attempt = (deadlineMs: number | undefined): Promise<Lock> =>
+    acquireFairLock(new RecordCalls(connection), key, {
+      ttlMs: ttl,
+      value,
+      signal,
+      onWait,
+      onRenewal,
+      deadlineMs,
+    });
   let lock: Lock;
   try {
     lock = await acquire(attempt, key, wait);

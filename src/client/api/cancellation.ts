@@ -1,6 +1,5 @@
 import { ClientError } from '../cluster/errors.js';
-import { FOR_CLEAN_UP } from '../cluster/internals.js';
-import { onAbort, type OperationOptions } from '../cluster/operation.js';
+import { onAbort } from '../cluster/operation.js';
 
 /**
  * An iterator whose `return` and `throw` also end a pending `next`. A plain generator would queue them behind it.
@@ -35,21 +34,6 @@ export function cancellable<Item>(
     };
   }
   return disposable(iterator, () => iterator.return(undefined));
-}
-
-/** The result of a release. If its caller gives up, `finish` runs in the background, so that nobody waits for an expiry. */
-export async function finishIfAborted<T>(
-  release: Promise<T>,
-  options: OperationOptions | undefined,
-  finish: (options: OperationOptions) => Promise<unknown>,
-): Promise<T> {
-  try {
-    return await release;
-  } catch (error) {
-    if (options?.signal?.aborted === true)
-      finish({ [FOR_CLEAN_UP]: true } as OperationOptions).catch(() => undefined);
-    throw error;
-  }
 }
 
 /** Supports `await using`. */

@@ -145,7 +145,7 @@ export abstract class Collection<Entry> {
     prefix: string,
     { exact, everyChange, progress, signal }: WatchOptions & { readonly progress?: true },
   ): AsyncIterable<Change<Entry> | Progress> {
-    const names = exact === true ? { name: prefix } : { prefix };
+    const names = exact ? { name: prefix } : { prefix };
     const query = { of: this.of, ...names, binaryNames: true, everyChange, signal };
     const known = new Set<string>();
     /** The known names that a new listing has not confirmed yet. */
@@ -162,7 +162,7 @@ export abstract class Collection<Entry> {
         if (change.type === 'set') known.add(record.name);
         if (change.type === 'set' || known.delete(record.name)) yield change;
       }
-      if (isComplete && progress === true) yield { type: 'progress', revision };
+      if (isComplete && progress) yield { type: 'progress', revision };
     }
   }
 

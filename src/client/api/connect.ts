@@ -1,4 +1,6 @@
+import { existsSync } from 'node:fs';
 import { isDate } from 'node:util/types';
+import { readClusterFile } from '../../config/clusterFile.js';
 import { type AuthorFilter, revertNote } from '../../protocol/authors.js';
 import type { Moment } from '../../protocol/history.js';
 import { type Step, type TransactionOutcome, type NameSpace, NOUNS } from '../../protocol/records.js';
@@ -38,21 +40,27 @@ export interface RevertOptions extends RevertFlags, OperationOptions {
 type DatedRevertOptions = Omit<RevertOptions, 'to'> & { readonly to: Moment | Date };
 
 /**
- * Returns a client of the cluster at these addresses. The client connects at its first call, and
- * `await using` closes it.
+ * Returns a client of the cluster at these addresses, or in this cluster file. The default is `SURFSTORE_CLUSTER`.
+ * The client connects at its first call, and `await using` closes it.
  * [Getting started](../../../docs/teams/start.md#from-javascript-or-typescript) has an example.
  *
- * @throws TypeError for a malformed address
+ * @throws TypeError for a malformed address or an unknown option
+ * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if the cluster file, `token` or `ca` is unusable
  * @group The client
  */
-export function connect(addresses: ClusterLocation, options?: ConnectOptions): Client<Disposal>;
+export function connect(addresses?: ClusterLocation, options?: ConnectOptions): Client<Disposal>;
 /** @hidden The released signature. */
-// eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
 export function connect(addresses: ClusterLocation, options?: ClientSettings): Client<Disposal>;
 /** @hidden The released signature. */
 export function connect(addresses: ClusterLocation, options?: ClientSettings): Client;
-export function connect(addresses: ClusterLocation, options?: ClientSettings): Client {
-  const client = new Client(Connection.from([addresses, options]));
+export function connect(
+  addresses: ClusterLocation = process.env['SURFSTORE_CLUSTER']?.trim() ?? '',
+  options?: ClientSettings,
+): Client {
+  if (addresses === '')
+    throw new TypeError('give connect() an address or a cluster file, or set SURFSTORE_CLUSTER');
+  const isFile = typeof addresses === 'string' && existsSync(addresses);
+  const client = new Client(Connection.from([isFile ? readClusterFile(addresses) : addresses, options]));
   return disposable(client, () => {
     client.close();
     return Promise.resolve();
@@ -107,7 +115,7 @@ export class Client<Extra extends object = object> {
 
   /**
    * Acquires a [fair lock](../../../docs/teams/locks.md), which serves waiters in order, and also excludes etcd's
-   * clients and plain locks. `ttlMs` is 10,000 by default. Without `deadlineMs`, the call waits for other holders
+   * clients. `ttlMs` is 10,000 by default. Without `deadlineMs`, the call waits for other holders
    * and through outages. A lock is not re-entrant: a second call for the same name waits for the first holder.
    *
    * @throws {@link ClientError} for which {@link isConflict} is true if the lock is still held after `deadlineMs`
@@ -120,8 +128,6 @@ export class Client<Extra extends object = object> {
   lock<_Erased = unknown>(name: string, options?: Partial<LockOptions>): Promise<FairLock>;
   async lock(name: string, options: Partial<LockOptions> = {}): Promise<FairLock> {
     requireOptions(options, ['ttlMs', 'value', 'onWait', 'onRenewal']);
-    if (typeof name !== 'string' || name === '')
-      throw new TypeError("a lock needs a name, such as 'locks/deploy'");
     return acquireFairLock(this.client, name, { ...options, ttlMs: options.ttlMs ?? LOCK_TTL_MS });
   }
 

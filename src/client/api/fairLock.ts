@@ -1,54 +1,73 @@
 // A fair lock queues by etcd's protocol: each contender writes the key NAME/LEASE, and the oldest key wins. The winner
-// then also takes the key NAME, as a plain lock does. Both keys share one lease, so they expire together.
+// then also takes the key NAME, whose revision is the fencing token. Both keys share one lease.
 import { listRecords } from '../../protocol/pagedReads.js';
 import type { KeyRecord, KeyStep } from '../../protocol/records.js';
-import { performance } from '../../util/realTime.js';
-import { disposable, finishIfAborted } from './cancellation.js';
-import { withLimits } from './collection.js';
+import { performance, setTimeout } from '../../util/realTime.js';
+import { disposable } from './cancellation.js';
 import { ClientError, isLeaseNotFound, stillHeld } from '../cluster/errors.js';
-import { LIMITS, warnOfOptions } from '../cluster/ignoredArguments.js';
+import { warnOnce } from '../cluster/warnings.js';
 import { KeepAlive, USABLE_SHARE } from './keepAlive.js';
-import {
-  type FairLock,
-  type Lock,
-  type LockOptions,
-  LockWait,
-  queueKeyOf,
-  requireTimeToLive,
-  tooSlow,
-  waitBriefly,
-  warnIfPermanent,
-} from './lock.js';
+import { type FairLock, type Lock, type LockOptions, LockWait, requireTimeToLive } from './lock.js';
 import { acquireInTurn, type Turn } from './lockQueue.js';
 import type { RecordCalls } from './recordCalls.js';
+import { requireOptions } from './strictOptions.js';
 import type { OperationOptions } from '../cluster/operation.js';
 
 const KEY_LOST = 'its key has expired, or was changed';
+/** A failed lock waits this long for the removal of its key, because the program may exit as soon as the call rejects. */
+const REMOVAL_WAIT_MS = 250;
+
+/** The calls with which a lock reads and writes its keys. */
+export interface LockKeys extends Pick<RecordCalls, 'transact' | 'getChanges'> {
+  getRecords(
+    names: { readonly keys: readonly string[] },
+    options: OperationOptions,
+  ): Promise<{ readonly keys: readonly { readonly revision: number }[] }>;
+}
 
 /** Waits until the lock is acquired. A waiter that loses its lease, as in an outage, queues again. @throws ClientError */
 export async function acquireFairLock(
   client: RecordCalls,
   name: string,
   options: LockOptions,
+  keys: LockKeys = client,
 ): Promise<FairLock> {
+  if (typeof name !== 'string' || name === '')
+    throw new TypeError("a lock needs a name, such as 'locks/deploy'");
   const ttlMs = requireTimeToLive(options.ttlMs);
   const wait = new LockWait(options.deadlineMs);
   const { value = null, signal, onWait = warnIfPermanent } = options;
-  return acquireInTurn(
-    client.connection.held,
-    name,
-    { value, signal, onWait, wait, isFair: true },
-    async (turn) => {
-      for (let attempts = 1; ; attempts += 1) {
-        const sentAt = performance.now();
-        const { id } = await client.grantLease(ttlMs, wait.limits(signal));
-        const lock = await new Contender(client, name, id, options, wait, turn, sentAt).acquire();
-        if (lock !== undefined) return lock;
-        // The first attempt may have been delayed by an election.
-        if (attempts > 1 && wait.leftMs <= 0) throw tooSlow(ttlMs);
-      }
-    },
-  );
+  return acquireInTurn(client.connection.held, name, { value, signal, onWait, wait }, async (turn) => {
+    for (let attempts = 1; ; attempts += 1) {
+      const sentAt = performance.now();
+      const { id } = await client.grantLease(ttlMs, wait.limits(signal));
+      const lock = await new Contender(client, keys, name, id, options, wait, turn, sentAt).acquire();
+      if (lock !== undefined) return lock;
+      // The first attempt may have been delayed by an election.
+      if (attempts > 1 && wait.leftMs <= 0)
+        throw new ClientError(
+          'deadline',
+          `the cluster answers too slowly for a lock of ${ttlMs} ms`,
+          'notDone',
+        );
+    }
+  });
+}
+
+function warnIfPermanent({ name, ttl_ms: ttlMs, lease }: KeyRecord): void {
+  if ((ttlMs ?? lease) === undefined)
+    warnOnce(
+      `the lock waits until the key ${JSON.stringify(name)} is deleted: it is an ordinary key that never expires`,
+    );
+}
+
+/** The key of a contender in etcd's protocol. */
+function queueKeyOf(name: string, lease: string): string {
+  return `${name}/${BigInt(lease).toString(16)}`;
+}
+
+function waitBriefly(removal: Promise<unknown>): Promise<unknown> {
+  return Promise.race([removal, new Promise((resolve) => setTimeout(resolve, REMOVAL_WAIT_MS).unref())]);
 }
 
 /** One place in the queue. */
@@ -62,6 +81,7 @@ class Contender {
 
   constructor(
     private readonly client: RecordCalls,
+    private readonly keys: LockKeys,
     private readonly name: string,
     private readonly lease: string,
     private readonly options: LockOptions,
@@ -113,12 +133,12 @@ class Contender {
 
   /** Returns the revision of the key NAME, or undefined if the queue key is gone. */
   private async contend(): Promise<number | undefined> {
-    const { client, name, lease, turn } = this;
+    const { keys, name, lease, turn } = this;
     const { value = null } = this.options;
     const key = queueKeyOf(name, lease);
-    // A plain lock recognizes etcd's own contenders by their empty value.
+    // An empty value marks etcd's own contenders.
     const step = { key, ifRevision: 0, value: value === '' ? null : value, lease };
-    const queued = await client.transact([step], this.limits);
+    const queued = await keys.transact([step], this.limits);
     if (!queued.applied) return undefined;
     this.fence = [{ key, ifRevision: queued.revision }];
     turn.setQueued(true);
@@ -132,7 +152,7 @@ class Contender {
       await this.untilFree(predecessor.name, ({ revision }) => revision === predecessor.revision);
     }
     for (;;) {
-      const outcome = await client.transact([...this.fence, { ...step, key: name, value }], this.limits);
+      const outcome = await keys.transact([...this.fence, { ...step, key: name, value }], this.limits);
       if (outcome.applied) return outcome.revision;
       if (outcome.failed === 0) return undefined;
       await this.untilFree(name, (holder) => {
@@ -144,46 +164,53 @@ class Contender {
 
   /** The keys of the queue that were created before a revision, oldest first. */
   private async keysBefore(revision: number): Promise<KeyRecord[]> {
-    const { client, name, limits } = this;
+    const { keys, name, limits } = this;
     const query = { of: 'keys', prefix: `${name}/`, at: undefined } as const;
-    const { records } = await listRecords(withLimits(client, limits), query);
+    const { records } = await listRecords({ getChanges: (page) => keys.getChanges(page, limits) }, query);
     const createdOf = (key: KeyRecord): number => key.created ?? key.revision;
+    // Waiting for a lock with a longer name would block a program that holds that lock and takes this one.
+    const isOfOtherLock = ({ name: key, lease }: KeyRecord): boolean => {
+      if (lease === undefined || key === queueKeyOf(name, lease)) return false;
+      return key.endsWith(queueKeyOf('', lease)) || records.has(queueKeyOf(key, lease));
+    };
     const ahead = [...records.values()]
       .filter((key) => 'value' in key)
-      .filter((key) => createdOf(key) < revision);
-    const foreign = ahead.find(({ lease }) => lease === undefined);
+      .filter((key) => createdOf(key) < revision && !isOfOtherLock(key));
+    const foreign = ahead.find(
+      (key) => key.lease === undefined || !/^[\da-f-]+$/i.test(key.name.slice(query.prefix.length)),
+    );
     if (foreign === undefined) return ahead.sort((a, b) => createdOf(a) - createdOf(b));
     throw new ClientError(
       'refused',
-      `the lock ${JSON.stringify(name)} would wait for the key ${JSON.stringify(foreign.name)}, which has no lease; choose a name that has no other keys below it`,
+      `the lock ${JSON.stringify(name)} would wait for the key ${JSON.stringify(foreign.name)}, which ${foreign.lease === undefined ? 'has no lease' : 'belongs to no lock'}; choose a name that has no other keys below it`,
       'notDone',
     );
   }
 
   private async untilFree(key: string, blocks: (record: KeyRecord) => boolean): Promise<void> {
-    const { client, wait, keepAlive } = this;
-    const pages = wait.follow(
-      (query, limits) => client.getChanges({ of: 'keys', name: key, binaryNames: true, ...query }, limits),
-      keepAlive.signal,
+    const isFree = await this.wait.untilFree(
+      (query, limits) => this.keys.getChanges({ of: 'keys', name: key, binaryNames: true, ...query }, limits),
+      this.keepAlive.signal,
+      blocks,
     );
-    if (!(await wait.untilFree(pages, key, blocks))) throw stillHeld(this.name);
+    if (!isFree) throw stillHeld(this.name);
   }
 
   private hold(revision: number): FairLock {
-    const { client, name, keepAlive, options } = this;
+    const { keys, name, keepAlive, options } = this;
     const { signal } = keepAlive;
     const fence = (this.fence = [{ key: name, ifRevision: revision }, ...this.fence]);
     options.onRenewal?.(keepAlive.leftMs);
     this.isHolder = true;
-    const release: Lock['release'] = async (limits) => {
-      warnOfOptions('Lock.release', limits, LIMITS);
+    const release: Lock['release'] = async (given = {}) => {
+      const limits = requireOptions(given);
       keepAlive.end('was released');
       const deletions = fence.map((step): KeyStep => ({ ...step, delete: true }));
-      const { applied } = await finishIfAborted(client.transact(deletions, limits), limits, (options) =>
-        client.revokeLease(this.lease, options),
-      );
-      await waitBriefly(this.revoke());
-      return applied;
+      try {
+        return (await keys.transact(deletions, limits)).applied;
+      } finally {
+        await waitBriefly(this.revoke());
+      }
     };
     return disposable({ revision, fence, signal, release }, async () => signal.aborted || release());
   }
@@ -198,11 +225,11 @@ class Contender {
    * for it. It is sent as an ordinary call, because the reads of many locks would use up the permits of renewals.
    */
   private async checkKeys(): Promise<void> {
-    const { client, fence, keepAlive } = this;
+    const { keys, fence, keepAlive } = this;
     const limits = { deadlineMs: this.options.ttlMs * USABLE_SHARE, signal: keepAlive.signal };
     this.isReadingKeys = true;
     // The next renewal repeats a read that has failed.
-    const records = await client
+    const records = await keys
       .getRecords({ keys: fence.map(({ key }) => key) }, limits)
       .catch(() => undefined);
     this.isReadingKeys = false;

@@ -23,7 +23,7 @@ type PageReader<R extends NamedRecord> = (
   mayWait: boolean,
 ) => Promise<ChangePage<R>>;
 
-export interface FollowedPage<R extends NamedRecord> extends ChangePage<R> {
+interface FollowedPage<R extends NamedRecord> extends ChangePage<R> {
   /** The page is the first of a listing, so the reader must drop its copy. */
   readonly isReset: boolean;
   /** The reader has read another {@link CHASED_PAGES_MAX} pages of new changes without reaching the end. */

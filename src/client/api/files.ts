@@ -34,15 +34,14 @@ export class Files extends Collection<FileRecord> {
 
   /**
    * Replaces a file atomically, and returns its new revision. If the stream or the upload fails, the old version stays.
-   * A stream of more than 3 GiB needs the option `size`, its approximate length in bytes.
+   * A stream of more than 3 GiB needs the option `size`, its length in bytes or a little less.
    *
-   * Pass a new stream or generator to each call, even when you retry a write, because the client cannot distinguish an
-   * exhausted generator from an empty one. A paused stream is stored from its current position. The `stdout` of a child
-   * process ends normally even if the process fails, so wrap the stream in a generator that yields the output and then
-   * throws if the exit code is not 0.
+   * Pass a new stream or generator to each call, even when you retry a write. A paused stream is stored from its current
+   * position. The `stdout` of a child process ends normally even if the process fails, so wrap the stream in a generator
+   * that yields the output and then throws if the exit code is not 0.
    *
-   * @throws TypeError if another write, a `data` listener or a pipe has read from the stream, or if the stream has
-   *   been read to its end
+   * @throws TypeError if another write, a `data` listener or a pipe has read from the stream, or if the stream ends
+   *   before `size`. An iterator, a socket or the output of a process that has no bytes needs `size: 0`
    */
   async write(
     name: string,
@@ -65,7 +64,11 @@ export class Files extends Collection<FileRecord> {
         'read',
         { ...limits, deadlineMs: Infinity },
         (operation) =>
-          writeContent(this.blocks.with(limits), splitContent(source.chunks(operation), size), commit),
+          writeContent(
+            this.blocks.with(limits),
+            splitContent(source.chunks(operation, options.size), size),
+            commit,
+          ),
       );
     } finally {
       source.close();

@@ -1,12 +1,9 @@
 import { clearTimeout, performance, setTimeout } from '../../util/realTime.js';
-import { forRenewal, type OperationOptions } from '../cluster/operation.js';
 
 /** A holder gives up after this share of the time to live, which leaves it the rest to stop its work. */
 export const USABLE_SHARE = 4 / 5;
 /** A holder renews after this share of the time to live. */
 export const RENEWAL_SHARE = 1 / 6;
-/** The first attempt of a renewal may take this share. */
-const ATTEMPT_SHARE = 1 / 3;
 /** A renewal that has failed is repeated after at most this share. */
 const RETRY_SHARE = 1 / 10;
 /** The least time between overlapping renewals. */
@@ -21,7 +18,7 @@ interface Renewable {
   readonly name: string;
   readonly ttlMs: number;
   /** Returns why the lock or lease is lost, or undefined if it was renewed. */
-  readonly renew: (options: OperationOptions) => Promise<string | undefined>;
+  readonly renew: () => Promise<string | undefined>;
   readonly onRenewal?: ((leftMs: number) => void) | undefined;
 }
 
@@ -34,7 +31,7 @@ export class KeepAlive {
   private failure: unknown;
   private expiresAt = 0;
 
-  /** @param sentAt when the write of the key, or the grant, was first sent */
+  /** @param sentAt when the grant was first sent */
   constructor(
     private readonly target: Renewable,
     private readonly held: Held,
@@ -61,7 +58,7 @@ export class KeepAlive {
     this.controller.abort(new Error(`${this.target.name} ${what}`, { cause }));
   }
 
-  /** The servers count from the moment at which they apply a write or a renewal, which is never earlier. */
+  /** The servers count from the moment at which they apply a grant or a renewal, which is never earlier. */
   private countFrom(sentAt: number): void {
     const { ttlMs, onRenewal } = this.target;
     this.expiresAt = sentAt + ttlMs;
@@ -96,9 +93,7 @@ export class KeepAlive {
     const sentAt = performance.now();
     this.renewAfter(this.overlapMs);
     try {
-      const loss = await target.renew(
-        forRenewal({ deadlineMs: Number.POSITIVE_INFINITY, signal }, target.ttlMs * ATTEMPT_SHARE),
-      );
+      const loss = await target.renew();
       if (loss !== undefined) this.end(`is lost: ${loss}`);
       else if (!signal.aborted && sentAt + target.ttlMs > this.expiresAt) this.countFrom(sentAt);
     } catch (error) {

@@ -74,7 +74,7 @@ export class Keys extends Collection<KeyEntry> {
    *
    * @param change gets the current text and entry, which are undefined if the key does not exist
    * @throws {@link ClientError} for which {@link isConflict} is true if other clients kept changing the key until the
-   * deadline
+   * deadline; `refused` if the value is not UTF-8
    */
   async update<Value extends string | Uint8Array>(
     key: string,
@@ -89,6 +89,7 @@ export class Keys extends Collection<KeyEntry> {
       const isLate = (): boolean => operation.remainingMs() <= reserve.ms;
       for (let lateError = noTimeToWrite; ; lateError = keepsChanging) {
         const old = await reserve.measure('read', this.entry(key, limits()));
+        if (old?.bytes().equals(Buffer.from(old.text)) === false) throw notText(key);
         const changing = Promise.resolve(change(old?.text, old)).then((value) => ({ value }));
         const changed = await operation.within(changing).finally(() => operation.checkAborted());
         if (changed === undefined || isLate()) throw lateError(key);
@@ -119,6 +120,11 @@ export class Keys extends Collection<KeyEntry> {
     };
     return { name, revision, text, ttlMs, lease, bytes, json };
   }
+}
+
+function notText(key: string): ClientError {
+  const message = `the value of the key ${JSON.stringify(key)} is not UTF-8 text, so nothing was changed; use entry(), and set() with ifRevision`;
+  return new ClientError('refused', message, 'notDone');
 }
 
 function keepsChanging(key: string): ClientError {

@@ -4,9 +4,9 @@ import { Batches } from '../../util/batches.js';
 import { performance } from '../../util/realTime.js';
 import { disposable } from './cancellation.js';
 import { ClientError, isLeaseNotFound } from '../cluster/errors.js';
-import { LIMITS, warnOfArguments } from '../cluster/ignoredArguments.js';
 import { type Held, KeepAlive, USABLE_SHARE } from './keepAlive.js';
 import { forRenewal, type OperationOptions } from '../cluster/operation.js';
+import { requireOptions } from './strictOptions.js';
 import type { WithMembers } from './withMembers.js';
 
 /**
@@ -95,10 +95,10 @@ function heldLease(
   const renew = async (): Promise<string | undefined> =>
     (await renewals.add(id)) ? undefined : 'it has expired, or was revoked';
   const keepAlive = new KeepAlive({ name: `the lease ${id}`, ttlMs, renew }, held, sentAt);
-  const revoke: Lease['revoke'] = (...args) => {
-    warnOfArguments('Lease.revoke', args, [1, LIMITS]);
+  const revoke: Lease['revoke'] = async (options = {}) => {
+    const limits = requireOptions(options);
     keepAlive.end('was revoked');
-    return findsLease(client.revokeLease(id, args[0]));
+    return findsLease(client.revokeLease(id, limits));
   };
   const { signal } = keepAlive;
   return disposable({ id, signal, revoke }, async () => signal.aborted || revoke());

@@ -1,4 +1,4 @@
-// Each waiter at the server costs a long poll, and a lease or a write per release. So a client sends only a few of its
+// Each waiter at the server costs a long poll, and a lease. So a client sends only a few of its
 // waiters for one name, and keeps the others in order. This queue only admits: every lock is granted by the servers.
 import type { JsonValue } from '../../protocol/command.js';
 import type { KeyRecord } from '../../protocol/records.js';
@@ -24,7 +24,6 @@ export interface Turn {
 
 /** A call that waits for a lock. */
 interface Waiter {
-  readonly isFair: boolean;
   readonly value: JsonValue;
   readonly signal: AbortSignal | undefined;
   readonly onWait: (holder: KeyRecord) => void;
@@ -154,9 +153,7 @@ class LockQueue {
   /** Two waiters that were on their way at the same time could arrive in either order. */
   private admitNext(): void {
     const [next] = this.local;
-    if (next === undefined || this.arriving.size > 0) return;
-    // A release wakes one fair waiter, but all plain ones, so a second plain waiter would only add failed writes.
-    if (this.queued.size >= (next.isFair ? ADMITTED_MAX : 1)) return;
+    if (next === undefined || this.arriving.size > 0 || this.queued.size >= ADMITTED_MAX) return;
     this.local.delete(next);
     this.arriving.add(next);
     next.wake?.();

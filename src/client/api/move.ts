@@ -1,7 +1,6 @@
 import {
   type Attributes,
   encodeEntry,
-  isPrivate,
   type ParsedLines,
   parseLines,
   TEXT_BYTES_MAX,
@@ -27,7 +26,6 @@ import type { ClientBlocks } from './clientBlocks.js';
 import { transactUnder, type WriteOptions } from './collection.js';
 import { type RemoteBlocks, ContentError, readContent, writeContent } from './contents.js';
 import { ClientError, conflict, fileNotFound } from '../cluster/errors.js';
-import { warnOnce } from '../cluster/ignoredArguments.js';
 import { Semaphore } from '../cluster/operation.js';
 import type { RecordCalls } from './recordCalls.js';
 import { requireOptions } from './strictOptions.js';
@@ -38,7 +36,7 @@ export interface MoveStore extends RemoteBlocks {
   transact(steps: readonly FileStep[], epoch?: number): Promise<TransactionOutcome>;
 }
 
-/** The attributes that `sync --tree` has recorded for the content of one folder. */
+/** The attributes that `sync` has recorded for the content of one folder. */
 interface Entry extends ParsedLines {
   readonly name: string;
   readonly version: number;
@@ -90,13 +88,10 @@ export async function tryMove(
     { file: from, ifRevision: file.revision, delete: true },
     { file: to, ifRevision: 0, hashlist: file.hashlist },
   ] as const;
-  const moveAlone = (): Promise<TransactionOutcome> => store.transact(steps);
-  let mayBePrivate = true;
   const move = async (): Promise<TransactionOutcome> => {
     const version = versionOf(target) + 1;
     const entries = await movedAttributes(store, file, to, version);
-    if (entries.length === 0) return moveAlone();
-    mayBePrivate = isPrivate(to, entries[0]?.lines.get(to)?.mode);
+    if (entries.length === 0) return store.transact(steps);
     const contents = entries.map(encodeEntry);
     const updates = entries.map(({ name, version: last }, at) => {
       const hashes = contents[at]?.map(keyOf) ?? [];
@@ -107,18 +102,13 @@ export async function tryMove(
     );
   };
   const isExpected = (ifRevision ?? file.revision) === file.revision;
-  const moveWithoutAttributes = (error: unknown): Promise<TransactionOutcome> => {
-    if (error instanceof ClientError && error.code === 'denied' && error.outcome === 'notDone')
-      return moveAlone();
+  const explain = (error: unknown): never => {
     if (!(error instanceof ContentError)) throw error;
-    if (mayBePrivate)
-      throw new ContentError(
-        `${JSON.stringify(from)} was not renamed, because it may be private, and the permissions in .surfattributes cannot move with it: ${error.message}`,
-      );
-    warnOnce('a file is renamed without its permissions and time, because their block cannot be stored');
-    return moveAlone();
+    throw new ContentError(
+      `${JSON.stringify(from)} was not renamed, because it may be private, and the permissions in .surfattributes cannot move with it: ${error.message}`,
+    );
   };
-  const outcome = isExpected ? await move().catch(moveWithoutAttributes) : undefined;
+  const outcome = isExpected ? await move().catch(explain) : undefined;
   if (outcome?.applied === true) return outcome.revision;
   if (outcome !== undefined && outcome.failed >= steps.length) return undefined;
   const reason =
@@ -134,7 +124,11 @@ async function movedAttributes(
   version: number,
 ): Promise<Entry[]> {
   if (isAttributesEntry(from) || isOutside(to, 'tree') || problemOfName(to, 'tree') !== undefined) return [];
-  const source = await readEntry(store, directoryOf(from));
+  const source = await readEntry(store, directoryOf(from)).catch((error: unknown) => {
+    // The token does not cover the folder's attributes.
+    if (error instanceof ClientError && error.code === 'denied') return undefined;
+    throw error;
+  });
   const line = source?.lines.get(from);
   if (source === undefined || line === undefined) return [];
   const rest = { ...source, lines: new Map([...source.lines].filter(([path]) => path !== from)) };

@@ -9,7 +9,6 @@ import type {
 } from '../../protocol/records.js';
 import type { Connection } from '../cluster/connection.js';
 import { ClientError, kindOf } from '../cluster/errors.js';
-import { FOR_RENEWAL } from '../cluster/internals.js';
 import { type RecordCall, transactionCall } from '../cluster/jsonCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
 import { described, isPlainObject } from '../cluster/values.js';
@@ -95,9 +94,7 @@ export class RecordCalls {
     const plainFor = transactionCall(steps, options.epoch);
     const note = this.connection.note === undefined ? this.note : undefined;
     const callFor: typeof plainFor = note === undefined ? plainFor : (id) => ({ ...plainFor(id), note });
-    // A renewal is safe to repeat, so it needs no session, which an overloaded server would refuse to open.
-    const isRenewal = FOR_RENEWAL in Object(options) && steps.every((step) => 'renew' in step);
-    const outcome = await (request === undefined && !isRenewal
+    const outcome = await (request === undefined
       ? caller.write(callFor, options)
       : caller.writeNamed(callFor(request), options));
     return outcome as TransactionOutcome;

@@ -1,16 +1,17 @@
 // Reads the content that a caller gives to `files.write`: all of its bytes, or an error.
+import { ReadStream } from 'node:fs';
+import { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { ReadableStream } from 'node:stream/web';
 import { isUint8Array } from 'node:util/types';
 import { SYNC_BLOCK_BYTES } from '../../protocol/blocks.js';
-import { warnOnce } from '../cluster/ignoredArguments.js';
 import type { ClientOperation } from '../cluster/operation.js';
 import { described } from '../cluster/values.js';
 
 type Chunks = AsyncIterator<unknown> | Iterator<unknown>;
 
-/** The streams and iterators that a write is reading, or has read from. */
-const uses = new WeakMap<object, 'reading' | 'read'>();
+/** The streams and iterators that a write is reading, or has left before their end. */
+const unfinished = new WeakSet<object>();
 
 /**
  * A Node.js stream emits its data and its errors whether or not anyone listens, so the constructor attaches to it. Other
@@ -20,18 +21,36 @@ export class Source {
   private iterator: Chunks | undefined;
   /** What can be read only once: the stream, or else the iterator, which an iterable may create afresh. */
   private identity: object = this;
-  private wasRead = false;
-  private hasChunks = false;
+  /** Whether a content without bytes is certainly meant to be empty. */
+  private mayBeEmpty: boolean;
   private hasEnded = false;
 
   /** @throws TypeError */
   constructor(private readonly content: unknown) {
+    this.mayBeEmpty = !(Symbol.asyncIterator in Object(content));
     if (isNodeStream(content)) this.claim(content, () => attachTo(content));
-    else if (!(Symbol.asyncIterator in Object(content))) this.iterator = [requireChunk(content)].values();
+    else if (this.mayBeEmpty) this.iterator = [requireChunk(content)].values();
+  }
+
+  /** @param size the least number of bytes; without it, a stream must not be empty @throws TypeError */
+  async *chunks(operation: ClientOperation, size: number | undefined): AsyncIterable<Buffer> {
+    let length = 0;
+    for await (const chunk of this.read(operation)) {
+      length += chunk.length;
+      yield chunk;
+    }
+    if (length < (size ?? 0))
+      throw new TypeError(
+        `the content has ended after ${length} bytes, although size is ${size}, so nothing was stored; give the exact size, or a lower one`,
+      );
+    if (length === 0 && size === undefined && !this.mayBeEmpty)
+      throw new TypeError(
+        "the stream is empty or has been read, so nothing was stored; give each write a new stream, and for an empty file pass '' or { size: 0 }",
+      );
   }
 
   /** Yields copies, because a source may reuse its buffer. An abort also ends the wait for a source that has stalled. */
-  async *chunks(operation: ClientOperation): AsyncIterable<Buffer> {
+  private async *read(operation: ClientOperation): AsyncIterable<Buffer> {
     const iterator = this.iterator ?? this.open();
     /** The first half of a surrogate pair at the end of a string. */
     let held = '';
@@ -41,7 +60,6 @@ export class Source {
       do next = await operation.within(pending).finally(() => operation.checkAborted());
       while (next === undefined);
       if (next.done === true) break;
-      this.hasChunks = true;
       const chunk = requireChunk(next.value);
       if (typeof chunk === 'string') {
         const text = held + chunk;
@@ -53,11 +71,6 @@ export class Source {
         yield* copiesOf(chunk);
       }
     }
-    if (this.wasRead && !this.hasChunks) {
-      // An iterator that cannot be closed may be one that its iterable has rewound.
-      if (isNodeStream(this.content) || iterator.return !== undefined) throw alreadyRead();
-      warnOnce('files.write stores an empty file from an iterator that an earlier write has read');
-    }
     this.hasEnded = true;
     yield Buffer.from(held);
   }
@@ -67,8 +80,7 @@ export class Source {
     const { content, identity, iterator } = this;
     if (isNodeStream(content) && !this.hasEnded) content.destroy();
     new Promise((resolve) => resolve(iterator?.return?.())).catch(() => undefined);
-    if (this.hasEnded && !this.hasChunks) uses.delete(identity);
-    else uses.set(identity, 'read');
+    if (this.hasEnded) unfinished.delete(identity);
   }
 
   private open(): Chunks {
@@ -78,14 +90,12 @@ export class Source {
     return this.claim(iterator, () => iterator);
   }
 
-  /** A source from which only a header was read is valid, so it counts as read only if it has ended. */
   private claim(identity: object, open: () => Chunks): Chunks {
-    if (uses.get(identity) === 'reading') throw alreadyRead();
-    const stream = identity as Readable;
-    this.wasRead = uses.has(identity) || (Readable.isDisturbed(stream) && !Readable.isReadable(stream));
+    if (unfinished.has(identity)) throw alreadyRead();
+    this.mayBeEmpty = isWholeStream(identity);
     this.iterator = open();
     this.identity = identity;
-    uses.set(identity, 'reading');
+    unfinished.add(identity);
     return this.iterator;
   }
 }
@@ -100,13 +110,21 @@ function isWebStream(content: unknown): content is ReadableStream<unknown> {
   return Object.prototype.toString.call(content) === '[object ReadableStream]';
 }
 
+/** An exhausted iterator, a descriptor at its end and the output of a failed process all look like an empty stream. */
+function isWholeStream(source: object): boolean {
+  if (Readable.isDisturbed(source as Readable)) return false;
+  if (source instanceof ReadStream) return Boolean(source.path);
+  return isNodeStream(source)
+    ? !source.readableObjectMode && !(source instanceof Socket)
+    : isWebStream(source);
+}
+
 /** Starts the iteration, which pauses the stream and records its errors. */
 function attachTo(stream: Readable): Chunks {
   // An error after the iteration would otherwise end the process.
   stream.on('error', () => undefined);
-  if (stream.readableDidRead && (stream.readableFlowing === true || isPiped(stream))) throw alreadyRead();
-  if (stream.readableDidRead && stream.listenerCount('data') > 0)
-    warnOnce('files.write stores a paused stream without the bytes that its data listener may have received');
+  if (stream.readableDidRead && (stream.readableFlowing === true || stream.listenerCount('data') > 0))
+    throw alreadyRead();
   const iterator = stream[Symbol.asyncIterator]();
   // The stream emits `data` for each chunk that anyone reads, so the count reveals a second reader.
   let unreceived = 0;
@@ -123,11 +141,6 @@ function attachTo(stream: Readable): Chunks {
       return next;
     },
   };
-}
-
-/** A pipe pauses its source while the destination is busy. No public property tells that from a pause by the caller. */
-function isPiped(stream: Readable & { readonly _readableState?: { readonly pipes?: unknown } }): boolean {
-  return [stream._readableState?.pipes ?? []].flat().length > 0;
 }
 
 /** The stream's own iterator could not cancel it while a read is pending. */

@@ -1,6 +1,6 @@
 import { AUTHOR_KINDS, cleanNote } from '../../protocol/authors.js';
 import type { NameSpace } from '../../protocol/records.js';
-import { LIMITS } from '../cluster/ignoredArguments.js';
+import { requireKnownOptions } from '../cluster/optionNames.js';
 import { deadlineIn, type OperationOptions, withDeadline } from '../cluster/operation.js';
 import { described, isPlainObject } from '../cluster/values.js';
 
@@ -23,7 +23,10 @@ const TEXT: OptionType = {
 /** The options whose type no later step checks. As a flag, the text `'false'` would widen a revert. */
 const TYPES: Readonly<Record<string, OptionType>> = {
   ...Object.fromEntries(
-    ['prefix', 'deleteNewer', 'overwriteExpiring', 'partial'].map((name) => [name, FLAG]),
+    ['prefix', 'deleteNewer', 'overwriteExpiring', 'partial', 'exact', 'progress'].map((name) => [
+      name,
+      FLAG,
+    ]),
   ),
   by: TEXT,
   byNote: TEXT,
@@ -44,7 +47,7 @@ const TYPES: Readonly<Record<string, OptionType>> = {
 };
 
 /**
- * Checks the options of a method of `Client`, so that a typo never drops a condition or a time to live.
+ * Checks the options of a method, so that a typo never drops a condition or a time to live.
  *
  * @returns the deadline and the signal
  * @throws TypeError
@@ -52,16 +55,15 @@ const TYPES: Readonly<Record<string, OptionType>> = {
 export function requireOptions(
   options: unknown,
   methodOptions: readonly string[] = [],
-  limits = LIMITS,
+  limits = ['deadlineMs', 'signal'],
 ): OperationOptions {
   const known = [...methodOptions, ...limits];
   if (!isPlainObject(options))
     throw new TypeError(
       `the options must be an object such as { ${known.join(', ')} }, not ${described(options)}`,
     );
+  requireKnownOptions(options, known);
   for (const [name, value] of Object.entries(options)) {
-    if (!known.includes(name))
-      throw new TypeError(`there is no option ${JSON.stringify(name)}; the options are ${known.join(', ')}`);
     const type = TYPES[name];
     if (type?.accepts(value) === false)
       throw new TypeError(`${name} must be ${type.expected}, not ${described(value)}`);

@@ -124,42 +124,11 @@ export class Caller<Call, Answer> {
     );
   }
 
-  /**
-   * Like {@link write}. If the write fails with an unknown outcome, it is sent again in the background, under the same
-   * request id, and then undone.
-   *
-   * @param undoFor the write that undoes an answer, if the answer needs one
-   * @returns also `settled`, which resolves when the background work has ended
-   */
-  writeOrUndo(
-    callFor: CallFor<Call>,
-    undoFor: (answer: Answer) => CallFor<Call> | undefined,
-    options: OperationOptions,
-  ): { readonly answer: Promise<Answer>; readonly settled: Promise<unknown> } {
-    let write: NumberedWrite | undefined;
-    const send = (operation: ClientOperation): Promise<Answer> => {
-      const numbered = (write ??= new NumberedWrite(this.parts.sessions));
-      return this.tryServers(operation, (server) => this.attemptWrite(server, callFor, numbered, operation));
-    };
-    const undo = async (error: unknown): Promise<void> => {
-      if (!(error instanceof ClientError) || error.outcome !== 'unknown') return;
-      await this.operations.runInBackground(async (operation) => {
-        const undoing = undoFor(await send(operation));
-        if (undoing !== undefined) await this.numbered(undoing, operation);
-      });
-    };
-    const answer = this.operations.run('write', options, (operation) =>
-      this.admit(operation, () => send(operation)),
-    );
-    const settled = answer.catch(undo).then(() => write?.end('unknown'));
-    return { answer, settled: this.operations.delayClosing(settled) };
-  }
-
   /** Sends a write that is safe to repeat, even if the client is closed meanwhile. Never rejects. */
   cleanUp(call: Call): Promise<void> {
     const send = (operation: ClientOperation): Promise<Answer> =>
       this.withPermit(operation, (server) => this.attempt(server, call, operation));
-    return this.operations.delayClosing(this.operations.runInBackground(send));
+    return this.operations.cleanUp(send);
   }
 
   /**
@@ -277,13 +246,13 @@ export class Caller<Call, Answer> {
         return undefined;
       },
       async ({ denials }) => {
-        denials.check(operation.outcome);
+        const follower = list.considerForwarding(failures);
+        if (follower === undefined) denials.check(operation.outcome);
+        else finder.prefer(follower);
         // A server of an earlier release lacks the call, and no other server has answered it.
         for (const failure of failures.values())
           if (failure.kind === 'levelTooLow') throw operation.refused(failure);
         list.followLeader(failures);
-        const follower = list.considerForwarding(failures);
-        if (follower !== undefined) finder.prefer(follower);
         await operation.pause();
         return undefined;
       },
@@ -363,10 +332,20 @@ export class Caller<Call, Answer> {
   ): Promise<Attempt<Answer>> {
     const timeoutMs = operation.remainingMs();
     const headMs = Math.min(attemptMs, timeoutMs);
+    const onStall = (): void => {
+      operation.hasStalled = true;
+      // A firewall that has dropped this connection has dropped the idle ones too.
+      this.parts.pool.closeIdle(server);
+    };
     // A renewal is worthless once it is late, so its limits are fixed.
     const transfer = operation.isRenewal
       ? undefined
-      : new Transfer(operation.deadline, attemptMs, this.parts.attemptMs !== undefined);
+      : new Transfer(
+          operation.deadline,
+          attemptMs,
+          this.parts.attemptMs !== undefined,
+          operation.hasStalled ? undefined : onStall,
+        );
     const attempt = this.protocol.attempt(this.parts.pool, server, call, {
       timeoutMs,
       headMs,

@@ -96,7 +96,7 @@ export class Connection {
 
   /** Ends all renewals, and all running and future operations, and closes the sockets. */
   close(): void {
-    // First, so that the waiters of fair locks can still leave their queues.
+    // First, so that the waiters of locks can still leave their queues.
     for (const each of this.held) each.end('is lost: the client was closed');
     this.operations.close(() => {
       this.list.close();

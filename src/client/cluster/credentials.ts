@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { ConfigError } from '../../config/clusterFile.js';
-import { decodeText } from '../../util/decodeText.js';
 import { messageOf } from '../../util/errors.js';
+import { EncodingError, utf8Text } from '../../util/utf8.js';
 import { canBeToken, type Credentials } from '../../wire/net/credentials.js';
 import { BEGIN, certificatesIn } from '../../wire/net/pem.js';
 
@@ -9,6 +9,7 @@ import { BEGIN, certificatesIn } from '../../wire/net/pem.js';
 export interface CredentialOptions {
   /**
    * A token from the servers' token file. A function is called before each request, so the token can be rotated.
+   * Without TLS, the token is sent only to the loopback interface, or to an `http://` URL and the servers that it names.
    *
    * @default the environment variable SURFSTORE_TOKEN
    */
@@ -32,6 +33,7 @@ export function credentialsOf({ token, ca }: CredentialOptions = {}): Credential
   return {
     token: tokenOf(token ?? SURFSTORE_TOKEN, token === undefined ? 'SURFSTORE_TOKEN' : 'the option token'),
     ca: authorityOf(ca ?? SURFSTORE_CA, ca === undefined ? 'SURFSTORE_CA' : 'the option ca'),
+    protectsToken: true,
   };
 }
 
@@ -58,6 +60,7 @@ function authorityOf(given: string, source: string): Credentials['ca'] {
     } catch (error) {
       // The file may be in the middle of being replaced.
       if (usable !== undefined) return usable;
+      if (error instanceof EncodingError) throw new ConfigError(`${source}: ${error.message}`);
       const what = isText || given.includes('\n') ? source : `${source}: ${given}`;
       throw new ConfigError(`${what} ${messageOf(error)}; give the file ca.crt of the cluster`);
     }
@@ -68,8 +71,9 @@ function authorityOf(given: string, source: string): Credentials['ca'] {
 
 function textAt(path: string): string {
   try {
-    return decodeText(readFileSync(path));
+    return utf8Text(readFileSync(path), path);
   } catch (cause) {
+    if (cause instanceof EncodingError) throw cause;
     throw new Error(`cannot be read (${(cause as NodeJS.ErrnoException).code ?? 'no reason'})`, { cause });
   }
 }

@@ -27,10 +27,12 @@ const PROXY_ADVICE = `the proxy needs TLS: set SURFSTORE_CA (option ca); if a to
  * @param status the HTTP status of the response that caused the error, if there was one
  */
 export function denialOf(error: Error, status?: number): Failure | undefined {
-  const usual = ADVICE[status ?? (error instanceof HttpError ? error.code : '')];
+  const code = error instanceof HttpError ? error.code : '';
+  const usual = ADVICE[status ?? code];
   const isPlainToProxy = status === 400 && isTlsDemand(error.message);
   // Without the `notAllowed` keyword, the status may come from a proxy or from another implementation.
-  const isDenied = status === undefined ? usual !== undefined : isNotAllowedText(error.message);
+  const isDenied =
+    status === undefined ? usual !== undefined || code === 'ECLEAR' : isNotAllowedText(error.message);
   if (!isDenied && !isPlainToProxy) return undefined;
   const advice = isPlainToProxy ? PROXY_ADVICE : hasOwnAdvice(error.message) ? undefined : usual;
   const told =

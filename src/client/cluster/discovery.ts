@@ -217,7 +217,9 @@ export class Discovery {
   }
 
   private secured(at: Endpoint): Endpoint {
-    return endpointOf({ ...at, isTls: this.isTls });
+    // A given address keeps its own scheme, and the servers that it names inherit an `http://`.
+    const sources = this.addresses.includes(at) ? [at] : this.addresses;
+    return endpointOf({ ...at, isTls: this.isTls, isPlain: sources.some(({ isPlain }) => isPlain === true) });
   }
 
   /** All replies in the order of the addresses, or only the first one that is enough. */
@@ -276,7 +278,9 @@ function isConclusive({ at, answer }: Reply): boolean {
 }
 
 function failsAtOnce(probe: Reply | undefined): boolean {
-  return probe?.answer instanceof HttpError && ['ECONNREFUSED', 'ENOTFOUND'].includes(probe.answer.code);
+  return (
+    probe?.answer instanceof HttpError && ['ECONNREFUSED', 'ENOTFOUND', 'ECLEAR'].includes(probe.answer.code)
+  );
 }
 
 function includes(addresses: readonly Endpoint[], wanted: Endpoint): boolean {

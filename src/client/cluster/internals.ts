@@ -14,6 +14,3 @@ export const FAILS_WHEN_FULL = Symbol('failsWhenFull');
 
 /** In the options of a call: a `Deadline` that is already running, and replaces `deadlineMs`. */
 export const DEADLINE = Symbol('deadline');
-
-/** Marks the options of a write that nobody waits for, and that gets a few seconds, even after `close`. */
-export const FOR_CLEAN_UP = Symbol('forCleanUp');

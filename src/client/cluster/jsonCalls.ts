@@ -20,7 +20,7 @@ import {
   type AttemptLimits,
   type Failure,
 } from './failures.js';
-import { warnOnce } from './ignoredArguments.js';
+import { warnOnce } from './warnings.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { type ConnectionPool, extendLimits, type Page } from './pool.js';
 import { jsonOf, type KeyPageQuery, unexpected } from './values.js';

@@ -102,7 +102,7 @@ export class MemberSurvey {
   ): Promise<ServerInfo | undefined> {
     const parsed = parseServerAddress(address);
     // The TLS setting of a client applies to all its servers.
-    const reported = parsed && { id, ...endpointOf({ ...parsed, isTls: at.isTls === true }) };
+    const reported = parsed && { id, ...endpointOf({ ...at, host: parsed.host, port: parsed.port }) };
     const candidates = [...known, ...(reported === undefined ? [] : [reported])]
       .filter((server) => server.id === id && !isPlaceholder(server))
       .filter((server, position, all) => all.findIndex((other) => isSameAddress(server, other)) === position);

@@ -27,13 +27,10 @@ export interface OperationOptions {
 }
 
 export const DEFAULT_ATTEMPT_MS = 3_000;
-/** A renewal does not wait longer than this for a connection that may have been dropped without notice. */
-const RENEWAL_ATTEMPT_MS_MAX = 10_000;
 
-/** @param attemptMs the time for the first attempt, if that is more than the default and the user has set no limit */
-export function forRenewal({ deadlineMs, signal }: OperationOptions, attemptMs = 0): OperationOptions {
+export function forRenewal({ deadlineMs, signal }: OperationOptions): OperationOptions {
   const limits = { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
-  return Object.assign(limits, { [FOR_RENEWAL]: Math.min(Math.floor(attemptMs), RENEWAL_ATTEMPT_MS_MAX) });
+  return Object.assign(limits, { [FOR_RENEWAL]: true });
 }
 
 /** These options with a deadline that is already running, in place of their `deadlineMs`. */
@@ -65,7 +62,8 @@ export interface OperationDefaults {
 export class ClientOperation {
   readonly isRenewal: boolean;
   readonly deadline: Deadline;
-  private readonly attemptMsMin: number;
+  /** Whether a large request has stalled. Later attempts are patient, in case that judgment was wrong. */
+  hasStalled = false;
   private readonly controller = new AbortController();
   private readonly backoff: Backoff;
   private readonly callersSignal: AbortSignal | undefined;
@@ -85,7 +83,6 @@ export class ClientOperation {
   ) {
     const { deadlineMs, signal } = options;
     this.isRenewal = FOR_RENEWAL in Object(options);
-    this.attemptMsMin = (options as { readonly [FOR_RENEWAL]?: number })[FOR_RENEWAL] ?? 0;
     this.failsWhenFull = FAILS_WHEN_FULL in Object(options);
     const limitMs: unknown = deadlineMs ?? defaults.deadlineMs;
     if (typeof limitMs !== 'number' || Number.isNaN(limitMs))
@@ -111,8 +108,7 @@ export class ClientOperation {
    * on a slow cluster equal attempts would all take effect, and none would be answered.
    */
   attemptMs(givenMs: number | undefined): number {
-    if (!this.isRenewal) return givenMs ?? DEFAULT_ATTEMPT_MS;
-    return (givenMs ?? Math.max(DEFAULT_ATTEMPT_MS, this.attemptMsMin)) * (1 + this.timeouts);
+    return (givenMs ?? DEFAULT_ATTEMPT_MS) * (this.isRenewal ? 1 + this.timeouts : 1);
   }
 
   /** Aborts the operation, and everything that it waits for. */

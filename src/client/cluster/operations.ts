@@ -1,5 +1,4 @@
 import { setTimeout } from '../../util/realTime.js';
-import { FOR_CLEAN_UP } from './internals.js';
 import {
   ClientOperation,
   DEFAULT_DEADLINE_MS,
@@ -10,14 +9,14 @@ import {
 } from './operation.js';
 import type { ServerList } from './serverList.js';
 
-/** How long a closed client keeps its connections in order to undo writes. */
-const UNDO_AFTER_CLOSE_MS = 3_000;
+/** How long a closed client keeps its connections in order to revoke leases. */
+const CLEAN_UP_AFTER_CLOSE_MS = 3_000;
 
 /** The running operations of one connection. */
 export class Operations {
   private readonly running = new Set<ClientOperation>();
-  /** The writes that are running or being undone, and may outlast `close`. */
-  private readonly undoable = new Set<Promise<void>>();
+  /** The writes that may outlast `close`. */
+  private readonly cleanUps = new Set<Promise<unknown>>();
   private readonly disconnected = new AbortController();
   private isClosed = false;
 
@@ -41,11 +40,6 @@ export class Operations {
     options: OperationOptions,
     action: (operation: ClientOperation) => Promise<T>,
   ): Promise<T> {
-    if (FOR_CLEAN_UP in Object(options))
-      return new Promise((resolve, reject) => {
-        const settle = (operation: ClientOperation): Promise<void> => action(operation).then(resolve, reject);
-        void this.delayClosing(this.runInBackground(settle, UNDO_AFTER_CLOSE_MS));
-      });
     const operation = new ClientOperation(effect, options, this.defaults);
     if (this.isClosed) operation.abort();
     this.running.add(operation);
@@ -60,24 +54,17 @@ export class Operations {
   }
 
   /** Runs a write that `close` does not abort at once. Never rejects, because nobody waits for its result. */
-  async runInBackground(
-    action: (operation: ClientOperation) => Promise<unknown>,
-    deadlineMs = DEFAULT_DEADLINE_MS,
-  ): Promise<void> {
-    const limits = { deadlineMs, signal: this.disconnected.signal };
+  async cleanUp(action: (operation: ClientOperation) => Promise<unknown>): Promise<void> {
+    const limits = { deadlineMs: DEFAULT_DEADLINE_MS, signal: this.disconnected.signal };
     const operation = new ClientOperation('write', limits, this.defaults);
-    await action(operation).catch(() => undefined);
+    const work = action(operation).catch(() => undefined);
+    this.cleanUps.add(work);
+    await work;
+    this.cleanUps.delete(work);
     operation.end();
   }
 
-  /** Keeps the connections of a closed client open for this work, which must not reject. */
-  async delayClosing(work: Promise<void>): Promise<void> {
-    this.undoable.add(work);
-    await work;
-    this.undoable.delete(work);
-  }
-
-  /** Ends all running and future operations with `aborted`, and calls `disconnect` when the last write is undone. */
+  /** Ends all running and future operations with `aborted`, and calls `disconnect` when the last clean-up has ended. */
   close(disconnect: () => void): void {
     if (this.isClosed) return;
     this.isClosed = true;
@@ -86,10 +73,10 @@ export class Operations {
       this.disconnected.abort();
       disconnect();
     };
-    if (this.undoable.size === 0) end();
+    if (this.cleanUps.size === 0) end();
     else {
-      setTimeout(() => this.disconnected.abort(), UNDO_AFTER_CLOSE_MS).unref();
-      void Promise.all(this.undoable).then(end);
+      setTimeout(() => this.disconnected.abort(), CLEAN_UP_AFTER_CLOSE_MS).unref();
+      void Promise.all(this.cleanUps).then(end);
     }
   }
 }

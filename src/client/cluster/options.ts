@@ -2,9 +2,9 @@ import { addressOf, type Endpoint } from '../../wire/net/connections.js';
 import { redactUrls } from '../../wire/net/credentials.js';
 import { parseServerAddress } from './addresses.js';
 import type { CredentialOptions } from './credentials.js';
-import { warnOfArguments, warnOfOptions } from './ignoredArguments.js';
 import type { ServerInfo } from './leaderFinder.js';
 import type { BackoffOptions } from './operation.js';
+import { requireArgumentCount, requireKnownOptions } from './optionNames.js';
 import { described, isPlainObject } from './values.js';
 import { isObject } from '../../util/objects.js';
 
@@ -19,8 +19,7 @@ export interface ClientSettings extends CredentialOptions {
   readonly deadlineMs?: number;
   /**
    * How long to wait for a server to begin its answer before trying the next server. A request of more than 64 KiB gets
-   * four more seconds per MiB. A renewal gets more time after each timeout. Without this option, the renewal of a plain
-   * lock first waits for a third of the time to live, but for at least 3 and at most 10 seconds. The default
+   * four more seconds per MiB. A renewal gets more time after each timeout. The default
    * is also extended while a large request may still be in transit to a server that is ready.
    *
    * @default 3000
@@ -66,7 +65,8 @@ interface HostAndPort {
 /**
  * One or more addresses of a cluster, in any order. A string is `HOST:PORT`, `[::1]:9001`, a URL such as
  * `http://HOST:PORT/RPC2`, or several of these separated by commas. An `https://` URL turns TLS on for all servers, and
- * trusts Node's default CAs unless `ca` is set.
+ * trusts Node's default CAs unless `ca` is set. Without TLS, a token is sent only to the loopback interface, or to an
+ * `http://` URL and the servers that it names.
  *
  * One address is enough, even that of a follower or of a load balancer: the first operation asks it for the other
  * servers. With more addresses, a program can also start while one of the servers is down. If the servers' own
@@ -88,10 +88,9 @@ const EXAMPLES =
   "'localhost:9001', 'a:9001,b:9001', 'https://HOST:PORT' or { host: 'localhost', port: 9001 }";
 
 const SETTINGS = ['token', 'ca', 'deadlineMs', 'attemptMs', 'backoff', 'forwarding', 'note'];
-const CONSTRUCTOR = "a client's constructor";
 
 /**
- * Brings the arguments of a client's constructor into one form, and warns of those that it ignores. The first argument
+ * Brings the arguments of a client's constructor into one form. The first argument
  * is a {@link ClusterLocation}. The second holds settings, which override those in the first.
  *
  * @throws TypeError
@@ -100,39 +99,34 @@ export function resolveOptions(...args: readonly unknown[]): ResolvedOptions {
   const [location, settings = {}] = args;
   const fields = Object(location) as Fields;
   const listedServers = readServers(fields);
-  // Release 0.3 took any value with a complete list in `servers`, and ignored all other members and arguments.
-  const hasCompleteList = hasIds(listedServers);
-  if (!isObject(settings) && !hasCompleteList)
+  if (!isObject(settings))
     throw new TypeError(
       `the second argument must be an object such as { deadlineMs: 5000 }, not ${described(settings)}`,
     );
 
   const isUrl = typeof fields['href'] === 'string' && parseServerAddress(fields['href']) !== undefined;
-  const mayHoldSettings = hasCompleteList || (isObject(location) && !isUrl);
+  const mayHoldSettings = isObject(location) && !isUrl;
   const options: ClientSettings = {
     ...(mayHoldSettings && pickSettings(fields)),
-    ...(isObject(settings) && settings),
+    ...pickSettings(settings),
   };
   const addresses = mayHoldSettings && 'servers' in fields ? listedServers : location;
 
-  if (mayHoldSettings) {
-    const addressMembers = addresses === location ? ['host', 'port'] : listServerMembers(fields);
-    warnOfOptions(CONSTRUCTOR, location, [...addressMembers, ...SETTINGS]);
-  } else if (isPlainObject(location)) warnOfOptions(CONSTRUCTOR, location, ['href']);
-  warnOfArguments(CONSTRUCTOR, args, [2, SETTINGS]);
-  warnOfOptions('backoff', options.backoff, ['minMs', 'maxMs', 'random']);
+  const servers = resolveServers(addresses);
 
-  return { ...options, ...resolveServers(addresses) };
+  // A server's `id` and `label`, and the `warnings` of a cluster file, come from `readClusterFile`.
+  const addressMembers = addresses === location ? ['host', 'port', 'id', 'label'] : ['servers', 'warnings'];
+  if (mayHoldSettings) requireKnownOptions(location, [...addressMembers, ...SETTINGS]);
+  else if (isPlainObject(location)) requireKnownOptions(location, ['href']);
+  requireArgumentCount("a client's constructor", args, 2);
+  requireKnownOptions(settings, SETTINGS);
+  requireKnownOptions(options.backoff ?? {}, ['minMs', 'maxMs', 'random']);
+  return { ...options, ...servers };
 }
 
 /** Returns the member `servers`, and turns a set into an array. */
 function readServers({ servers }: Fields): unknown {
   return servers instanceof Set ? [...(servers as Set<unknown>)] : servers;
-}
-
-/** The members that belong to a list of servers. The result of `readClusterFile` also has `warnings`. */
-function listServerMembers(fields: Fields): string[] {
-  return 'warnings' in fields ? ['servers', 'warnings'] : ['servers'];
 }
 
 /** A list with ids is the whole cluster. Other addresses get provisional ids until discovery. @throws TypeError */
@@ -148,8 +142,8 @@ function hasIds(servers: unknown): servers is readonly unknown[] {
 }
 
 /** Reads each setting by name, because a spread would miss the getters and the inherited members of a configuration object. */
-function pickSettings({ token, ca, deadlineMs, attemptMs, backoff, forwarding, note }: Fields): Fields {
-  return { token, ca, deadlineMs, attemptMs, backoff, forwarding, note };
+function pickSettings(fields: Fields): Fields {
+  return Object.fromEntries(SETTINGS.filter((name) => name in fields).map((name) => [name, fields[name]]));
 }
 
 function endpointsOf(given: unknown): Endpoint[] {
@@ -173,15 +167,15 @@ function endpointsOf(given: unknown): Endpoint[] {
 function endpointIn(text: string): Endpoint {
   const endpoint = parseServerAddress(text);
   if (endpoint !== undefined) return endpoint;
-  throw new TypeError(
-    `${redactUrls(JSON.stringify(text))} is not the address of a server: ${adviceFor(text)}`,
-  );
+  // Several words may be the content of a file, such as the tokens.
+  const given = /\S\s+\S/.test(text) ? 'a text with spaces' : redactUrls(JSON.stringify(text));
+  throw new TypeError(`${given} is not the address of a server: ${adviceFor(text)}`);
 }
 
 function adviceFor(text: string): string {
   if (text.includes('@')) return 'remove the user and the password, and pass the option token';
   if (/\.(?:txt|conf|cfg)$/.test(text))
-    return "for a cluster file, pass readClusterFile(path) from 'surfstore/cluster-file'";
+    return "give connect() the path of an existing cluster file, or pass readClusterFile(path) from 'surfstore/cluster-file'";
   return `write ${EXAMPLES}`;
 }
 

@@ -1,5 +1,6 @@
 import { errorKindOf, errorTable } from '../../protocol/errors.js';
 import { codeOf } from '../../util/errors.js';
+import { performance } from '../../util/realTime.js';
 import { HttpClient, type HttpClientOptions, HttpError, type HttpRequest } from '../../wire/http/client.js';
 import {
   type IdleTimeout,
@@ -33,7 +34,7 @@ import {
 } from './failures.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { timerMs } from './operation.js';
-import type { Transfer } from './transfer.js';
+import { PADDING_BYTES, type Transfer } from './transfer.js';
 
 /** A call of an XML-RPC method. */
 export interface RpcCall {
@@ -58,8 +59,8 @@ export class ConnectionPool {
   private readonly http: HttpClient;
   /** Keyed by object identity: a server whose address has changed is a new object, and gets a new client. */
   private readonly clients = new WeakMap<ServerInfo, XmlRpcClient>();
-  /** The readiness checks in flight, by address. */
-  private readonly readiness = new Map<string, Promise<boolean>>();
+  /** The readiness checks in flight, by address and size. */
+  private readonly readiness = new Map<string, Promise<number | undefined>>();
 
   /** @throws ConfigError if the credentials come from the environment, as they do by default, and are unusable */
   constructor({ credentials = credentialsOf(), ...options }: HttpClientOptions = {}) {
@@ -142,7 +143,7 @@ export class ConnectionPool {
 
   /** Tells a transfer that its request is sent. */
   beginTransfer(transfer: Transfer | undefined, server: Endpoint, bytes: number, chars = bytes): void {
-    transfer?.begin(bytes, extraMsOf(chars), () => this.isReady(server));
+    transfer?.begin(bytes, extraMsOf(chars), (isPadded) => this.ping(server, isPadded));
   }
 
   /** Makes the next request to this server use another connection. */
@@ -159,16 +160,24 @@ export class ConnectionPool {
     this.http.close();
   }
 
-  /** Whether the server says that it is ready. Concurrent callers share one request. */
-  private isReady(server: Endpoint): Promise<boolean> {
-    const address = addressOf(server);
+  /** How long the server has taken to say that it is ready; undefined if it is not. Concurrent callers share one request. */
+  private ping(server: Endpoint, isPadded: boolean): Promise<number | undefined> {
+    const key = `${addressOf(server)} ${isPadded}`;
+    const headers: HttpRequest['headers'] = isPadded
+      ? { 'Surfstore-Padding': 'x'.repeat(PADDING_BYTES) }
+      : {};
+    const sentAt = performance.now();
     const check =
-      this.readiness.get(address) ??
-      this.request(questionTo(server, '/readyz'), { silenceMs: READY_SILENCE_MS }).then((answer) => {
-        this.readiness.delete(address);
-        return !(answer instanceof HttpError) && answer.status === 200;
-      });
-    this.readiness.set(address, check);
+      this.readiness.get(key) ??
+      this.request({ ...questionTo(server, '/readyz'), headers }, { silenceMs: READY_SILENCE_MS }).then(
+        (answer) => {
+          this.readiness.delete(key);
+          return answer instanceof HttpError || answer.status !== 200
+            ? undefined
+            : performance.now() - sentAt;
+        },
+      );
+    this.readiness.set(key, check);
     return check;
   }
 

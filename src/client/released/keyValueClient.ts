@@ -4,12 +4,13 @@ import { cancellable } from '../api/cancellation.js';
 import { requireTimeToLive } from '../api/lock.js';
 import { Connection } from '../cluster/connection.js';
 import { abortError, conflict, revisionMismatch } from '../cluster/errors.js';
-import { LIMITS, warnInMethods, warnOnce } from '../cluster/ignoredArguments.js';
 import { CONNECTION } from '../cluster/internals.js';
 import { pageIn, transactionCall } from '../cluster/jsonCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
+import { requireKnownOptions } from '../cluster/optionNames.js';
 import type { ClientSettings, ClusterLocation, SurfStoreClientOptions } from '../cluster/options.js';
 import { described, isPlainObject, jsonOf, type KeyPageQuery } from '../cluster/values.js';
+import { makeMethodsStrict } from './strictMethods.js';
 
 /** The options of a {@link KeyValueClient} with the complete list of servers. */
 export type KeyValueClientOptions = SurfStoreClientOptions;
@@ -58,7 +59,7 @@ export class KeyValueClient {
   /**
    * Connects on the first operation, and finds the other servers then.
    *
-   * @throws TypeError for a malformed address
+   * @throws TypeError for a malformed address or an unknown option
    * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if `token` or `ca` is unusable
    */
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
@@ -81,6 +82,7 @@ export class KeyValueClient {
   async list(query: KeyPageQuery = {}, options: OperationOptions = {}): Promise<KeyPage> {
     if (!isPlainObject(query))
       throw new TypeError(`the query must be an object such as { prefix: 'a/' }, not ${described(query)}`);
+    requireKnownOptions(query, ['prefix', 'after', 'limit']);
     return pageIn(await this[CONNECTION].keys.read({ type: 'list', query: { ...query } }, options));
   }
 
@@ -109,9 +111,9 @@ export class KeyValueClient {
   // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
   put(key: string, value: Storable, options?: PutOptions): Promise<void>;
   async put(key: string, value: Storable, options: PutOptions = {}): Promise<void> {
-    const { ttlMs } = options;
+    const { ttlMs, ifRevision } = options;
     const terms = {
-      ...conditionIn(options),
+      ...(ifRevision !== undefined && { ifRevision }),
       ...(ttlMs !== undefined && { ttl_ms: requireTimeToLive(ttlMs) }),
     };
     if (Object.keys(terms).length === 0) return write(this[CONNECTION].keys, 'put', key, value, options);
@@ -141,7 +143,7 @@ export class KeyValueClient {
   // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
   delete(key: string, options?: DeleteOptions): Promise<boolean>;
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
-    const { ifRevision } = conditionIn(options);
+    const { ifRevision } = options;
     if (ifRevision === undefined)
       return (
         (await this[CONNECTION].keys.write((request) => ({ type: 'delete', key, request }), options)) === true
@@ -156,14 +158,13 @@ export class KeyValueClient {
   }
 }
 
-warnInMethods('KeyValueClient', KeyValueClient.prototype, {
-  get: [2, LIMITS],
-  list: [2, LIMITS],
-  keys: [2, LIMITS],
-  put: [3, [...LIMITS, 'ifRevision', 'ttlMs']],
-  append: [3, LIMITS],
-  delete: [2, [...LIMITS, 'ifRevision']],
-  close: [0],
+makeMethodsStrict(KeyValueClient.prototype, {
+  get: [2, []],
+  list: [2, []],
+  keys: [2, []],
+  put: [3, ['ifRevision', 'ttlMs']],
+  append: [3, []],
+  delete: [2, ['ifRevision']],
 });
 
 async function* keysOf(
@@ -197,12 +198,4 @@ async function write(
 ): Promise<void> {
   const json = jsonOf(value);
   await caller.write((request) => ({ type, key, json, request }), options);
-}
-
-function conditionIn(options: DeleteOptions): Pick<KeyStep, 'ifRevision'> {
-  const { ifRevision } = options;
-  if (ifRevision !== undefined) return { ifRevision };
-  if (Object.hasOwn(options, 'ifRevision'))
-    warnOnce('ifRevision is undefined, so the write has no condition; pass 0 for a key that must not exist');
-  return {};
 }

@@ -10,23 +10,16 @@ import type {
 } from '../../protocol/history.js';
 import type {
   ChangePage,
-  KeyStep,
   NameSpace,
   Records,
   Step,
   TransactionOutcome,
   RecordOf,
 } from '../../protocol/records.js';
+import { acquireFairLock, type LockKeys } from '../api/fairLock.js';
 import type { WatchBatch } from '../api/feed.js';
 import type { Lease } from '../api/lease.js';
-import {
-  acquireLock,
-  type Lock,
-  type LockClient,
-  type LockOptions,
-  queueKeyOf,
-  waitBriefly,
-} from '../api/lock.js';
+import type { Lock, LockOptions } from '../api/lock.js';
 import type {
   ChangeQuery,
   HistoryQuery,
@@ -37,18 +30,14 @@ import type {
 } from '../api/queries.js';
 import { RecordCalls, requireObject, watchRecords } from '../api/recordCalls.js';
 import { Connection } from '../cluster/connection.js';
-import { LIMITS, warnInMethods, warnOnce } from '../cluster/ignoredArguments.js';
 import { CONNECTION, FOR_LOCK, RECORDS } from '../cluster/internals.js';
-import { transactionCall, type MessageAnswer } from '../cluster/jsonCalls.js';
 import { forRenewal, type OperationOptions } from '../cluster/operation.js';
 import type { ClientSettings, ClusterLocation, SurfStoreClientOptions } from '../cluster/options.js';
 import { jsonOf } from '../cluster/values.js';
+import { makeMethodsStrict } from './strictMethods.js';
 
 /** The options of a {@link MetadataClient} with the complete list of servers. */
 export type MetadataClientOptions = SurfStoreClientOptions;
-
-/** How many keys below the name of a lock are searched for etcd's contenders, and for how long. */
-const CONTENDER_SEARCH = { limit: 20, deadlineMs: 2_000 };
 
 /**
  * A client for the calls that use [revisions](../../../docs/reference/revisions.md): consistent reads of several
@@ -77,7 +66,7 @@ export class MetadataClient {
   /**
    * Connects on the first operation, and finds the other servers then.
    *
-   * @throws TypeError for a malformed address
+   * @throws TypeError for a malformed address or an unknown option
    * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if `token` or `ca` is unusable
    */
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
@@ -138,7 +127,7 @@ export class MetadataClient {
     options: OperationOptions = {},
   ): Promise<ChangePage<RecordOf<Of>>> {
     const { prefix, name = prefix, ...others } = requireObject(query, "{ of: 'keys' }");
-    // A lock passes its key as a prefix, because a subclass that was written for release 0.4 knows no `name`.
+    // A lock passes its key as a prefix, so that a subclass which maps prefixes also maps that key.
     return this[RECORDS].getChanges(FOR_LOCK in Object(options) ? { ...others, name } : query, options);
   }
 
@@ -159,8 +148,6 @@ export class MetadataClient {
   // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
   transact(steps: readonly Step[], options?: TransactionOptions): Promise<TransactionOutcome>;
   async transact(steps: readonly Step[], options: TransactionOptions = {}): Promise<TransactionOutcome> {
-    if ((options.request ?? undefined) === undefined && FOR_LOCK in Object(options))
-      return transactOrUndo(this[CONNECTION], steps, options);
     return this[RECORDS].transact(steps, options);
   }
 
@@ -192,28 +179,28 @@ export class MetadataClient {
   }
 
   /**
-   * Acquires a lock, which is a key with a time to live, and renews it after each sixth of `ttlMs`. By default the call
-   * has no deadline: it waits for other holders, and through outages. Waiters are not served in order. If the call ends
-   * while its write is in flight, the client removes the key again. Unlike {@link Client.lock}, this lock does not
-   * exclude etcd's clients, and warns if it finds any.
-   * All its calls go through {@link transact} and {@link getChanges}, which a subclass may override.
+   * Acquires the same lock as {@link Client.lock}, and renews it after each sixth of `ttlMs`. By default the call has no
+   * deadline: it waits for other holders, and through outages.
+   * It reads and writes its keys through {@link transact} and {@link getChanges}, which a subclass may override.
    *
    * @throws {@link ClientError} `deadline`, for which {@link isConflict} is true, if the lock is still held after
    *   `deadlineMs`
    */
   async lock(key: string, options: LockOptions): Promise<Lock> {
-    const forLock = (limits: OperationOptions): OperationOptions =>
-      Object.assign({ [FOR_LOCK]: true }, limits);
-    const client: LockClient = {
+    const keys: LockKeys = {
       transact: (steps, limits) => this.transact(steps, limits),
-      transactOrUndo: (step, limits) => this.transact([step], forLock(limits)),
-      getChanges: (query, limits) => this.getChanges({ of: 'keys', prefix: key, ...query }, forLock(limits)),
-      held: this[CONNECTION].held,
+      getChanges: ({ name, ...query }, limits) =>
+        name === undefined
+          ? this.getChanges(query, limits)
+          : this.getChanges({ ...query, prefix: name }, Object.assign({ [FOR_LOCK]: true }, limits)),
+      getRecords: async (names, limits) => {
+        const pages = await Promise.all(
+          names.keys.map((name) => keys.getChanges({ of: 'keys', name, binaryNames: true }, limits)),
+        );
+        return { keys: pages.map(({ records }) => records[0] ?? { revision: 0 }) };
+      },
     };
-    const lock = await acquireLock(client, key, requireObject(options, '{ ttlMs: 10000 }'));
-    // A warning must neither delay the lock, nor fail it.
-    warnOfEtcdContenders(this[RECORDS], key).catch(() => undefined);
-    return lock;
+    return acquireFairLock(this[RECORDS], key, requireObject(options, '{ ttlMs: 10000 }'), keys);
   }
 
   /**
@@ -353,65 +340,30 @@ export class MetadataClient {
   /**
    * Ends all running and future operations with `aborted`, ends all watches, and closes the connections. Locks and
    * leases are no longer renewed, and their keys expire; release or revoke them first.
-   * A {@link lock} whose write is in flight keeps the
-   * connections open for up to 3 s, in order to remove its key.
+   * A waiting {@link lock} keeps the connections open for up to 3 s, in order to leave the queue.
    */
   close(): void {
     this[CONNECTION].close();
   }
 }
 
-warnInMethods('MetadataClient', MetadataClient.prototype, {
-  getRecords: [2, LIMITS],
-  getChanges: [2, LIMITS],
-  transact: [2, [...LIMITS, 'epoch', 'request']],
+makeMethodsStrict(MetadataClient.prototype, {
+  getRecords: [2, []],
+  getChanges: [2, []],
+  transact: [2, ['epoch', 'request']],
   watch: [1],
-  lock: [2, [...LIMITS, 'ttlMs', 'value', 'onWait', 'onRenewal']],
-  deletePrefix: [2, [...LIMITS, 'all']],
-  getHistory: [1, LIMITS],
-  getVersions: [2, LIMITS],
-  getActivity: [2, LIMITS],
-  previewForget: [2, LIMITS],
-  keepHistory: [2, LIMITS],
-  compactHistory: [2, LIMITS],
-  holdHistory: [2, LIMITS],
-  lease: [2, LIMITS],
-  grantLease: [2, LIMITS],
-  renewLease: [2, LIMITS],
-  revokeLease: [2, LIMITS],
-  getLeases: [2, LIMITS],
-  close: [0],
+  lock: [2, ['ttlMs', 'value', 'onWait', 'onRenewal', 'fair']],
+  deletePrefix: [2, ['all']],
+  getHistory: [1, []],
+  getVersions: [2, []],
+  getActivity: [2, []],
+  previewForget: [2, []],
+  keepHistory: [2, []],
+  compactHistory: [2, []],
+  holdHistory: [2, []],
+  lease: [2, []],
+  grantLease: [2, []],
+  renewLease: [2, []],
+  revokeLease: [2, []],
+  getLeases: [2, []],
 });
-
-/** etcd's mutex writes an empty value, which a fair lock never does. */
-async function warnOfEtcdContenders(calls: RecordCalls, key: string): Promise<void> {
-  const { limit, deadlineMs } = CONTENDER_SEARCH;
-  const { records } = await calls.getChanges({ of: 'keys', prefix: `${key}/`, limit }, { deadlineMs });
-  if (
-    records.some((each) => 'lease' in each && each.value === '' && each.name === queueKeyOf(key, each.lease))
-  )
-    warnOnce(
-      `a client of etcd also uses the lock ${JSON.stringify(key)}, and a plain lock does not exclude that client; use lock --fair, or the lock of connect()`,
-    );
-}
-
-/** Runs a transaction of a lock. If the call fails but takes effect, the key that it has created is removed again. */
-async function transactOrUndo(
-  connection: Connection,
-  steps: readonly Step[],
-  { epoch, ...options }: TransactionOptions,
-): Promise<TransactionOutcome> {
-  const undoFor = (answer: MessageAnswer): ReturnType<typeof transactionCall> | undefined => {
-    const outcome = answer as TransactionOutcome;
-    const step = steps.find((each): each is KeyStep => 'ttl_ms' in each && each.ifRevision === 0);
-    if (!outcome.applied || step === undefined) return undefined;
-    return transactionCall([{ key: step.key, ifRevision: outcome.revision, delete: true }]);
-  };
-  const { answer, settled } = connection.records.writeOrUndo(transactionCall(steps, epoch), undoFor, options);
-  try {
-    return (await answer) as TransactionOutcome;
-  } catch (error) {
-    await waitBriefly(settled);
-    throw error;
-  }
-}

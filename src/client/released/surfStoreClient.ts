@@ -2,10 +2,10 @@ import type { RequestId } from '../../protocol/command.js';
 import type { ClusterMembers } from '../../protocol/members.js';
 import { PrebuiltXml, serializeValue, type XmlRpcValue } from '../../wire/xmlrpc/index.js';
 import { Connection } from '../cluster/connection.js';
-import { LIMITS, warnInMethods, warnOfOptions } from '../cluster/ignoredArguments.js';
 import { CONNECTION } from '../cluster/internals.js';
 import type { ServerInfo } from '../cluster/leaderFinder.js';
 import type { MemberChangeOptions, OperationOptions } from '../cluster/operation.js';
+import { requireKnownOptions } from '../cluster/optionNames.js';
 import type { ClientSettings, ClusterLocation, SurfStoreClientOptions } from '../cluster/options.js';
 import type { RpcCall } from '../cluster/pool.js';
 import {
@@ -26,6 +26,7 @@ import {
   type TracedStep,
 } from '../cluster/values.js';
 import { changeMembers, memberAddress, readMembers } from './memberChanges.js';
+import { makeMethodsStrict } from './strictMethods.js';
 
 /**
  * The arguments of {@link SurfStoreClient.updateFileNamed}, as one item of {@link SurfStoreClient.updateFilesNamed}.
@@ -70,7 +71,7 @@ export class SurfStoreClient {
   /**
    * Connects on the first operation, and finds the other servers then.
    *
-   * @throws TypeError for a malformed address
+   * @throws TypeError for a malformed address or an unknown option
    * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if `token` or `ca` is unusable
    */
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
@@ -313,40 +314,33 @@ export class SurfStoreClient {
   }
 }
 
-warnInMethods('SurfStoreClient', SurfStoreClient.prototype, {
-  getFileInfoMap: [1, LIMITS],
-  updateFile: [4, LIMITS],
-  updateFileNamed: [5, [...LIMITS, 'epoch']],
-  updateFilesNamed: [2, LIMITS],
-  forgetDeleted: [2, [...LIMITS, 'isDryRun']],
-  getForgotten: [1, LIMITS],
-  versionAt: [3, LIMITS],
-  putBlock: [3, LIMITS],
-  getBlock: [3, LIMITS],
-  hasBlocks: [3, LIMITS],
-  status: [2, LIMITS],
-  trace: [2, LIMITS],
-  isLeader: [2, LIMITS],
-  isCrashed: [2, LIMITS],
-  crash: [2, LIMITS],
-  restore: [2, LIMITS],
-  transfer: [2, LIMITS],
-  members: [1, [...LIMITS, 'server']],
-  addMember: [3, [...LIMITS, 'index']],
-  moveMember: [3, [...LIMITS, 'index']],
-  removeMember: [2, [...LIMITS, 'index', 'acceptLoss']],
-  findLeader: [1, LIMITS],
-  close: [0],
+makeMethodsStrict(SurfStoreClient.prototype, {
+  getFileInfoMap: [1, []],
+  updateFile: [4, []],
+  updateFileNamed: [5, ['epoch']],
+  updateFilesNamed: [2, []],
+  forgetDeleted: [2, ['isDryRun']],
+  getForgotten: [1, []],
+  versionAt: [3, []],
+  putBlock: [3, []],
+  getBlock: [3, []],
+  hasBlocks: [3, []],
+  status: [2, []],
+  trace: [2, []],
+  isLeader: [2, []],
+  isCrashed: [2, []],
+  crash: [2, []],
+  restore: [2, []],
+  transfer: [2, []],
+  members: [1, ['server']],
+  addMember: [3, ['index']],
+  moveMember: [3, ['index']],
+  removeMember: [2, ['index', 'acceptLoss']],
+  findLeader: [1, []],
 });
 
 function paramsOf(update: NamedUpdate): XmlRpcValue[] {
-  warnOfOptions('an update of SurfStoreClient.updateFilesNamed', update, [
-    'request',
-    'name',
-    'version',
-    'hashList',
-    'epoch',
-  ]);
+  requireKnownOptions(update, ['request', 'name', 'version', 'hashList', 'epoch']);
   const { request, name, version, hashList, epoch } = update;
   requireCarried(name, 'the file name');
   requireCarried(hashList, 'the hash list');

@@ -5,7 +5,7 @@ import { addressOf, connectionFailureText, type Endpoint } from '../net/connecti
 import type { TimeExtension } from '../net/silence.js';
 import { SlotMap } from '../../util/slotMap.js';
 import { resolverNote, sharedAddresses } from '../net/addressBook.js';
-import { canBeToken, type Credentials } from '../net/credentials.js';
+import { canBeToken, type Credentials, exposureOf } from '../net/credentials.js';
 import { lookupOptions } from '../net/lookup.js';
 import { connectSecurely, handshakeRefusalOf } from '../net/tlsClient.js';
 import { ResponseReader, type HttpResponse, type ResponsePart } from './message.js';
@@ -102,7 +102,7 @@ export interface HttpRequest extends Endpoint {
  * - `EPROTO`: a response that is not valid HTTP
  * - `EINVAL`: the caller's arguments do not form a valid request
  * - `ECERT`: the server's certificate is not trusted; `ENOTLS`: the server speaks no TLS; `ETOKEN`: the token cannot be
- *   sent
+ *   sent; `ECLEAR`: the token would be sent in plain text
  */
 export class HttpError extends Error {
   override readonly name: string = 'HttpError';
@@ -218,6 +218,11 @@ class Exchange implements HttpExchange {
     }
     if (token !== undefined && !canBeToken(token)) {
       this.fail('ETOKEN', 'the token has a space or a character outside ASCII');
+      return;
+    }
+    const exposure = token === undefined ? undefined : exposureOf(this.request, this.options.credentials);
+    if (exposure !== undefined) {
+      this.fail('ECLEAR', exposure);
       return;
     }
     this.token = token;

@@ -4,11 +4,14 @@ export interface Endpoint {
   readonly port: number;
   /** Use TLS even if the credentials have no CA; Node's default CAs are trusted then. */
   readonly isTls?: boolean;
+  /** The user has chosen plain HTTP, by an `http://` URL, so a token may be sent without TLS. */
+  readonly isPlain?: boolean;
 }
 
 /** The endpoint of a server, without its other members. */
-export function endpointOf({ host, port, isTls }: Endpoint): Endpoint {
-  return isTls === true ? { host, port, isTls } : { host, port };
+export function endpointOf({ host, port, isTls, isPlain }: Endpoint): Endpoint {
+  if (isTls === true) return { host, port, isTls };
+  return isPlain === true ? { host, port, isPlain } : { host, port };
 }
 
 /** Formats an address as in a URL: `host:port`, with an IPv6 address in brackets. */

@@ -1,3 +1,5 @@
+import { addressOf, type Endpoint } from './connections.js';
+
 /** A caller's token and trusted CAs. Both are read on each use, so they can be rotated at any time. */
 export interface Credentials {
   /** The token of the next request; undefined for none. */
@@ -9,6 +11,17 @@ export interface Credentials {
    * address. An untrusted certificate never causes such a fallback.
    */
   readonly onPlain?: ((address: string) => void) | undefined;
+  /** Set for clients, and not for servers; see {@link exposureOf}. */
+  readonly protectsToken?: boolean;
+}
+
+const LOOPBACK = /^(?:localhost\.?|127(?:\.\d{1,3}){3}|::1)$/i;
+
+/** Why a client must not send its token to this server; undefined if it may. */
+export function exposureOf(server: Endpoint, { ca, protectsToken }: Credentials = {}): string | undefined {
+  if (protectsToken !== true || ca !== undefined || server.isTls === true) return undefined;
+  if (server.isPlain === true || LOOPBACK.test(server.host)) return undefined;
+  return `the token is not sent without TLS: set SURFSTORE_CA (option ca), or give the cluster as http://${addressOf(server)} to send it in plain text`;
 }
 
 /** For a caller that has sent its token without TLS to a server that requires TLS. */
