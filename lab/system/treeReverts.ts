@@ -156,6 +156,11 @@ class Trial {
       readdirSync(join(folder, name), { recursive: true, encoding: 'utf8' }).some(
         (path) => isIgnored(`${name}/${path}`) || isIgnored(`${name}/${path}/`),
       );
+    // A rename that sync holds back has never reached the store, so no revert can undo it.
+    const isHeldRename = (folder: string, name: string): boolean =>
+      this.reported
+        .get(folder)
+        ?.some((file) => file.name === name && file.reason.includes('may have been renamed')) === true;
     for (const [name, state] of this.originals)
       for (const [at, folder] of folders.entries())
         if (name === IGNORE_FILE && warnings.some((text) => text.includes('followed by its newer ones')))
@@ -163,7 +168,12 @@ class Trial {
             stateOf(join(folder, name)).startsWith(state.slice(0, -1)),
             `${name} lacks its old rules`,
           );
-        else if (!failed.has(name) && !isWarnedOf(name) && !isDisplaced(folder, name))
+        else if (
+          !failed.has(name) &&
+          !isWarnedOf(name) &&
+          !isDisplaced(folder, name) &&
+          !isHeldRename(folder, name)
+        )
           assert.equal(
             stateOf(join(folder, name)),
             state,
