@@ -61,11 +61,6 @@ export interface Records {
   readonly revision: number;
   readonly files: readonly (FileRecord | RemovedRecord)[];
   readonly keys: readonly (KeyRecord | RemovedRecord)[];
-  /**
-   * Present if `at` is a time, and the timestamps do not show which version of a selected name was current at that
-   * time.
-   */
-  readonly warning?: string;
 }
 
 /**

@@ -1,22 +1,17 @@
-// Keeps what a release stores for the tests of all later versions: the data directories of three servers, and what a
-// client read before they stopped, and its client library and command line. A release with feature levels also leaves
-// directories at its highest level, with a synced folder and a backup of them. From level 3 on, these hold leases,
-// binary keys and a history; from level 4 on also a retention time of keys, held fair locks, and zero bytes. From
-// level 5 on, the zero bytes are packed, changes have authors, and `backup follow` records them. From level 6 on,
-// long values are attachments, and the keys are also exported.
+// Keeps a release for the tests of later ones: its programs, the data directories of three servers, and what a client
+// read before they stopped. A second set of directories also holds leases, locks, binary and long values and a history
+// with authors, and comes with a synced folder, a backup, a continuous backup and an export.
 //
 //   npm run keep-release -- COMMIT          writes test/compat/COMMIT/
 //   npm run keep-release -- COMMIT FOLDER   the same with a tree of that commit which is built already
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Library from '../../src/client/index.js';
 import { readCatalog } from '../../src/backup/catalog.js';
 import { lastMomentOf } from '../../src/backup/changes/periods.js';
-import { LEVEL_OF } from '../../src/protocol/levels.js';
-import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import {
   Cluster,
   LONG_TIMEOUT_MS,
@@ -115,16 +110,10 @@ class Story {
     return this.leader;
   }
 
-  /** A client with a session; in the first release clients gave themselves a name. */
-  async client(name: string): Promise<SessionClient> {
-    try {
-      const clientId = await this.cluster.call(this.leader, 'openSession');
-      if (typeof clientId !== 'string') throw new Error('the id of a session is no text');
-      return { clientId, sequence: 0 };
-    } catch (error) {
-      if (error instanceof XmlRpcFault) return { clientId: name, sequence: 0 };
-      throw error;
-    }
+  async client(): Promise<SessionClient> {
+    const clientId = await this.cluster.call(this.leader, 'openSession');
+    if (typeof clientId !== 'string') throw new Error('the id of a session is no text');
+    return { clientId, sequence: 0 };
   }
 
   async write(
@@ -138,10 +127,7 @@ class Story {
     const payload = value === undefined ? { key } : { key, value };
     const sent = { type, payload, ...(request === undefined ? {} : { request }) };
     const answer = await ask(this.cluster, this.leader, sent);
-    const { code, payload: details } = answer as unknown as Answer;
-    // The first release had no `delete`, and later ones have no clients that name themselves.
-    const isKnown = code === 'success' || (type !== 'delete' && details?.error !== 'sessionExpired');
-    if (request !== undefined && isKnown) this.messages.set(nameOf(by), { sent, answer });
+    if (request !== undefined) this.messages.set(nameOf(by), { sent, answer });
   }
 
   async update(name: string, version: number, hashes: Json, by?: SessionClient | string): Promise<void> {
@@ -169,12 +155,12 @@ class Story {
   }
 
   /** Gives the history settings that differ from the defaults. */
-  async keepHistory(level: number): Promise<void> {
+  async keepHistory(): Promise<void> {
     await this.post('/history/keep', {
       files_bytes: 1_000_000,
       keys_bytes: 2_000_000,
       files_for_ms: 3_650 * DAY_MS,
-      ...(level >= LEVEL_OF.retention && { keys_for_ms: 1_825 * DAY_MS }),
+      keys_for_ms: 1_825 * DAY_MS,
     });
     this.present.push({ path: '/history', members: {} });
   }
@@ -221,12 +207,7 @@ class Story {
 
   /** Writes a long text with a request id, and long bytes. */
   async writeLongValues(prefix: string): Promise<void> {
-    await this.write(
-      'put',
-      `${prefix}/long text`,
-      'é😀\0"'.repeat(300),
-      await this.client(`${prefix}, long`),
-    );
+    await this.write('put', `${prefix}/long text`, 'é😀\0"'.repeat(300), await this.client());
     const key = `${prefix}/long bytes`;
     const bytes = Buffer.from(Array.from({ length: 2_000 }, (_, at) => at % 256));
     await this.commit({ key, value: bytes.toString('base64'), encoding: 'base64' });
@@ -280,13 +261,12 @@ class Story {
       else missingKeys.push(key);
     }
     const files = await filesOn(this.cluster, this.leader);
-    const hasBlocks = existsSync(join(this.cluster.dataDir(this.leader), 'blocks'));
     return {
       behind,
       files,
       keys,
       missingKeys,
-      blocks: hasBlocks ? this.blocks : {},
+      blocks: this.blocks,
       messages: [...this.messages.values()],
       updates: [...this.updates.values()],
       ...(this.present.length > 0 && {
@@ -324,7 +304,7 @@ class Story {
 
 interface Answer {
   readonly code: string;
-  readonly payload?: { readonly value?: Json; readonly error?: string };
+  readonly payload?: { readonly value?: Json };
 }
 
 function nameOf(by: SessionClient | string | undefined): string {
@@ -335,10 +315,8 @@ async function keepData(commit: string, main: string): Promise<void> {
   const flags = [...quickElections, '--snapshot-entries', String(SNAPSHOT_ENTRIES)];
   const { cluster, leader } = await Cluster.startWithLeader(3, { durable: true, flags, main });
   const story = new Story(cluster, leader);
-  const programLevel = Number((await cluster.status(leader))['programLevel'] ?? 0);
-  const hasLevels = programLevel > 0;
-  const early = await story.client('laptop-7');
-  const digits = await story.client('7');
+  const early = await story.client();
+  const digits = await story.client();
   for (const [at, name] of [...names, ...oddNames].entries())
     await story.update(name, 1, [`hash ${at}`], at % 3 === 0 ? early : undefined);
   for (const [at, key] of oddKeys.entries())
@@ -370,8 +348,8 @@ async function keepData(commit: string, main: string): Promise<void> {
     (await cluster.versions('notes.txt')).every((version) => version === 2),
   );
   await cluster.kill(behind);
-  const late = await story.client('1001');
-  const lateUpdates = await story.client('größe');
+  const late = await story.client();
+  const lateUpdates = await story.client();
   await story.write('append', 'late', 'first', late);
   await story.write('append', 'late', 'second', late);
   await story.update('late.txt', 1, ['late'], lateUpdates);
@@ -379,17 +357,15 @@ async function keepData(commit: string, main: string): Promise<void> {
   await story.write('delete', 'value 1');
   await story.write('delete', 'value 2', undefined, 'single delete');
   await story.write('append', 'value 1', 'x', 'refused or a new list');
-  const single = await story.client('42');
+  const single = await story.client();
   await story.write('append', 'late', 'third', single);
-  // A client that names its own session would raise the feature level.
-  if (!hasLevels) await story.write('append', 'late', 'fourth', { clientId: 'laptop-8', sequence: 0 });
 
   const reading = await story.read(behind);
   await cluster.stop(other);
   await cluster.kill(last);
   packData(commit, cluster, reading);
-  if (programLevel >= LEVEL_OF.authors) flags.push('--tokens', temporaryFile('tokens', tokensFile));
-  if (hasLevels) await keepRaisedLevel(commit, cluster, story, [...flags, '--level-after', '0']);
+  flags.push('--tokens', temporaryFile('tokens', tokensFile));
+  await keepRaisedLevel(commit, cluster, story, [...flags, '--level-after', '0']);
 }
 
 /** Continues on the same directories: the feature level rises, a disk is replaced, a folder is synced and saved. */
@@ -412,22 +388,19 @@ async function keepRaisedLevel(
   });
   const [behind = -1, replaced = -1] = cluster.others(leader);
   await run('forget', cluster.configFile, '--older-than', '0s');
-  const holder = level >= LEVEL_OF.retention ? await clientOfRelease(cluster) : undefined;
-  const hasAuthors = level >= LEVEL_OF.authors;
-  const writers = hasAuthors ? await Promise.all(authors.map((each) => clientOfRelease(cluster, each))) : [];
+  const holder = await clientOfRelease(cluster);
+  const writers = await Promise.all(authors.map((each) => clientOfRelease(cluster, each)));
   const useLevel = async (prefix: string): Promise<void> => {
-    if (level >= LEVEL_OF.revisions) await story.transact(prefix);
-    if (level < LEVEL_OF.history) return;
+    await story.transact(prefix);
     await story.useLeases(prefix);
-    if (hasAuthors) await story.writeAs(writers, `${prefix}, with authors`);
+    await story.writeAs(writers, `${prefix}, with authors`);
     await story.makeHistory(`${prefix}, deleted`);
-    if (holder === undefined) return;
     await story.writeZeros(prefix);
-    if (level >= LEVEL_OF.attachments) await story.writeLongValues(prefix);
+    await story.writeLongValues(prefix);
     await story.holdLock(holder, `${prefix}, locked`);
   };
-  if (level >= LEVEL_OF.history) await story.keepHistory(level);
-  const stopFollower = hasAuthors ? await startFollower(cluster) : undefined;
+  await story.keepHistory();
+  const stopFollower = await startFollower(cluster);
   await useLevel('in the snapshot');
   for (let count = 1; count <= SNAPSHOT_ENTRIES; count += 1) await story.write('put', 'counter', count);
   await cluster.kill(replaced);
@@ -448,21 +421,21 @@ async function keepRaisedLevel(
   story.keys.add('surfstore/cluster');
 
   await cluster.kill(behind);
-  await story.write('append', 'late', 'fifth', await story.client('after the upgrade'));
+  await story.write('append', 'late', 'fifth', await story.client());
   await useLevel('in the log');
   await run('backup', 'save', cluster.configFile, saved);
-  const exported = level >= LEVEL_OF.attachments ? await run('kv', 'export', cluster.configFile) : undefined;
-  const followed = await stopFollower?.();
+  const exported = await run('kv', 'export', cluster.configFile);
+  const followed = await stopFollower();
   const reading = await story.read(behind);
   await cluster.stop(replaced);
   await cluster.kill(leader);
-  for (const client of [holder, ...writers]) client?.close();
+  for (const client of [holder, ...writers]) client.close();
   const name = join(commit, `level${level}`);
   packData(name, cluster, reading);
   pack(name, 'folder.tar.gz', synced);
   pack(name, 'backup.tar.gz', saved);
-  if (followed !== undefined) pack(name, 'followed.tar.gz', followed);
-  if (exported !== undefined) pack(name, 'export.tar.gz', dirname(temporaryFile('keys.jsonl', exported)));
+  pack(name, 'followed.tar.gz', followed);
+  pack(name, 'export.tar.gz', dirname(temporaryFile('keys.jsonl', exported)));
 }
 
 /** Starts `backup follow`. Returns a function that stops it once it has recorded the present, and returns its directory. */
@@ -516,7 +489,7 @@ try {
   const tree = folder === undefined ? build(commit) : resolve(folder);
   await keepData(commit, join(tree, 'dist', 'src', 'cli', 'main.js'));
   await bundlePrograms(tree, join(import.meta.dirname, commit));
-  if (existsSync(join(tree, 'python'))) pack(commit, 'python.tar.gz', join(tree, 'python'));
+  pack(commit, 'python.tar.gz', join(tree, 'python'));
 } finally {
   await stopEverything();
 }
