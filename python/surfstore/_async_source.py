@@ -97,7 +97,9 @@ class AsyncSource:
             yield self._next_block()
         if self._length < size - (self._start or 0) and self._size_on_disk() < size:
             raise RefusedError(TRUNCATED)
-        if self._length == 0 and self._size is None and self._start != 0:
+        # The body of aiohttp counts all bytes that it has ever had.
+        is_whole = self._start == 0 or getattr(self._content, "total_bytes", None) == 0
+        if self._length == 0 and self._size is None and not is_whole:
             refuse_empty(self._start)
 
     def _next_block(self) -> bytes:
