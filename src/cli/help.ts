@@ -74,7 +74,7 @@ const EXAMPLES: readonly string[] = [
   'rm report.pdf',
   'mv draft.txt final.txt',
   'files --prefix photos/ --json',
-  'sync localhost:9001 ~/Documents --tree --watch',
+  'sync localhost:9001 ~/Documents --watch',
   'get myconfig.txt report.pdf',
   'update myconfig.txt notes.txt 1 9f86d081',
   'version myconfig.txt notes.txt --server 2',

@@ -73,6 +73,14 @@ export class StepWriter {
     await this.writeBatch(batch);
   }
 
+  /** Writes all steps in one transaction, or none of them: if they do not fit into one, or if a condition fails. */
+  async writeAtomically(steps: readonly Step[]): Promise<boolean> {
+    if (steps.length > this.stepsMax || byteLength(JSON.stringify(steps)) > BATCH_BYTES) return false;
+    const isApplied = (await this.transact(steps))?.applied === true;
+    if (isApplied) reportSteps(steps, this.report);
+    return isApplied;
+  }
+
   private async writeText(name: string, text: string): Promise<void> {
     const version = versionOf(this.comparison.present.records.get(name)) + 1;
     const blocks = blocksOfEntry(new TextEncoder().encode(text));

@@ -9,8 +9,8 @@ export class EncodingError extends Error {
   constructor(file: string) {
     const files = file === 'stdin' ? '' : ` ${shellWord(file)} > ${shellWord(`${file}.utf8`)}`;
     super(
-      `${file} is not UTF-8: convert it with iconv -f UTF-16 -t UTF-8${files}, ` +
-        'or name its own encoding after -f, such as WINDOWS-1252',
+      `${file} is not UTF-8: if it is UTF-16, convert it with iconv -f UTF-16 -t UTF-8${files}, ` +
+        'and otherwise name its encoding after -f, such as WINDOWS-1252',
     );
   }
 }

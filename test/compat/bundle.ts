@@ -32,6 +32,7 @@ export async function bundlePrograms(tree: string, target: string): Promise<void
       banner: {
         js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);",
       },
+      alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
       plugins: [ownVersion(tree), ownWatchdog, withoutLevel],
       logLevel: 'error',
     });

@@ -56,7 +56,7 @@ for (const release of releasesWithData('backup.tar.gz'))
       rmSync(join(synced, 'naïve.md'));
       writeFileSync(join(synced, 'report.txt'), 'edited\n');
       await succeeds('sync', cluster.configFile, synced);
-      await succeeds('sync', cluster.configFile, fresh);
+      await succeeds('sync', cluster.configFile, fresh, '--flat');
       expect(readdirSync(fresh)).to.have.members(['.surfstore', 'index.txt', 'report.txt', 'with a block']);
       expect(readFileSync(join(fresh, 'report.txt'), 'utf8')).to.equal('edited\n');
     });
@@ -98,7 +98,7 @@ for (const release of releasesWithData('export.tar.gz'))
     this.timeout(120_000);
     after(stopEverything);
 
-    it('is imported, and is written again byte for byte, from a cluster and from the backup', async () => {
+    it('is imported, and its keys are written again byte for byte, from a cluster and from the backup', async () => {
       const folder = temporaryFolder();
       const saved = temporaryFolder();
       unpackData(release, folder, 'export.tar.gz');
@@ -106,9 +106,10 @@ for (const release of releasesWithData('export.tar.gz'))
       const file = join(folder, 'keys.jsonl');
       const { cluster } = await Cluster.startWithLeader(1, { durable: true, inProcess: true });
       await succeeds('kv', 'import', cluster.configFile, file, '--delete-missing', '', '--all');
-      const text = readFileSync(file, 'utf8');
+      const withoutHeader = (lines: string) => lines.replace(/^\{"begin".*\n/, '');
+      const text = withoutHeader(readFileSync(file, 'utf8'));
       expect(text).to.include('long bytes');
-      expect(await succeeds('kv', 'export', cluster.configFile)).to.equal(text);
-      expect(await succeeds('kv', 'export', '--from-backup', saved)).to.equal(text);
+      expect(withoutHeader(await succeeds('kv', 'export', cluster.configFile))).to.equal(text);
+      expect(withoutHeader(await succeeds('kv', 'export', '--from-backup', saved))).to.equal(text);
     });
   });

@@ -212,6 +212,13 @@ describe('an import or a revert that ends early', function () {
     expect([status, stdout.split(';')[0]]).to.deep.equal([0, '7 added, 0 changed, 0 deleted, 0 unchanged']);
   });
 
+  it('renames a key in one revision', async () => {
+    await run('kv', 'import', fileOf({ old: 'secret' }, 'p/'));
+    const { stdout } = await run('kv', 'import', fileOf({ new: 'secret' }, 'p/'), '--delete-missing', 'p/');
+    expect(stdout).to.match(/--only-revisions \d+\n$/);
+    expect(await exported('p/')).to.equal(toExport({ new: 'secret' }, 'p/'));
+  });
+
   it('keeps the old name of a key whose new name another client has written meanwhile', async () => {
     await run('kv', 'import', fileOf({ old: 'secret' }, 'p/'));
     const { status, stderr } = await runDisturbed(

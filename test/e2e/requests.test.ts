@@ -54,8 +54,8 @@ const COMMANDS = `
   lease grant 1h
   lease list
   lock fair --ttl 1h --value me -- true
-  sync --prefix synced/ first
-  sync --prefix synced/ second
+  sync --flat --prefix synced/ first
+  sync --flat --prefix synced/ second
   history status
   history keep --keys 1MiB
   forget --older-than 1h

@@ -61,20 +61,6 @@ describe('commands in a shell', () => {
     }
   });
 
-  it('warn when a key that is written may be meant as a cluster file', async () => {
-    const { stdout, stderr } = await run(
-      'surfstore kv put staging.txt color red; surfstore kv get staging.txt',
-    );
-    expect(stdout).to.equal('["color","red"]\n');
-    expect(stderr).to.match(
-      /^surfstore: "staging.txt" is not a cluster file, so it is taken as the key, in the cluster "\/.*\n$/,
-    );
-    const clear = await run(
-      'surfstore kv put -- staging.txt color red; surfstore kv append staging.txt x; surfstore update a.txt 1 h',
-    );
-    expect(clear).to.include({ status: 0, stderr: '' });
-  });
-
   const transact = (text: string) => {
     writeFileSync(join(folder, 't.json'), text);
     return run('surfstore transact --file t.json');
@@ -94,7 +80,7 @@ describe('commands in a shell', () => {
       [`// Ada's\n[{"key": "a", "value": 1}]`, 2, 'JSON allows no comments'],
       ['[{"key": "http://a", "value": 1},\n]', 2, 'JSON allows no trailing commas'],
       ['{"key": "a", "value": 1}\n{"key"', 2, 't.json, line 2, is not JSON'],
-      ['[{"key": "a", "value": 9007199254740993}]', 0, 'is rounded to 9007199254740992'],
+      ['[{"key": "a", "value": 9007199254740993}]', 2, 'would be rounded'],
     ] as const)
       expect(await transact(text))
         .to.include({ status })

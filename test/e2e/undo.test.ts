@@ -49,13 +49,14 @@ describe('undoing a mistake', function () {
       expect(await server.values('app/k')).to.deep.equal([1]);
     });
 
-    it('warns of a prefix that covers a sibling', async () => {
+    it('names a sibling that a prefix covers, and does not revert it', async () => {
       const revision = await server.write(
         { file: 'app/web/a', hashlist: [] },
         { file: 'app/web-old/a', hashlist: [] },
       );
-      for (const command of ['log', `revert --to ${revision}`])
-        await server.expectFailure(`surfstore ${command} app/web --prefix`, 0, 'also covers "app/web-old/a"');
+      const sibling = 'also covers "app/web-old/a"';
+      await server.expectFailure('surfstore log app/web --prefix', 0, sibling);
+      await server.expectFailure(`surfstore revert app/web --prefix --to ${revision}`, 1, sibling);
     });
 
     it('names the old name of a renamed file, if the token may read it', async () => {
@@ -167,8 +168,8 @@ describe('undoing a mistake', function () {
       const { status, stderr } = await server.run(
         `surfstore revert "app/it's/" --prefix --keys --to ${revision}`,
       );
-      expect([status, stderr.match(/"app.*?"/g)]).to.deep.equal([0, [`"app/it's/a"`]]);
-      expect(await server.output(stderr.split('run: ')[1] ?? 'false')).to.include('1 restored;');
+      expect([status, stderr.match(/"app.*?"/g)]).to.deep.equal([1, [`"app/it's/a"`]]);
+      expect(await server.output(/run: (.*)/.exec(stderr)?.[1] ?? 'false')).to.include('1 restored;');
       expect((await server.client.getRecords({ keys: ["app/it's/a"] })).keys[0]).not.to.have.property(
         'ttl_ms',
       );

@@ -76,6 +76,8 @@ export class ImportRun {
             ),
         });
         const writer = new StepWriter(this.store, comparison, report, stepsMax);
+        const mayDelete = deletions.length > 0 && this.mayDelete();
+        if (mayDelete && (await writer.writeAtomically([...deletions, ...writes]))) return;
         await writer.write(writes, plan.texts);
         if (deletions.length > 0 && this.mayDelete()) await writer.write(deletions, plan.texts);
       });

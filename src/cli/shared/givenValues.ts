@@ -1,6 +1,6 @@
 import { notJson, outsideStrings, valueOfBytes } from '../../protocol/valueInput.js';
 import type { JsonValue, KeyStep } from '../../client/index.js';
-import { UsageError, warn } from './command.js';
+import { UsageError } from './command.js';
 import { nameOf, readBytes, readInput } from './inputFile.js';
 
 /** The flags that say where the values of a command come from, other than its arguments. */
@@ -123,18 +123,6 @@ function parsed(text: string, name: string): JsonValue {
   }
   requireExactNumbers(text, name);
   return json;
-}
-
-/** Numbers are stored as doubles, which cannot hold every integer above 2^53, such as a 64-bit id. */
-export function warnOfRounding(json: string): void {
-  const integers = outsideStrings(json).match(/(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/g) ?? [];
-  const rounded = integers.find(
-    (digits) => Number(digits).toLocaleString('en', { useGrouping: false }) !== digits,
-  );
-  if (rounded !== undefined)
-    warn(
-      `the number ${rounded} is rounded to ${Number(rounded)}; write it as a string to keep all its digits`,
-    );
 }
 
 /**

@@ -103,21 +103,14 @@ async function keep(client: MetadataClient, flags: KeepFlags): Promise<HistorySt
       files_bytes: now.files.bytes_max || HISTORY_BYTES,
       keys_bytes: now.keys.bytes_max || HISTORY_BYTES,
     });
-  const firstBudget = (of: NameSpace): number | undefined =>
-    (both ?? 0) > 0 && now[of].bytes_max === 0 ? HISTORY_BYTES : undefined;
-  const status = await client.keepHistory({
-    files_bytes: files ?? firstBudget('files'),
-    keys_bytes: keys ?? firstBudget('keys'),
+  const firstBudget = (of: NameSpace, forMs = 0): number | undefined =>
+    forMs > 0 && now[of].bytes_max === 0 ? HISTORY_BYTES : undefined;
+  return client.keepHistory({
+    files_bytes: files ?? firstBudget('files', filesFor),
+    keys_bytes: keys ?? firstBudget('keys', keysFor),
     files_for_ms: filesFor,
     keys_for_ms: keysFor,
   });
-  for (const [of, forMs = 0] of [
-    ['files', filesFor],
-    ['keys', keysFor],
-  ] as const)
-    if (forMs > 0 && status[of].bytes_max === 0)
-      warn(`the retention time has no effect until the history of ${of} is turned on: add --${of} 16MiB`);
-  return status;
 }
 
 async function warnOfSmallHeaps(config: string): Promise<void> {
