@@ -150,12 +150,13 @@ apt_install() {
 }
 
 # The tests drive the servers with Python and, where it is offered, with the xmlrpc command of xmlrpc-c, which Debian
-# keeps among that library's development files, and the pages with Chromium.
+# keeps among that library's development files, the locks with etcdctl, and the pages with Chromium.
 install_system_packages() {
   local missing=()
   command -v python3 >/dev/null || missing+=(python3)
   python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
   command -v xmlrpc >/dev/null || missing+=(libxmlrpc-core-c3-dev)
+  command -v etcdctl >/dev/null || missing+=(etcd-client)
   command -v chromium-headless-shell >/dev/null || missing+=(chromium-headless-shell)
   [ "${#missing[@]}" -gt 0 ] || return 0
   printf '\n== system packages: %s\n' "${missing[*]}"

@@ -114,7 +114,9 @@ class Connection:
     def write(self, path: str, members: Json, timeout: float | None, note: str | None = None) -> Json:
         self.notice_fork()
         deadline = self.deadline(timeout)
-        text = (self._note if note is None else note).strip()[:100]
+        text = (self._note if note is None else note).strip()
+        if len(text) > 100:
+            raise ValueError("shorten the note to 100 characters")
         headers = {"SurfStore-Note": quote(text, errors="replace")} if text else {}
         while True:
             session, sequence = self._take_session(deadline)

@@ -34,6 +34,7 @@ export async function outputLines({
   };
   const groups = [
     await members('sync', config, notes, '4096', '--json'),
+    await members('sync', config, notes, '4096', '--flat', '--json'),
     await printed('update', config, 'a.txt', '1', 'beef', 'cafe'),
     ...(await Promise.all([
       printed('update', config, 'a.txt', '1', 'beef'),

@@ -130,7 +130,7 @@ describe('a block store that is full', function () {
     await fill(cluster, 'inodes');
     await cluster.stop(0);
     await cluster.restart(0);
-    await succeeds(cluster, 'kv put', 'key', 'value');
+    await succeeds(cluster, 'kv set', 'key', 'value');
     await succeeds(cluster, 'blocks gc', '--grace', '0s');
     await succeeds(cluster, 'health');
   });

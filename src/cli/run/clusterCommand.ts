@@ -110,7 +110,9 @@ async function introduce(
   credentials: CredentialOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const client = new SurfStoreClient({ servers: cluster.servers, ...credentials });
+  // The servers run on this machine, whatever their names are.
+  const servers = cluster.servers.map((server) => ({ ...server, isPlain: true }));
+  const client = new SurfStoreClient({ servers, ...credentials });
   signal.addEventListener('abort', () => client.close());
   try {
     const elected = await waitForLeader(() => viewCluster(cluster, client), LEADER_MS, signal);

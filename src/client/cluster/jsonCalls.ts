@@ -272,6 +272,8 @@ function answerIn(payload: Fields | undefined, type: MessageType): MessageAnswer
   if (type === 'put' || type === 'append') return undefined;
   if (type === 'delete') return true;
   if (type === 'list') return payload as MessageAnswer;
+  if (payload?.['encoding'] !== undefined)
+    throw new TypeError('the value is bytes that are not UTF-8: read it with keys.getBytes of connect()');
   const value = payload?.[type === 'get' ? 'value' : 'clientId'];
   if (value === undefined) throw unexpected(type === 'get' ? 'a value' : 'a session');
   return value as JsonValue;

@@ -1,3 +1,4 @@
+import { NOTE_CHARS_MAX } from '../../protocol/authors.js';
 import { addressOf, type Endpoint } from '../../wire/net/connections.js';
 import { redactUrls } from '../../wire/net/credentials.js';
 import { parseServerAddress } from './addresses.js';
@@ -106,7 +107,7 @@ export function resolveOptions(...args: readonly unknown[]): ResolvedOptions {
 
   const isUrl = typeof fields['href'] === 'string' && parseServerAddress(fields['href']) !== undefined;
   const mayHoldSettings = isObject(location) && !isUrl;
-  const options: ClientSettings = {
+  const options: ConnectOptions = {
     ...(mayHoldSettings && pickSettings(fields)),
     ...pickSettings(settings),
   };
@@ -121,6 +122,8 @@ export function resolveOptions(...args: readonly unknown[]): ResolvedOptions {
   requireArgumentCount("a client's constructor", args, 2);
   requireKnownOptions(settings, SETTINGS);
   requireKnownOptions(options.backoff ?? {}, ['minMs', 'maxMs', 'random']);
+  if (String(options.note).trim().length > NOTE_CHARS_MAX)
+    throw new TypeError(`shorten the note to ${NOTE_CHARS_MAX} characters`);
   return { ...options, ...servers };
 }
 

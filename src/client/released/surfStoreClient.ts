@@ -157,18 +157,28 @@ export class SurfStoreClient {
 
   /**
    * Purges the tombstones of files that were deleted at least `olderThanMs` ago. A purged name starts again at version 1.
-   * The option `isDryRun` only counts the tombstones. The call is safe to repeat.
+   * The option `isDryRun` only counts the tombstones. The call is refused if it would discard versions of files within
+   * their retention time, unless `ignoreRetention` is set. It is safe to repeat.
    *
    * @returns the number of tombstones that were purged during the call
    */
   async forgetDeleted(
     olderThanMs: number,
-    { isDryRun = false, ...options }: OperationOptions & { readonly isDryRun?: boolean } = {},
+    {
+      isDryRun = false,
+      ignoreRetention = false,
+      ...options
+    }: OperationOptions & { readonly isDryRun?: boolean; readonly ignoreRetention?: boolean } = {},
   ): Promise<number> {
     // Arithmetic turns null, false and '' into 0, which would purge every tombstone.
     if (!['number', 'string'].includes(typeof olderThanMs) || String(olderThanMs).trim() === '')
       throw new TypeError(`olderThanMs must be a number of milliseconds, not ${described(olderThanMs)}`);
-    const forgetting = call('forgetDeleted', Math.ceil(olderThanMs / 1000), isDryRun);
+    const forgetting = call(
+      'forgetDeleted',
+      Math.ceil(olderThanMs / 1000),
+      isDryRun,
+      ...(ignoreRetention ? [true] : []),
+    );
     if (isDryRun) return asInt(await this[CONNECTION].rpc.read(forgetting, options));
     // The response counts only the last attempt, so compare the totals before and after.
     const purged = async (): Promise<number> =>
@@ -319,7 +329,7 @@ makeMethodsStrict(SurfStoreClient.prototype, {
   updateFile: [4, []],
   updateFileNamed: [5, ['epoch']],
   updateFilesNamed: [2, []],
-  forgetDeleted: [2, ['isDryRun']],
+  forgetDeleted: [2, ['isDryRun', 'ignoreRetention']],
   getForgotten: [1, []],
   versionAt: [3, []],
   putBlock: [3, []],
