@@ -33,8 +33,8 @@ export async function outputLines({
     return [line, ...[...new Set(paths)].map((path) => `${line.replace(/ ends .*/, '')} prints ${path}`)];
   };
   const groups = [
-    await members('sync', config, notes, '4096', '--json'),
     await members('sync', config, notes, '4096', '--flat', '--json'),
+    await members('sync', config, notes, '4096', '--json'),
     await printed('update', config, 'a.txt', '1', 'beef', 'cafe'),
     ...(await Promise.all([
       printed('update', config, 'a.txt', '1', 'beef'),
