@@ -13,12 +13,15 @@ export async function outputLines({
   const config = cluster.configFile;
   const home = join(folder, 'home');
   const notes = join(folder, 'notes');
-  for (const path of [home, notes]) mkdirSync(path);
+  const copy = join(folder, 'copy');
+  for (const path of [home, notes, copy]) mkdirSync(path);
   writeFileSync(join(notes, 'today.txt'), 'milk');
   const run = async (...args: readonly string[]): Promise<{ line: string; stdout: string }> => {
     const program = callSurfstore(args, { env: { XDG_STATE_HOME: home } });
     const code = await program.closed;
-    const words = args.map((word) => word.replace(config, 'CONFIG').replace(notes, 'FOLDER'));
+    const words = args.map((word) =>
+      word.replace(config, 'CONFIG').replace(notes, 'FOLDER').replace(copy, 'FOLDER'),
+    );
     return { line: `surfstore ${words.join(' ')} ends with ${code}`, stdout: program.stdout.trim() };
   };
   /** With all that it prints. */
@@ -34,7 +37,7 @@ export async function outputLines({
   };
   const groups = [
     await members('sync', config, notes, '4096', '--flat', '--json'),
-    await members('sync', config, notes, '4096', '--json'),
+    await members('sync', config, copy, '4096', '--json'),
     await printed('update', config, 'a.txt', '1', 'beef', 'cafe'),
     ...(await Promise.all([
       printed('update', config, 'a.txt', '1', 'beef'),
