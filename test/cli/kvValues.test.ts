@@ -53,6 +53,7 @@ describe('command line: the value of a key', () => {
       ],
       ['{"a\\n": 1234567890123456789}', /has an integer at position 8 that would be rounded/],
       ['1e999', /a number is too large to be stored$/],
+      ['[{"key": "a:", "value": {"b": 1}, "key": "c"}]', /has the same name twice in one object/],
     ] as const)
       for (const read of [() => givenItem(text, json), () => givenValue([text], json)])
         expect(await refusal(read)).to.match(reason);

@@ -113,14 +113,19 @@ function linesOf(text: string): string[] {
 
 function parsed(text: string, name: string): JsonValue {
   let json: JsonValue;
+  let members = 0;
   try {
     json = JSON.parse(text, (_name, value: unknown) => {
+      if (value instanceof Object && !Array.isArray(value)) members += Object.keys(value).length;
       if (typeof value !== 'number' || Number.isFinite(value)) return value;
       throw new RangeError('a number is too large to be stored');
     }) as JsonValue;
   } catch (error) {
     throw new UsageError(notJson(name, text, error));
   }
+  // Each member has one colon, and JSON.parse keeps only the last member of each name.
+  if (outsideStrings(text).split(':').length - 1 > members)
+    throw new UsageError(`${name} has the same name twice in one object: remove or rename one of them`);
   requireExactNumbers(text, name);
   return json;
 }
