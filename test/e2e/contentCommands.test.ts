@@ -82,6 +82,25 @@ describe('put, cat and rm, with the address of one server as the default cluster
     expect([stderr, stdout.split('\n').slice(-4)]).to.deep.equal(['', ['600', '600', '644', '']]);
   });
 
+  it('keep a private file private that is redirected to stdin', async () => {
+    const { stdout } = await runScript(
+      'umask 022; mkdir given; echo 1 >pem; chmod 600 pem; surfstore put - given/pem <pem; ' +
+        'surfstore sync given --prefix given/; stat -c %a given/pem',
+      options(),
+    );
+    expect(stdout).to.match(/\n600\n$/);
+  });
+
+  it('refuse a folder as the new name of a file, as does mv', async () => {
+    await run('echo 1 >dump; surfstore put dump');
+    for (const command of ['put dump dumps/', 'put dump .', 'mv dump dumps/', 'mv dump dumps/..']) {
+      const { status, stderr } = await run(`surfstore ${command}`);
+      expect(status, command).to.equal(2);
+      expect(stderr).to.include('This names a folder');
+    }
+    expect((await run('surfstore mv dump dumps/.1; surfstore cat dumps/.1')).stdout).to.equal('1\n');
+  });
+
   it('continue the versions of a deleted file, and point to the commands for keys', async () => {
     const { stdout, stderr } = await run(
       'echo 1 | surfstore put - c; surfstore rm c; surfstore kv set c x; surfstore cat c; echo 3 | surfstore put - c; surfstore update c 9 h',

@@ -1,4 +1,5 @@
 // Commands for the content of one file: put, cat and rm.
+import { fstatSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { devNull } from 'node:os';
 import { basename } from 'node:path';
@@ -45,7 +46,7 @@ interface Source {
 export function contentCommands(program: Command): void {
   writeCommand(program, 'put', 'store the content of a file, replacing any stored file of that name')
     .argument('<file>', 'the file to read; - is stdin')
-    .argument('[name]', 'its name in the store (default: the last part of its path)', fileName)
+    .argument('[name]', 'its name in the store (default: the last part of its path)', newFileName)
     .action(async (config: string, path: string, given: string | undefined, flags: Flags) => {
       if (path === '-' && given === undefined)
         throw new CommandError('stdin has no name: give the name to store it under after the -', EXIT.usage);
@@ -72,6 +73,12 @@ export function fileName(text: string): string {
   return carried(text);
 }
 
+/** For `cp` and `mv`, such a name means a folder. Here, every file that is sent there would get the same name. */
+export function newFileName(text: string): string {
+  if (!/(?:^|\/)\.{0,2}$/.test(fileName(text))) return text;
+  throw new InvalidArgumentError('This names a folder: give the whole name, such as archive/report.pdf.');
+}
+
 export function withContents(
   config: string,
   flags: ClientFlags,
@@ -88,7 +95,12 @@ export function withContents(
 }
 
 async function sourceAt(path: string): Promise<Source> {
-  if (path === '-') return { chunks: standardInput(), size: 0 };
+  if (path === '-') {
+    const input = fstatSync(0);
+    // A shell may pass a here-document as a private file that it has already deleted.
+    const isUsersFile = input.isFile() && input.nlink > 0 && input.size > 0;
+    return { chunks: standardInput(), size: 0, ...(isUsersFile && { mode: input.mode & 0o777 }) };
+  }
   const file = await open(path).catch((error: unknown) => {
     const reason =
       codeOf(error) === 'ENOENT'

@@ -23,7 +23,7 @@ export async function keepPrivate(contents: FileContents, name: string, mode: nu
       (error instanceof CommandError && error.exitCode === EXIT.failure);
     if (!isRefusal) throw error;
     throw new CommandError(
-      `the file is private, and its permissions cannot be stored (${error.message}); to store it without them, run: surfstore put - ${shellWord(name)} <FILE`,
+      `the file is private, and its permissions cannot be stored (${error.message}); to store it without them, run: cat FILE | surfstore put - ${shellWord(name)}`,
     );
   }
 }

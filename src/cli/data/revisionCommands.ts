@@ -22,6 +22,7 @@ import {
   writeCommand,
   type ClientFlags,
 } from '../shared/command.js';
+import { newFileName } from './contentCommands.js';
 import { givenJsonOrLines } from '../shared/givenValues.js';
 
 interface WatchFlags {
@@ -88,7 +89,7 @@ export function revisionCommands(program: Command): void {
     });
   writeCommand(program, 'mv', 'rename a file atomically; the new name must not be in use')
     .argument('<old>', 'name of the file')
-    .argument('<new>', 'its new name')
+    .argument('<new>', 'its new name', newFileName)
     .action((config: string, from: string, to: string, flags: ClientFlags) =>
       withClientOf(Client, config, flags, ({ client }) => rename(client, from, to)),
     );
