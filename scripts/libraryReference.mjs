@@ -55,8 +55,7 @@ const sections = {
 function condensed(text) {
   return text
     .replaceAll(/^\*\*\*$|<a id="[^"]*"><\/a> |\\<`ArrayBufferLike`\\>/gm, '')
-    .replaceAll(/\\<`(Extra|Erased|object)`.*?\\>|^- `WithMembers`.*/gm, '')
-    .replaceAll(/`Mockable`\\<(.*?), `Erased`\\>/g, '$1')
+    .replaceAll(/\\<`(Extra|object)`.*?\\>|^- `WithMembers`.*/gm, '')
     .replaceAll('__namedParameters', 'options')
     .replaceAll(/(?<=`hashList`(?::| \|) )`XmlRpcValue`/g, '[`HashListInput`](#hashlistinput)')
     .split(/^(?=#+ )/m)
@@ -137,7 +136,7 @@ try {
     disableSources: true,
     excludeExternals: true,
     excludeInternal: true,
-    intentionallyNotExported: ['Mockable', 'XmlRpcValue', 'ParsedValue', 'XmlRpcDouble', 'XmlRpcDateTime'],
+    intentionallyNotExported: ['XmlRpcValue', 'ParsedValue', 'XmlRpcDouble', 'XmlRpcDateTime'],
     jsDocCompatibility: { defaultTag: false },
     groupOrder: ['The client', 'Classes', 'Functions', 'Type Aliases', 'Interfaces', '*'],
     sort: ['source-order'],

@@ -2,7 +2,7 @@ import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Connection } from '../client/cluster/connection.js';
 import { denialOf } from '../client/cluster/denials.js';
-import { isUnknownPath, readKind } from '../client/cluster/errorText.js';
+import { readKind } from '../client/cluster/errorText.js';
 import { isServerErrorStatus, isTransientStatus } from '../client/cluster/failures.js';
 import type { Rotation } from '../client/cluster/rounds.js';
 import type { ServerInfo } from '../client/index.js';
@@ -30,7 +30,6 @@ const PAUSE_MS = 200;
 /** Short, because a change must be recorded within seconds even if the server that is asked first is cut off. */
 const POLL_READ_MS = 1_000;
 const POLL_OTHERS_MS = 5_000;
-const TOO_OLD = 'its version has no backups';
 
 type PageOrRefusal = AllChangesPage | { readonly kind: string | undefined; readonly refusal: string };
 
@@ -83,7 +82,6 @@ export class BackupSource {
     const outcome = await this.fromAny<PageOrRefusal>(async (server) => {
       const answer = await this.poll(server, position, report);
       if (answer instanceof HttpError) return failureOf(answer);
-      if (answer.status === 404) return new Failure('its version is too old to be followed', false);
       if (answer.status === 410)
         return { kind: readKind(reasonIn(answer)), refusal: reasonIn(answer).replace(/^\w+: /, '') };
       const page = membersOf(answer);
@@ -108,10 +106,7 @@ export class BackupSource {
     const outcome = await this.fromAny((server) => this.download(server, path));
     if (!Array.isArray(outcome)) return outcome;
     const kind = outcome.some(({ isTransient }) => isTransient) ? 'noLeader' : 'failed';
-    const advice = outcome.some(({ reason }) => reason === TOO_OLD)
-      ? '; to back up such a version, stop all servers and copy all their directories'
-      : '';
-    throw new BackupError(kind, `no server can provide a backup: ${reasonsOf(outcome)}${advice}`);
+    throw new BackupError(kind, `no server can provide a backup: ${reasonsOf(outcome)}`);
   }
 
   /**
@@ -150,9 +145,7 @@ export class BackupSource {
   async retire(): Promise<string[]> {
     const reasons = this.connection.servers.map(async (server) => {
       const answer = await this.ask(questionTo(server, RETIRE_PATH, {}), 2 * READ_MS);
-      // A server of release 0.7 has no such record.
-      const isDone =
-        !(answer instanceof HttpError) && (answer.status === 200 || isUnknownPath(reasonIn(answer)));
+      const isDone = !(answer instanceof HttpError) && answer.status === 200;
       return isDone ? [] : [`server ${server.id}: ${failureOf(answer).reason}`];
     });
     return (await Promise.all(reasons)).flat();
@@ -183,7 +176,6 @@ export class BackupSource {
       path,
     );
     if (answer instanceof HttpError) return failureOf(answer);
-    if (answer.status === 404) return new Failure(TOO_OLD, false);
     if (answer.status !== 200) return failureOf(answer);
     try {
       return await summarizeBackup(path, `the backup of server ${server.id}`);

@@ -1,6 +1,6 @@
 // What `backup follow` tells the servers about its backup (docs/reference/backups.md).
 
-/** A header of `POST /history/changes`. Release 0.7 would refuse a further member of the body. */
+/** A header of `POST /history/changes`. */
 export const BACKUP_HEADER = 'surfstore-backup';
 export const RETIRE_PATH = '/admin/backup/retire';
 

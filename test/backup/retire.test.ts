@@ -3,8 +3,8 @@ import { expect } from 'chai';
 import { closeServers, listen } from '../support/xmlrpcServer.js';
 import { cleanUp, sourceOf } from './savedServer.js';
 
-const notFound = (text: string): Promise<number> =>
-  listen(createServer((_, reply) => void reply.writeHead(404).end(text)));
+const answering = (status: number, text: string): Promise<number> =>
+  listen(createServer((_, reply) => void reply.writeHead(status).end(text)));
 
 describe('retiring a continuous backup', () => {
   afterEach(async () => {
@@ -12,13 +12,8 @@ describe('retiring a continuous backup', () => {
     await closeServers();
   });
 
-  it('accepts the 404 of a server that keeps no record, and reports that of a proxy', async () => {
-    const ports = await Promise.all(
-      [
-        'Not found. GET / lists what this server offers: the dashboard at /ui/, XML-RPC calls by POST at /RPC2',
-        '404 page not found',
-      ].map(notFound),
-    );
+  it('reports each server that has not confirmed it', async () => {
+    const ports = [await answering(200, '{}'), await answering(404, '404 page not found')];
     expect(await sourceOf(ports).retire()).to.deep.equal(['server 1: 404 page not found']);
   });
 });

@@ -152,14 +152,13 @@ describe('saving a backup', () => {
     const ports = [
       await serving((_request, response) => response.end(whole.subarray(0, -100))),
       await serving((_request, response) => response.end('<html>Sign in')),
-      await serving((_request, response) => response.writeHead(404).end()),
+      await serving((_request, response) => response.writeHead(404).end('404 page not found')),
     ];
     expect(await rejection(saveBackup(sourceOf(ports), folder))).to.include({
       kind: 'noLeader',
       message:
         'no server can provide a backup: server 0: its answer is not a complete backup; ' +
-        'server 1: its answer is not a complete backup; server 2: its version has no backups; ' +
-        'to back up such a version, stop all servers and copy all their directories',
+        'server 1: its answer is not a complete backup; server 2: 404 page not found',
     });
     const { state } = await readBackup((await saveBackup(sourceOf([...ports, server.port]), folder)).file);
     expect(state.keys.get('key')).to.have.lengthOf(300_000);

@@ -35,11 +35,9 @@ class Stub {
 
   /** From now on, it reports to be server `id` of a cluster file with these ports. */
   is(id: number, ports: readonly number[], more: object = {}): void {
-    const partners = ports
-      .toSpliced(id, 1)
-      .map((port) => [`partner_node_status_server_127.0.0.1:${port}`, 2] as const);
+    const members = ports.map((port, each) => ({ id: each, address: `127.0.0.1:${port}` }));
     const own = { id, self: `127.0.0.1:${ports[id] ?? 0}`, cluster: '', uptime: 100 };
-    this.page = [200, JSON.stringify({ ...own, ...Object.fromEntries(partners), ...more })];
+    this.page = [200, JSON.stringify({ ...own, members, ...more })];
   }
 }
 

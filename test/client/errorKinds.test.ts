@@ -12,7 +12,6 @@ describe('client: the kind of an error', () => {
     [`notChanged: ${changeRefusals.changeInProgress}`, 'changeInProgress'],
     [`notChanged: server 2 ${FETCHING_BLOCKS}`, 'fetchingBlocks'],
     ['server 0: HTTP status 403: notAllowed: the token may only read', 'notAllowed'],
-    ['HTTP status 400: getchanges has no member "name"', 'lacksName'],
     ['HTTP status 413: too large', 'requestTooLarge'],
     ['no answer within the deadline; the last answer was: compacted: no', undefined],
   ] as const)

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { createServer } from 'node:http';
 import { Connection } from '../../src/client/cluster/connection.js';
 import { discoverServers } from '../../src/client/cluster/discovery.js';
-import { isUnsupported, SurfStoreClient, type ServerInfo } from '../../src/client/index.js';
+import { SurfStoreClient, type ServerInfo } from '../../src/client/index.js';
 import type { MemberTracker } from '../../src/client/cluster/memberTracker.js';
 import { currentMembers } from '../../src/cli/shared/clusterArgument.js';
 import { changeRefusals, leaderHint } from '../../src/protocol/errors.js';
@@ -10,7 +10,7 @@ import { MEMBERS_HEADER } from '../../src/protocol/members.js';
 import { noCallEvents } from '../../src/wire/http/clientCall.js';
 import { HttpCall } from '../../src/wire/http/httpCall.js';
 import { addressOf } from '../../src/wire/net/connections.js';
-import { FAULT_CODES, handleXmlRpc, XmlRpcFault, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
+import { handleXmlRpc, XmlRpcFault, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, listen, until } from '../support/xmlrpcServer.js';
 import { clientErrorOf } from './cluster.js';
 import { createBudgets } from '../../src/server/admission/budgets.js';
@@ -36,7 +36,6 @@ class Stub implements ServerInfo {
   port = 0;
   view: View = { cluster: 'c', index: 1, leader: 0, members: [], isCommitted: true, isReconfigured: false };
   isRemoved = false;
-  isOld = false;
   readonly calls: string[] = [];
   /** Answers a change, given its parameters. */
   onChange: (params: readonly unknown[]) => boolean = () => true;
@@ -73,7 +72,6 @@ class Stub implements ServerInfo {
     );
     if (method === 'status') return struct({ id, cluster, configurationIndex: index, members });
     if (this.isRemoved) throw new XmlRpcFault(9, 'stopped: removed');
-    if (this.isOld) throw new XmlRpcFault(FAULT_CODES.METHOD_NOT_FOUND, 'no such method');
     if (method === 'members') return struct({ index, cluster, server: id, leader, isCommitted, members });
     if (method === 'isLeader') return leader === id;
     const at = view.members.find((member) => member.id === leader) ?? this;
@@ -249,12 +247,10 @@ describe('client: members', function () {
       expect(indexes).to.deep.equal([7]);
     });
 
-    it('says that an earlier release is unsupported, and refuses bad arguments without a call', async () => {
+    it('refuses bad arguments without a call', async () => {
       for (const change of [() => client.addMember(1, 'nowhere'), () => client.removeMember(-1)])
         expect(await change().catch((error: unknown) => error)).to.be.instanceOf(TypeError);
       expect(a.calls).to.deep.equal([]);
-      a.isOld = true;
-      expect(isUnsupported(await clientErrorOf(client.removeMember(0)))).to.equal(true);
     });
   });
 });

@@ -15,7 +15,6 @@ import { clientErrorOf } from './cluster.js';
 import { MessageCluster, type MessageReply, type MessageScript } from './messageCluster.js';
 
 const applied = (revision: number): MessageReply => ({ json: { applied: true, revision } });
-const older: MessageReply = { page: 404, text: 'Not found.' };
 
 function fault(word: string, status = 503): MessageReply {
   return { page: status, text: `${word}: by the script\n` };
@@ -57,25 +56,6 @@ describe('the client for records, feeds and transactions', () => {
   });
 
   describe('history and leases', () => {
-    for (const [reply, call] of [
-      [older, () => client.grantLease(1_000)],
-      [{ page: 400, text: 'getrecords has no member "at"' }, () => client.getRecords({ keys: ['a'], at: 1 })],
-      [
-        { page: 400, text: 'getchanges has no member "every_change"' },
-        () => client.watch({ of: 'keys', everyChange: true }).next(),
-      ],
-      [
-        { page: 400, text: 'step 0: a step on a file has no member "restore"' },
-        () => client.transact([{ file: 'a', restore: 1 }]),
-      ],
-    ] as [MessageReply, () => Promise<unknown>][])
-      it(`are unsupported by a server that answers ${JSON.stringify(reply)}`, async () => {
-        await start([reply]);
-        const error = await clientErrorOf(call());
-        expect(isUnsupported(error)).to.equal(true);
-        expect(error.message).to.include('feature level 3');
-      });
-
     for (const [word, isExpected] of [
       ['compacted', isCompacted],
       ['cursorRefused', isCursorRefused],
@@ -88,7 +68,7 @@ describe('the client for records, feeds and transactions', () => {
       });
 
     it('refuse a moment that would be dropped, and send nothing', async () => {
-      await start([older]);
+      await start([applied(7)]);
       const results = await Promise.allSettled([
         client.getRecords({ keys: ['a'], at: Number.NaN }),
         client.compactHistory({ at: undefined } as never),
@@ -137,25 +117,15 @@ describe('the client for records, feeds and transactions', () => {
       expect(cluster.messages).to.deep.equal([]);
     });
 
-    for (const [what, scripts, asked] of [
-      ['is below level 2', [fault('levelTooLow'), older], [0]],
-      ['is mixed', [older, fault('levelTooLow'), older], [0, 1]],
-      ['is older, and has a server down', [older, 'absent', older], [0, 2]],
-    ] as const)
-      it(`is unsupported after at most one round if the cluster ${what}`, async () => {
-        await start([...scripts], { deadlineMs: Infinity });
-        const error = await clientErrorOf(client.getRecords({ keys: ['k'] }));
-        expect([isUnsupported(error), isCursorRefused(error), error.outcome]).to.deep.equal([
-          true,
-          false,
-          'notDone',
-        ]);
-        expect(cluster.asked).to.deep.equal(asked);
-      });
-
-    it('is answered although one server is older', async () => {
-      await start([older, page(5, false)]);
-      expect(await client.getChanges({ of: 'files' })).to.include({ cursor: 'c5' });
+    it('is unsupported after one attempt if the feature level is too low', async () => {
+      await start([fault('levelTooLow'), 'silence'], { deadlineMs: Infinity });
+      const error = await clientErrorOf(client.getRecords({ keys: ['k'] }));
+      expect([isUnsupported(error), isCursorRefused(error), error.outcome]).to.deep.equal([
+        true,
+        false,
+        'notDone',
+      ]);
+      expect(cluster.asked).to.deep.equal([0]);
     });
 
     it('reports a refused cursor, and bad input, after one attempt', async () => {

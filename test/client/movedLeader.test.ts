@@ -29,11 +29,7 @@ class Scene {
     const leader = this.theirs[2] ?? expect.fail('no leader');
     const message = `this server does not lead; server 2 at ${addressOf(leader)} does`;
     if (path === '/messages') return { code: 'redirect', payload: { message, leader } };
-    const partners = this.theirs.filter((server) => server.id !== id);
-    const members = partners.map(
-      (partner) => [`partner_node_status_server_${addressOf(partner)}`, 2] as const,
-    );
-    return { id, ...Object.fromEntries(members) };
+    return { id, members: this.theirs.map((server) => ({ id: server.id, address: addressOf(server) })) };
   }
 
   /** Without an answer it hangs up. */

@@ -121,8 +121,6 @@ export class TypeLines {
 
   /** The name of an exported type. Its argument `Extra` adds members, so it is written as an intersection. */
   private nameOf(type: ts.Type): string | undefined {
-    const [result] = type.aliasSymbol?.name === 'Mockable' ? (type.aliasTypeArguments ?? []) : [];
-    if (result !== undefined) return this.nameOf(result);
     if (!isReference(type) || type.target.typeParameters?.[0]?.getSymbol()?.name !== 'Extra')
       return this.names.get(type);
     const [extra] = this.checker.getTypeArguments(type);

@@ -49,11 +49,7 @@ describe('documents: their form', () => {
       for (const [, target = ''] of text.matchAll(/\]\(([\w./-]+\.md)/g))
         seen.add(join(dirname(path), target));
     }
-    // Released programs and manifests name these paths, so each leads to its new page.
-    const moved = ['for-students', 'grading', 'operating', 'sync'];
-    expect(pages.map(({ path }) => path).filter((path) => !seen.has(path))).to.deep.equal(
-      moved.map((name) => `docs/${name}.md`),
-    );
+    expect(pages.map(({ path }) => path).filter((path) => !seen.has(path))).to.deep.equal([]);
   });
 
   it('has an index that lists every page', () => {

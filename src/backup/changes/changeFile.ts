@@ -13,10 +13,6 @@ import { notUtf8, objectIn } from '../backupFile.js';
 import { linesIn, readOuterLines } from '../outerLines.js';
 import { ifMissing } from '../savedBlocks.js';
 
-/**
- * Release 0.6 cannot tell which blocks these files need. Its prune deletes no block as long as they lie in a subfolder,
- * begin with `{"format":`, and do not name the format of a backup.
- */
 export const CHANGES_FOLDER = 'changes';
 export const CHANGES_FORMAT = { format: 'surfstore-changes', version: 1 } as const;
 

@@ -10,7 +10,6 @@ import { HealthCheck, type SampleAnswer } from '../../health/healthCheck.js';
 import type { HealthStatus } from '../../protocol/sample.js';
 import { messageOf } from '../../util/errors.js';
 import { addressOf } from '../../wire/net/connections.js';
-import { FAULT_CODES, XmlRpcFault } from '../../wire/xmlrpc/index.js';
 import {
   CLUSTER_HELP,
   currentMembers,
@@ -264,8 +263,6 @@ async function addRestartCheck(
     const { concerns, failedCalls } = readSample(attempt.value, server.id);
     return { ...answer, sample: { ...answer.sample, concerns, failedCalls } };
   } catch (error) {
-    // Earlier releases have no restart check.
-    if (error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.INVALID_PARAMS) return answer;
     return { ...answer, sample: { ...answer.sample, checkFailure: reasonOf(error, RESTART_CHECK_MS) } };
   }
 }

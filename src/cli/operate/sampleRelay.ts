@@ -4,7 +4,7 @@ import type { ConnectionPool, RpcCall } from '../../client/cluster/pool.js';
 import { lostCall, type Attempt, type AttemptLimits } from '../../client/cluster/failures.js';
 import type { ServerInfo } from '../../client/index.js';
 import { isSameAddress, MemberSurvey } from '../../client/cluster/memberSurvey.js';
-import { FAULT_CODES, XmlRpcFault, type ParsedValue } from '../../wire/xmlrpc/index.js';
+import type { ParsedValue } from '../../wire/xmlrpc/index.js';
 import { findCluster, labelled, resolveNames, type FoundMembers } from '../shared/clusterArgument.js';
 
 /** The time for the way to the relaying server, in addition to the time that this server waits for its peer. */
@@ -17,7 +17,7 @@ export class SampleRelay {
     readonly entry: ServerInfo,
   ) {}
 
-  /** Undefined unless the argument is one address that is not the server's own, and that server can relay. */
+  /** Undefined unless the argument is one address that is not the server's own, and that server answers. */
   static async open(
     config: string,
     deadlineMs: number,
@@ -32,18 +32,8 @@ export class SampleRelay {
     if (entry === undefined) return undefined;
     const relay = new SampleRelay(connections, entry);
     const { servers } = await relay.members({ servers: [] });
-    if (
-      servers.length === 0 ||
-      servers.some((server) => server.id === entry.id && isSameAddress(server, given))
-    )
-      return undefined;
-    const trial = await relay.attempt(
-      entry,
-      { methodName: 'surfstore.sample', params: [] },
-      { timeoutMs: 0, headMs: 0 },
-    );
-    const error = 'failure' in trial ? trial.failure.error : undefined;
-    return error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.INVALID_PARAMS ? undefined : relay;
+    const isOwnAddress = servers.some((server) => server.id === entry.id && isSameAddress(server, given));
+    return servers.length === 0 || isOwnAddress ? undefined : relay;
   }
 
   /** The members at their own addresses. @param known is returned if the server does not answer */

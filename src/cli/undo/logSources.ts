@@ -2,7 +2,6 @@
 import { hasRecordedChanges } from '../../backup/backupAt.js';
 import { readCatalog } from '../../backup/catalog.js';
 import { recordedActivity, recordedVersions } from '../../backup/changes/recordedLog.js';
-import { kindOf } from '../../client/cluster/errors.js';
 import type { MetadataClient, Moment, NameSpace } from '../../client/index.js';
 import type { Activity } from '../../protocol/activity.js';
 import { type Version, versionsOf } from '../../protocol/pagedReads.js';
@@ -26,10 +25,7 @@ export function historySource(client: MetadataClient): LogSource {
     title: 'the history',
     activity: ({ byKind, byNote, ...rest }) => {
       const query = { ...rest, by_kind: byKind, by_note: byNote };
-      return client.getActivity(query).catch((error: unknown) => {
-        if (kindOf(error) !== 'lacksAuthors') throw error;
-        throw new CommandError('a server runs an older version, which knows no authors; upgrade all servers');
-      });
+      return client.getActivity(query);
     },
     versions: (of, name) => versionsOf(client, of, name),
     oldest: async (of) => (await client.getHistory())[of].oldest,

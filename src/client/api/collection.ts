@@ -92,8 +92,6 @@ export abstract class Collection<Entry> {
    * entries afterwards. The iteration ends on `break`, when `signal` is aborted, and when the client is closed.
    */
   watch(prefix: string, options?: WatchOptions): AsyncIterableIterator<Change<Entry> & Attribution>;
-  /** @hidden The released signature. */
-  watch(prefix: string, options?: WatchOptions): AsyncIterableIterator<Change<Entry>>;
   /**
    * With `progress`, the watch also yields a progress event after the current entries, and after each later group of
    * complete transactions.
@@ -114,16 +112,10 @@ export abstract class Collection<Entry> {
   }
 
   /** Yields the versions of a name that the history has, newest first. `time` is absent for about a second after a write. */
-  versions(
-    name: string,
-    options?: OperationOptions,
-  ): AsyncIterableIterator<Change<Entry> & Attribution & Timed>;
-  /** @hidden The released signature. */
-  versions(name: string, options?: OperationOptions): AsyncIterableIterator<Change<Entry> & Timed>;
   async *versions(
     name: string,
     options: OperationOptions = {},
-  ): AsyncIterableIterator<Change<Entry> & Timed> {
+  ): AsyncIterableIterator<Change<Entry> & Attribution & Timed> {
     const client = withLimits(this.client, requireOptions(options));
     for await (const version of versionsOf(client, this.of, requireName(name, this.of))) {
       if (options.signal?.aborted === true) throw abortError(options.signal, 'notDone');

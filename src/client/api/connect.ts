@@ -8,7 +8,7 @@ import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, REVERT_FLAGS, type RevertFlags } from '../../revert/request.js';
 import { collectRevert, type RevertResult } from '../../revert/result.js';
 import { messageOf } from '../../util/errors.js';
-import type { ConnectOptions, ClientSettings, ClusterLocation } from '../cluster/options.js';
+import type { ConnectOptions, ClusterLocation } from '../cluster/options.js';
 import { disposable } from './cancellation.js';
 import { ClientBlocks } from './clientBlocks.js';
 import { transactUnder, type WriteOptions, withLimits } from './collection.js';
@@ -24,7 +24,7 @@ import { RecordCalls } from './recordCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
 import { revertStore } from './revertStore.js';
 import { requireOptions } from './strictOptions.js';
-import type { Disposal, Mockable, WithMembers } from './withMembers.js';
+import type { Disposal, WithMembers } from './withMembers.js';
 
 const LOCK_TTL_MS = 10_000;
 
@@ -48,15 +48,10 @@ type DatedRevertOptions = Omit<RevertOptions, 'to'> & { readonly to: Moment | Da
  * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if the cluster file, `token` or `ca` is unusable
  * @group The client
  */
-export function connect(addresses?: ClusterLocation, options?: ConnectOptions): Client<Disposal>;
-/** @hidden The released signature. */
-export function connect(addresses: ClusterLocation, options?: ClientSettings): Client<Disposal>;
-/** @hidden The released signature. */
-export function connect(addresses: ClusterLocation, options?: ClientSettings): Client;
 export function connect(
   addresses: ClusterLocation = process.env['SURFSTORE_CLUSTER']?.trim() ?? '',
-  options?: ClientSettings,
-): Client {
+  options?: ConnectOptions,
+): Client<Disposal> {
   if (addresses === '')
     throw new TypeError('give connect() an address or a cluster file, or set SURFSTORE_CLUSTER');
   const isFile = typeof addresses === 'string' && existsSync(addresses);
@@ -103,13 +98,7 @@ export class Client<Extra extends object = object> {
   }
 
   /** Grants a lease that renews itself. Its keys are deleted together when the lease expires or is revoked. */
-  lease<Erased = unknown>(
-    ttlMs: number,
-    options?: OperationOptions,
-  ): Promise<Mockable<Lease<Disposal>, Erased>>;
-  /** @hidden The released signature. */
-  lease<_Erased = unknown>(ttlMs: number, options?: OperationOptions): Promise<Lease>;
-  async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease> {
+  async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease<Disposal>> {
     return this.client.lease(ttlMs, requireOptions(options));
   }
 
@@ -120,13 +109,7 @@ export class Client<Extra extends object = object> {
    *
    * @throws {@link ClientError} for which {@link isConflict} is true if the lock is still held after `deadlineMs`
    */
-  lock<Erased = unknown>(
-    name: string,
-    options?: Partial<LockOptions>,
-  ): Promise<Mockable<FairLock<Disposal>, Erased>>;
-  /** @hidden The released signature. */
-  lock<_Erased = unknown>(name: string, options?: Partial<LockOptions>): Promise<FairLock>;
-  async lock(name: string, options: Partial<LockOptions> = {}): Promise<FairLock> {
+  async lock(name: string, options: Partial<LockOptions> = {}): Promise<FairLock<Disposal>> {
     requireOptions(options, ['ttlMs', 'value', 'onWait', 'onRenewal']);
     return acquireFairLock(this.client, name, { ...options, ttlMs: options.ttlMs ?? LOCK_TTL_MS });
   }
@@ -136,13 +119,6 @@ export class Client<Extra extends object = object> {
    * not atomic: check `isComplete`, and repeat a revert that has failed. `deadlineMs` applies to each request.
    * With `by`, `byKind` or `byNote`, only the changes of that author are undone.
    */
-  revert(name: string, options: DatedRevertOptions & AuthorFilter): Promise<RevertResult>;
-  /** @hidden The released signature. */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-  revert(name: string, options: DatedRevertOptions): Promise<RevertResult>;
-  /** @hidden The released signature. */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-  revert(name: string, options: RevertOptions): Promise<RevertResult>;
   async revert(name: string, options: DatedRevertOptions & AuthorFilter): Promise<RevertResult> {
     const limits = requireOptions(options, ['of', 'to', 'prefix', ...REVERT_FLAGS]);
     const { of, prefix: isPrefix = false } = options;

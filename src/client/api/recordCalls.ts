@@ -8,7 +8,7 @@ import type {
   TransactionOutcome,
 } from '../../protocol/records.js';
 import type { Connection } from '../cluster/connection.js';
-import { ClientError, kindOf } from '../cluster/errors.js';
+import { ClientError } from '../cluster/errors.js';
 import { type RecordCall, transactionCall } from '../cluster/jsonCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
 import { described, isPlainObject } from '../cluster/values.js';
@@ -70,21 +70,10 @@ export class RecordCalls {
     });
     const call = { path: '/feed', members } as const;
     const caller = this.connection.records;
-    try {
-      const page = await (waitMs === 0
-        ? caller.read(call, options)
-        : caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options));
-      return page as unknown as ChangePage<RecordOf<Of>>;
-    } catch (error) {
-      const { name, ...byPrefix } = query;
-      // A cluster with a server of release 0.4 has no binary names.
-      if (binaryNames !== undefined && kindOf(error) === 'lacksBinaryNames')
-        return this.getChanges({ ...query, binaryNames: undefined }, options);
-      if (kindOf(error) !== 'lacksName' || name === undefined || query.prefix !== undefined) throw error;
-      // A server of release 0.4 selects only by prefix.
-      const page = await this.getChanges({ ...byPrefix, prefix: name }, options);
-      return { ...page, records: page.records.filter((record) => record.name === name) };
-    }
+    const page = await (waitMs === 0
+      ? caller.read(call, options)
+      : caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options));
+    return page as unknown as ChangePage<RecordOf<Of>>;
   }
 
   async transact(steps: readonly Step[], options: TransactionOptions = {}): Promise<TransactionOutcome> {
@@ -115,7 +104,7 @@ export class RecordCalls {
     return this.writeIdempotent('/history/hold', query, options);
   }
 
-  /** @param client grants and revokes the lease; a subclass of a released class must see these calls */
+  /** @param client grants and revokes the lease; a subclass of `MetadataClient` must see these calls */
   lease(ttlMs: number, options: OperationOptions, client: LeaseClient = this): Promise<Lease> {
     return acquireLease(client, this.renewals, this.connection.held, ttlMs, options);
   }

@@ -12,11 +12,3 @@ export type Disposal = Record<
   SymbolConstructor['asyncDispose' & keyof SymbolConstructor],
   () => Promise<void>
 >;
-
-/**
- * `Result` for a caller, and `any` for a mock, because the compiler replaces the type parameter of an overloaded method
- * with `any` when it compares two methods. The other overload then checks the mock. That overload needs the same type
- * parameter, or the compiler would not infer the mock's parameters.
- */
-// eslint-disable-next-line @typescript-eslint/no-explicit-any -- no other type is assignable in both directions
-export type Mockable<Result, Erased> = 0 extends 1 & Erased ? any : Result;

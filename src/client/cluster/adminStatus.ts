@@ -18,18 +18,14 @@ export interface AdminStatus {
   readonly startedAt: number;
 }
 
-const PARTNER = 'partner_node_status_server_';
-
 /** The uptime is reported in whole seconds, and an answer may be delayed. */
 const START_TOLERANCE_MS = 5_000;
 
 /** Undefined for any other page. @param at the address that was asked */
 export function adminStatusIn(response: HttpResponse, at: Endpoint): AdminStatus | undefined {
-  const page = membersOf(response);
-  const { id, self, cluster, uptime } = page;
-  if (typeof id !== 'number' || !Number.isInteger(id) || id < 0) return undefined;
-  const others = Array.isArray(page['members']) ? page['members'].flatMap(memberIn) : partnersIn(page, id);
-  if (others === undefined) return undefined;
+  const { id, self, members, cluster, uptime } = membersOf(response);
+  if (typeof id !== 'number' || !Number.isInteger(id) || id < 0 || !Array.isArray(members)) return undefined;
+  const others = members.flatMap(memberIn);
   const respondent = { ...(parseServerAddress(String(self)) ?? at), id };
   return {
     id,
@@ -45,15 +41,6 @@ function memberIn(member: unknown): ServerInfo[] {
   const { id, address } = (member ?? {}) as Readonly<Record<string, unknown>>;
   const endpoint = typeof address === 'string' ? parseServerAddress(address) : undefined;
   return typeof id === 'number' && endpoint !== undefined ? [{ ...endpoint, id }] : [];
-}
-
-/** Earlier releases list only the addresses of the other servers, whose ids have no gaps. */
-function partnersIn(page: object, self: number): ServerInfo[] | undefined {
-  const partners = Object.keys(page).flatMap((key) =>
-    key.startsWith(PARTNER) ? (parseServerAddress(key.slice(PARTNER.length)) ?? []) : [],
-  );
-  if (self > partners.length) return undefined;
-  return partners.map((at, position) => ({ ...at, id: position < self ? position : position + 1 }));
 }
 
 /** Whether the server has this address in its own cluster file. */

@@ -249,9 +249,6 @@ export class Caller<Call, Answer> {
         const follower = list.considerForwarding(failures);
         if (follower === undefined) denials.check(operation.outcome);
         else finder.prefer(follower);
-        // A server of an earlier release lacks the call, and no other server has answered it.
-        for (const failure of failures.values())
-          if (failure.kind === 'levelTooLow') throw operation.refused(failure);
         list.followLeader(failures);
         await operation.pause();
         return undefined;

@@ -23,10 +23,6 @@ const PATTERNS = [
   ['storeFull', new RegExp(`^${STORE_FULL}`)],
   ['requestTooLarge', /^HTTP status 413/],
   ['nothingListening', new RegExp(`; ${NOTHING_LISTENING}`)],
-  // How earlier releases refuse newer members of a query.
-  ['lacksName', /has no member "name"/],
-  ['lacksBinaryNames', /has no member "binary_names"/],
-  ['lacksAuthors', /has no member "by/],
   ['notAllowed', /notAllowed/],
 ] as const;
 
@@ -69,15 +65,6 @@ export function readServiceError(
   return isUnconfirmed ? { ...named, detail: 'unconfirmed' } : named;
 }
 
-/** The feature that a server of an earlier release lacks, if it has refused a call for a member that it does not know. */
-export function readMissingFeature(text: string): 'history' | 'retention' | undefined {
-  if (/keephistory has no member "keys_for_ms"|getchanges has no member "partial"/.test(text))
-    return 'retention';
-  const historyMember =
-    /(?:getrecords has no member "at|getchanges has no member "(?:at|every_change)|on a file has no member "restore|on a key has no member "(?:lease|encoding|binary_name))"/;
-  return historyMember.test(text) ? 'history' : undefined;
-}
-
 /** The system's code for a failed name lookup, or else for a refused connection. */
 export function readConnectionCode(message: string): string | undefined {
   return (/\b(?:ENOTFOUND|EAI_[A-Z]+)\b/.exec(message) ?? /ECONNREFUSED/.exec(message))?.[0];
@@ -96,9 +83,4 @@ export function isTlsDemand(message: string): boolean {
 /** The text for an expired certificate has its own advice. */
 export function hasOwnAdvice(message: string): boolean {
   return message.includes('renew it');
-}
-
-/** Whether this is a server's own 404 for a path that its release lacks. The 404 of a proxy says nothing about the server. */
-export function isUnknownPath(message: string): boolean {
-  return message.startsWith('Not found. GET / lists what this server offers');
 }

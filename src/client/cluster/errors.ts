@@ -65,8 +65,8 @@ export function kindOf(error: unknown): ClientErrorKind | undefined {
 }
 
 /**
- * Returns whether a call of a {@link MetadataClient}, or a call about the members, failed because the cluster must
- * be [upgraded](../../../docs/reference/upgrading.md) first.
+ * Returns whether a call of a {@link MetadataClient}, or a call about the members, failed because the cluster's
+ * [feature level](../../../docs/reference/upgrading.md#releases-and-feature-levels) is too low.
  */
 export function isUnsupported(error: unknown): boolean {
   return isRefusedWith(error, 'levelTooLow');

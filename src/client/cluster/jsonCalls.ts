@@ -2,14 +2,12 @@
 import { noteHeaders } from '../../protocol/authors.js';
 import { HttpError } from '../../wire/http/client.js';
 import { lineOf } from '../../wire/http/idleTimeoutRequest.js';
-import { addressOf } from '../../wire/net/connections.js';
-import { errorTable, ServiceError, type FailureOutcome } from '../../protocol/errors.js';
-import { LEVEL_OF } from '../../protocol/levels.js';
+import { errorTable, type FailureOutcome } from '../../protocol/errors.js';
 import type { Step } from '../../protocol/records.js';
 import type { RequestId, JsonValue, KeyPage } from '../../protocol/command.js';
 import type { Protocol } from './caller.js';
 import { denialOf } from './denials.js';
-import { kindOfWord, readKind, readMissingFeature } from './errorText.js';
+import { kindOfWord, readKind } from './errorText.js';
 import {
   errorPage,
   lostCall,
@@ -95,32 +93,25 @@ export interface RecordCall {
   readonly waitMs?: number;
 }
 
-/** The paths that release 0.4 lacks, each with a member of its result. */
-const HISTORY_PATHS = {
-  '/delete-prefix': 'deleted',
-  '/versions': 'versions',
-  '/history': 'revision',
-  '/history/keep': 'revision',
-  '/history/compact': 'revision',
-  '/history/hold': 'revision',
-  '/leases': 'leases',
-  '/leases/grant': 'id',
-  '/leases/renew': 'id',
-  '/leases/renew-many': 'ended',
-  '/leases/revoke': 'deleted',
-} as const;
-
-/** The same for release 0.5. */
-const RETENTION_PATHS = { '/history/activity': 'bursts', '/history/preview-forget': 'versions' } as const;
-
 /** A member that every result of a path has. */
 const RESULT_MEMBERS = {
   '/sessions': 'clientId',
   '/records': 'revision',
   '/feed': 'cursor',
   '/transactions': 'applied',
-  ...HISTORY_PATHS,
-  ...RETENTION_PATHS,
+  '/delete-prefix': 'deleted',
+  '/versions': 'versions',
+  '/history': 'revision',
+  '/history/keep': 'revision',
+  '/history/compact': 'revision',
+  '/history/hold': 'revision',
+  '/history/activity': 'bursts',
+  '/history/preview-forget': 'versions',
+  '/leases': 'leases',
+  '/leases/grant': 'id',
+  '/leases/renew': 'id',
+  '/leases/renew-many': 'ended',
+  '/leases/revoke': 'deleted',
 } as const;
 
 async function sendRecordCall(
@@ -146,17 +137,6 @@ async function sendRecordCall(
     noteHeaders(note),
   );
   if (page instanceof HttpError) return { failure: denialOf(page) ?? lostCall(page) };
-  if (page.status === 404 && path in RETENTION_PATHS)
-    return { failure: olderServer(server, path, LEVEL_OF.retention) };
-  if (page.status === 404)
-    return {
-      failure: olderServer(server, path, path in HISTORY_PATHS ? LEVEL_OF.history : LEVEL_OF.revisions),
-    };
-  const missing = page.status === 400 ? readMissingFeature(page.text) : undefined;
-  if (missing === 'retention')
-    return { failure: olderServer(server, 'retention time for keys or partial reverts', LEVEL_OF.retention) };
-  if (missing === 'history')
-    return { failure: olderServer(server, 'history, leases or binary values', LEVEL_OF.history) };
   if (page.status !== 200 && page.status !== 201) return { failure: failedCall(page) };
   const result = parsed(page.text);
   if (!isObject(result) || !(RESULT_MEMBERS[path] in result)) throw unexpected(`a result of ${path}`);
@@ -175,15 +155,6 @@ export function transactionCall(
   const condition = epoch === undefined ? '' : `,"epoch":${jsonOf(epoch, 'epoch')}`;
   const members = `"steps":${jsonOf(steps, 'steps')}${condition}`;
   return (request) => ({ path: '/transactions', members, request });
-}
-
-/** A server of an earlier release. The other servers may support the call, so they are asked too. */
-function olderServer(server: ServerInfo, missing: string, level: number): Failure {
-  const error = new ServiceError(
-    'levelTooLow',
-    `server ${server.id} at ${addressOf(server)} has no ${missing}; upgrade all servers, and wait until the cluster has reached feature level ${level}`,
-  );
-  return { ...serviceFailure(error.kind, error, 'notDone'), remedy: 'retry' };
 }
 
 /** The service's errors are plain text that begins with the error's word. */

@@ -117,7 +117,7 @@ export class MemberSurvey {
     return silent[0] ?? candidates.at(-1);
   }
 
-  /** Undefined if the server does not answer, refuses, or lacks the method. */
+  /** Undefined if the server does not answer, refuses, or is of another implementation. */
   private ask(at: ServerInfo): Promise<MembersAnswer | undefined> {
     const address = addressOf(at);
     const answer = this.answers.get(address) ?? this.askNow(at).catch(() => undefined);

@@ -70,7 +70,7 @@ export interface ServerStatus {
   readonly term: number;
   /** The id of the leader; -1 if it is unknown. */
   readonly leader: number;
-  /** Whether the server is the leader and hears from a majority; true if the server does not report this field. */
+  /** Whether the server is the leader and hears from a majority. */
   readonly hasQuorum: boolean;
   /** The id of the server that got this server's vote in this term; -1 for none. */
   readonly votedFor: number;
@@ -100,7 +100,7 @@ export interface ServerStatus {
   readonly isJoining?: boolean;
   /** Reported by the leader, if there are any: the servers that answer, but do not count towards a majority. */
   readonly learners?: readonly number[];
-  /** The feature level of the server's binary. Servers at level 0 report none of the following. */
+  /** The feature level of the server's binary. */
   readonly programLevel?: number;
   /** The feature level that its cluster uses. */
   readonly clusterLevel?: number;
@@ -274,9 +274,7 @@ export function asFileMap(value: ParsedValue): Map<string, FileInfo> {
 /** @throws TypeError */
 export function asStatus(value: ParsedValue): ServerStatus {
   const status = asStruct(value);
-  const peers = status.get('peers');
-  const estranged = status.get('estranged');
-  const learners = status.get('learners');
+  const learners = asArray(status.get('learners')).map(asInt);
   return {
     id: int(status, 'id'),
     address: text(status, 'address'),
@@ -285,7 +283,7 @@ export function asStatus(value: ParsedValue): ServerStatus {
     lifecycle: text(status, 'lifecycle'),
     term: int(status, 'term'),
     leader: int(status, 'leader'),
-    hasQuorum: status.get('hasQuorum') !== false,
+    hasQuorum: status.get('hasQuorum') === true,
     votedFor: int(status, 'votedFor'),
     commitIndex: int(status, 'commitIndex'),
     lastApplied: int(status, 'lastApplied'),
@@ -294,25 +292,13 @@ export function asStatus(value: ParsedValue): ServerStatus {
     logLength: int(status, 'logLength'),
     waitingCalls: int(status, 'waitingCalls'),
     unreachableFrom: asArray(status.get('unreachableFrom')).map(asInt),
-    estranged: Array.isArray(estranged) ? estranged.map(asMismatch) : [],
+    estranged: asArray(status.get('estranged')).map(asMismatch),
     files: int(status, 'files'),
     uptimeSeconds: int(status, 'uptimeSeconds'),
     version: text(status, 'version'),
-    peers: Array.isArray(peers) ? peers.map(asPeer) : [],
+    peers: asArray(status.get('peers')).map(asPeer),
     ...(status.get('isJoining') === true ? { isJoining: true } : {}),
-    ...(Array.isArray(learners) && learners.length > 0 ? { learners: learners.map(asInt) } : {}),
-    ...(status.has('programLevel') ? levelsIn(status) : {}),
-    ...(status.has('backupAgeSeconds') && { backupAgeSeconds: int(status, 'backupAgeSeconds') }),
-    ...(status.has('memoryMiB') && {
-      memoryMiB: int(status, 'memoryMiB'),
-      heapMiB: int(status, 'heapMiB'),
-      heapNeededMiB: int(status, 'heapNeededMiB'),
-    }),
-  };
-}
-
-function levelsIn(status: Map<string, ParsedValue>): Partial<ServerStatus> {
-  return {
+    ...(learners.length > 0 && { learners }),
     programLevel: int(status, 'programLevel'),
     clusterLevel: int(status, 'clusterLevel'),
     levelHeldBackBy: asArray(status.get('levelHeldBackBy')).map(asInt),
@@ -320,6 +306,12 @@ function levelsIn(status: Map<string, ParsedValue>): Partial<ServerStatus> {
     resultSums: asArray(status.get('resultSums'))
       .map(asStruct)
       .map((sum) => ({ index: int(sum, 'index'), crc: text(sum, 'crc') })),
+    ...(status.has('backupAgeSeconds') && { backupAgeSeconds: int(status, 'backupAgeSeconds') }),
+    ...(status.has('memoryMiB') && {
+      memoryMiB: int(status, 'memoryMiB'),
+      heapMiB: int(status, 'heapMiB'),
+      heapNeededMiB: int(status, 'heapNeededMiB'),
+    }),
   };
 }
 

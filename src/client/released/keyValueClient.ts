@@ -64,7 +64,7 @@ export class KeyValueClient {
    */
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
   /** Uses a complete list of servers. */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- settings go only with a location
   constructor(options: KeyValueClientOptions);
   constructor(...args: readonly unknown[]) {
     this[CONNECTION] = Connection.from(args);
@@ -101,15 +101,8 @@ export class KeyValueClient {
    * Stores a value under a key, replacing any previous value.
    *
    * @throws TypeError if the value contains something that JSON cannot represent, such as `undefined` or a `Date`
+   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition `ifRevision` fails
    */
-  put(key: string, value: Storable, options?: OperationOptions): Promise<void>;
-  /**
-   * Stores a value under a condition, or with a time to live.
-   *
-   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
-   */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-  put(key: string, value: Storable, options?: PutOptions): Promise<void>;
   async put(key: string, value: Storable, options: PutOptions = {}): Promise<void> {
     const { ttlMs, ifRevision } = options;
     const terms = {
@@ -133,15 +126,8 @@ export class KeyValueClient {
    * Deletes a key.
    *
    * @returns false if the key did not exist
+   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition `ifRevision` fails
    */
-  delete(key: string, options?: OperationOptions): Promise<boolean>;
-  /**
-   * Deletes a key under a condition.
-   *
-   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
-   */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-  delete(key: string, options?: DeleteOptions): Promise<boolean>;
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
     const { ifRevision } = options;
     if (ifRevision === undefined)

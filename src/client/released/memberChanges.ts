@@ -1,9 +1,7 @@
 // Reads and changes the members of a cluster through its leader.
-import { ServiceError } from '../../protocol/errors.js';
 import type { ClusterMember, ClusterMembers } from '../../protocol/members.js';
 import { performance } from '../../util/realTime.js';
 import { addressOf } from '../../wire/net/connections.js';
-import { FAULT_CODES, XmlRpcFault } from '../../wire/xmlrpc/index.js';
 import { parseServerAddress } from '../cluster/addresses.js';
 import type { Connection } from '../cluster/connection.js';
 import { ClientError, kindOf } from '../cluster/errors.js';
@@ -26,19 +24,11 @@ export async function readMembers(
   server: number | undefined,
   options: OperationOptions,
 ): Promise<ClusterMembers> {
-  try {
-    return asMembers(
-      await (server === undefined
-        ? caller.readAtLeader(MEMBERS, (answer) => asMembers(answer).leader, options)
-        : caller.askServer(server, MEMBERS, options)),
-    );
-  } catch (error) {
-    const fault = error instanceof ClientError ? error.cause : undefined;
-    if (!(fault instanceof XmlRpcFault) || fault.faultCode !== FAULT_CODES.METHOD_NOT_FOUND) throw error;
-    const reason =
-      'a server runs a release that cannot list or change the members; upgrade all servers first';
-    throw new ClientError('refused', new ServiceError('levelTooLow', reason).message, 'notDone', fault);
-  }
+  return asMembers(
+    await (server === undefined
+      ? caller.readAtLeader(MEMBERS, (answer) => asMembers(answer).leader, options)
+      : caller.askServer(server, MEMBERS, options)),
+  );
 }
 
 /**

@@ -71,59 +71,37 @@ export class MetadataClient {
    */
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
   /** Uses a complete list of servers. */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- settings go only with a location
   constructor(options: MetadataClientOptions);
   constructor(...args: readonly unknown[]) {
     this[CONNECTION] = Connection.from(args);
     this[RECORDS] = new RecordCalls(this[CONNECTION]);
   }
 
-  /** Reads up to 1,000 files and keys, all as of one revision. The read is linearizable. */
-  getRecords(names: Names, options?: OperationOptions): Promise<Records>;
-  /** With `at`, reads the records of a past moment; see {@link isCompacted}. */
-  getRecords(
-    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  /**
+   * Reads up to 1,000 files and keys, all as of one revision. The read is linearizable. With `at`, reads the records of
+   * a past moment; see {@link isCompacted}.
+   */
+  async getRecords(
     names: Names & { readonly at?: Moment | undefined },
-    options?: OperationOptions,
-  ): Promise<Records>;
-  async getRecords(names: Names, options: OperationOptions = {}): Promise<Records> {
+    options: OperationOptions = {},
+  ): Promise<Records> {
     return this[RECORDS].getRecords(requireObject(names, "{ keys: ['a'] }"), options);
   }
 
   /**
    * Reads one page of a change feed. The first pages list the names under the prefix, and later pages give each name that
-   * has changed since. The read is linearizable.
+   * has changed since. The read is linearizable. With `name` instead of `prefix`, reads the feed of a single name. With
+   * `at` or `everyChange`, reads the history; see {@link isCompacted}.
    *
-   * @throws {@link ClientError} for which {@link isCursorRefused} is true if the caller must list again
-   */
-  getChanges<Of extends NameSpace>(
-    query: ChangeQuery<Of>,
-    options?: OperationOptions,
-  ): Promise<ChangePage<RecordOf<Of>>>;
-  /** With `name` instead of `prefix`, reads the feed of a single name. */
-  getChanges<Of extends NameSpace>(
-    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-    query: ChangeQuery<Of> & OneName,
-    options?: OperationOptions,
-  ): Promise<ChangePage<RecordOf<Of>>>;
-  /** With `at` or `everyChange`, reads the history; see {@link isCompacted}. */
-  getChanges<Of extends NameSpace>(
-    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-    query: ChangeQuery<Of> & OneName & HistoryQuery,
-    options?: OperationOptions,
-  ): Promise<ChangePage<RecordOf<Of>>>;
-  /**
    * With `partial`, `at` may be a revision that is older than the history. The listing then contains the oldest known
    * version of each name. A record whose revision is at most `at` was current at `at`; for all other names, the state
    * at `at` is unknown.
+   *
+   * @throws {@link ClientError} for which {@link isCursorRefused} is true if the caller must list again
    */
-  getChanges<Of extends NameSpace>(
-    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-    query: ChangeQuery<Of> & OneName & HistoryQuery & { readonly partial?: boolean | undefined },
-    options?: OperationOptions,
-  ): Promise<ChangePage<RecordOf<Of>>>;
   async getChanges<Of extends NameSpace>(
-    query: ChangeQuery<Of> & OneName & HistoryQuery,
+    query: ChangeQuery<Of> & OneName & HistoryQuery & { readonly partial?: boolean | undefined },
     options: OperationOptions = {},
   ): Promise<ChangePage<RecordOf<Of>>> {
     const { prefix, name = prefix, ...others } = requireObject(query, "{ of: 'keys' }");
@@ -132,21 +110,12 @@ export class MetadataClient {
   }
 
   /**
-   * Applies up to 1,000 steps under one revision, or none of them if a condition fails. The option `epoch` is that of
-   * {@link SurfStoreClient.updateFileNamed}.
+   * Applies up to 1,000 steps under one revision, or none of them if a condition fails. With the option `request`, the
+   * transaction takes effect once, however often it is sent with that id, even by another client or after a restart.
+   * Each repetition gets the first outcome.
    *
    * @throws TypeError if a member of a step is `undefined`, so that a condition is never dropped by mistake
    */
-  transact(
-    steps: readonly Step[],
-    options?: OperationOptions & { readonly epoch?: number | undefined },
-  ): Promise<TransactionOutcome>;
-  /**
-   * With the option `request`, the transaction takes effect once, however often it is sent with that id, even by another
-   * client or after a restart. Each repetition gets the first outcome.
-   */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-  transact(steps: readonly Step[], options?: TransactionOptions): Promise<TransactionOutcome>;
   async transact(steps: readonly Step[], options: TransactionOptions = {}): Promise<TransactionOutcome> {
     return this[RECORDS].transact(steps, options);
   }
@@ -156,25 +125,15 @@ export class MetadataClient {
    * deadline: it waits through outages, and lists again if its cursor is refused. The iteration ends when `signal` is
    * aborted, when the client is closed, and on `break`, `return()` or `throw()`, even while it waits.
    *
-   * @throws {@link ClientError} `refused` or `denied`
-   */
-  watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>>;
-  /** With `name` instead of `prefix`, watches a single name. */
-  watch<Of extends NameSpace>(
-    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
-    query: WatchQuery<Of> & OneName,
-  ): AsyncIterableIterator<WatchBatch<RecordOf<Of>>>;
-  /**
-   * With `everyChange`, yields each change once and in order, after a listing of the present or of the moment `at`. Such
-   * a watch never lists again.
+   * With `name` instead of `prefix`, watches a single name. With `everyChange`, yields each change once and in order,
+   * after a listing of the present or of the moment `at`. Such a watch never lists again.
    *
-   * @throws {@link ClientError} for which {@link isCompacted} or {@link isCursorRefused} is true if changes were missed
+   * @throws {@link ClientError} `refused` or `denied`. With `everyChange`, {@link isCompacted} or
+   *   {@link isCursorRefused} is true for it if changes were missed.
    */
   watch<Of extends NameSpace>(
-    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
     query: WatchQuery<Of> & OneName & HistoryQuery,
-  ): AsyncIterableIterator<WatchBatch<RecordOf<Of>>>;
-  watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>> {
+  ): AsyncIterableIterator<WatchBatch<RecordOf<Of>>> {
     return watchRecords(this, query);
   }
 

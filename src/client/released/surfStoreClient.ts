@@ -76,7 +76,7 @@ export class SurfStoreClient {
    */
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
   /** Uses a complete list of servers. */
-  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- settings go only with a location
   constructor(options: SurfStoreClientOptions);
   constructor(...args: readonly unknown[]) {
     this[CONNECTION] = Connection.from(args);
@@ -269,8 +269,6 @@ export class SurfStoreClient {
   /**
    * Returns the members of the cluster according to the leader. With the option `server`, asks only that server, which
    * answers from its own log even without a majority.
-   *
-   * @throws {@link ClientError} for which {@link isUnsupported} is true if the servers must be upgraded first
    */
   members({
     server,

@@ -153,15 +153,10 @@ export class ClusterStore implements Store {
     return map;
   }
 
-  /** The cluster's tombstone purge counter. Undefined for other implementations and for releases that never purge. */
+  /** The cluster's tombstone purge counter. Undefined for other implementations. */
   private async forgotten(): Promise<ForgottenNames | undefined> {
     if (!(await this.supportsRequestIds())) return undefined;
-    try {
-      return await this.reportingWaits(() => this.client.getForgotten(this.limits));
-    } catch (error) {
-      if (error instanceof ClientError && error.code === 'refused') return undefined;
-      throw error;
-    }
+    return this.reportingWaits(() => this.client.getForgotten(this.limits));
   }
 
   async update(update: FileUpdate, deadline?: Deadline): Promise<UpdateResult> {
