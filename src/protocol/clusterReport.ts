@@ -16,8 +16,8 @@ export interface ClusterReport {
   readonly isRetired: boolean;
   readonly files: number;
   readonly keys: number;
-  /** The size limit of a request; undefined for releases up to 0.4. */
-  readonly bodyBytesMax: number | undefined;
+  /** The size limit of a request. */
+  readonly bodyBytesMax: number;
 }
 
 /** Reads an answer to `surfstore.status`; undefined for that of another implementation. */
@@ -43,6 +43,6 @@ export function clusterReportIn(status: ParsedValue): ClusterReport | undefined 
     isRetired: status.get('lifecycle') === 'replaced',
     files: Number(status.get('files')),
     keys: Number(status.get('keys')),
-    bodyBytesMax: status.has('bodyBytesMax') ? Number(status.get('bodyBytesMax')) : undefined,
+    bodyBytesMax: Number(status.get('bodyBytesMax')),
   };
 }

@@ -97,6 +97,7 @@ export interface AlertConditions {
   readonly certificateEndsAtMs: number | null;
   /** Checksums of the results of all entries up to `index`, the newest last. */
   readonly checksums: readonly ResultChecksum[];
+  // Earlier versions omit the remaining fields.
   /** The peers that have reported other checksums. */
   readonly differingPeers?: readonly number[];
   /** Reasons why a restart would fail, or would use other files than the running server does. */
@@ -167,9 +168,9 @@ export interface MemorySample {
 /** The status of one server at one moment, as reported by that server. */
 export interface ServerSample {
   readonly id: number;
-  /** The number of members that it knows. */
+  /** The number of members that it knows; absent in servers of earlier versions. */
   readonly clusterSize?: number;
-  /** Absent if the cluster has no configuration. */
+  /** Absent if the cluster has no configuration, and in servers of earlier versions. */
   readonly configuration?: ConfigurationSample | undefined;
   readonly version: string;
   /** In milliseconds since 1970, by the clock of this server. */
@@ -195,13 +196,13 @@ export interface ServerSample {
   readonly estranged: readonly { readonly id: number; readonly reason: string }[];
   /** Whether it is a learner: its data directory is new to the cluster, so it does not count towards a quorum yet. */
   readonly isLearner: boolean;
-  /** Whether it runs with `--join` and has not found its cluster yet. */
+  /** Whether it runs with `--join` and has not found its cluster yet; absent in servers of earlier versions. */
   readonly isJoining?: boolean;
   /** Why it takes no part in a bootstrap, although it runs without `--join`. */
   readonly whyNoBootstrap?: string | undefined;
   /** The duration of its last disk write, if that is too slow for a promotion. */
   readonly slowWriteMs?: number | undefined;
-  /** The members that it reaches, but not at their address in the configuration. */
+  /** The members that it reaches, but not at their address in the configuration; absent in earlier versions. */
   readonly unusedAddresses?: readonly UnusedAddress[];
   /** On the leader only. */
   readonly peers: readonly PeerSample[];
@@ -209,6 +210,7 @@ export interface ServerSample {
   readonly keys: number;
   readonly stateBytes: number;
   readonly stateBytesMax: number;
+  /** Absent in servers of earlier versions. */
   readonly memory?: MemorySample | undefined;
   /** Null when the server has no data directory. */
   readonly disk: DiskSample | null;
@@ -216,12 +218,13 @@ export interface ServerSample {
   readonly chaosHooks: boolean;
   /** The maximum event loop delay in the last few seconds; null until it has been measured. */
   readonly eventLoopMs: number | null;
+  /** Absent in servers of earlier versions. */
   readonly concerns?: AlertConditions | undefined;
   /** Only after a restart check: the servers that it could not call. */
   readonly failedCalls?: readonly FailedCall[] | undefined;
   /** Set by the caller of a restart check that gave no result. */
   readonly checkFailure?: string;
-  /** Only on request. The oldest first. */
+  /** Only on request, and absent in servers of earlier versions. The oldest first. */
   readonly history?: readonly Measurement[] | undefined;
   readonly readings: Readings;
   /** The newest last. */
@@ -386,7 +389,7 @@ export interface ShownLog {
   readonly isLearner: boolean;
   /** The servers whose messages it drops because of `makeUnreachableFrom`. */
   readonly unreachableFrom: readonly number[];
-  /** A leader's match index of each other server. */
+  /** A leader's match index of each other server; absent in servers of earlier versions. */
   readonly matches?: readonly { readonly id: number; readonly index: number }[];
   /** The entry before the first of `entries`. */
   readonly base: { readonly index: number; readonly term: number };

@@ -24,6 +24,14 @@ const status: ReadonlyMap<string, ParsedValue> = new Map<string, ParsedValue>([
   ['files', 2],
   ['uptimeSeconds', 60],
   ['version', '1.2.3'],
+  ['hasQuorum', true],
+  ['estranged', []],
+  ['learners', []],
+  ['programLevel', 6],
+  ['clusterLevel', 5],
+  ['levelHeldBackBy', [2]],
+  ['levelRisesInSeconds', -1],
+  ['resultSums', []],
   [
     'peers',
     [
@@ -107,6 +115,11 @@ describe('client: the reading of answers', () => {
       files: 2,
       uptimeSeconds: 60,
       version: '1.2.3',
+      programLevel: 6,
+      clusterLevel: 5,
+      levelHeldBackBy: [2],
+      levelRisesInSeconds: -1,
+      resultSums: [],
       peers: [{ id: 0, address: 'localhost:9000', matchIndex: 4, nextIndex: 5, lastContactMs: -1 }],
     });
   });
@@ -117,7 +130,7 @@ describe('client: the reading of answers', () => {
 
   it('refuses a status in which a number or a text is missing or of another type', () => {
     for (const value of [...foreign, true, 5]) rejects(asStatus, value);
-    for (const name of [...status.keys()].filter((member) => member !== 'crashed' && member !== 'peers')) {
+    for (const name of [...status.keys()].filter((member) => member !== 'crashed' && member !== 'hasQuorum')) {
       const without = new Map(status);
       without.delete(name);
       rejects(asStatus, without);

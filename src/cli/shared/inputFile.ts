@@ -89,6 +89,6 @@ function bytesSentAtLeast(chunk: Buffer): number {
 
 export async function requestLimitOf(config: string): Promise<number> {
   const reports = await askListed((await findCluster(config, FIND_MS)).servers);
-  const limits = reports.map(({ bodyBytesMax = BODY_BYTES_LIMIT }) => bodyBytesMax);
+  const limits = reports.map(({ bodyBytesMax }) => bodyBytesMax);
   return limits.length === 0 ? BODY_BYTES_LIMIT : Math.max(...limits);
 }
