@@ -130,7 +130,9 @@ describe('client: the reading of answers', () => {
 
   it('refuses a status in which a number or a text is missing or of another type', () => {
     for (const value of [...foreign, true, 5]) rejects(asStatus, value);
-    for (const name of [...status.keys()].filter((member) => member !== 'crashed' && member !== 'hasQuorum')) {
+    for (const name of [...status.keys()].filter(
+      (member) => member !== 'crashed' && member !== 'hasQuorum',
+    )) {
       const without = new Map(status);
       without.delete(name);
       rejects(asStatus, without);

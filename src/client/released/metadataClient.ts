@@ -128,8 +128,8 @@ export class MetadataClient {
    * With `name` instead of `prefix`, watches a single name. With `everyChange`, yields each change once and in order,
    * after a listing of the present or of the moment `at`. Such a watch never lists again.
    *
-   * @throws {@link ClientError} `refused` or `denied`. With `everyChange`, {@link isCompacted} or
-   *   {@link isCursorRefused} is true for it if changes were missed.
+   * @throws {@link ClientError} `refused` or `denied`; with `everyChange`, {@link isCompacted} or
+   *   {@link isCursorRefused} is true for it if changes were missed
    */
   watch<Of extends NameSpace>(
     query: WatchQuery<Of> & OneName & HistoryQuery,
