@@ -62,7 +62,7 @@ export function connect(
   });
 }
 
-/* eslint-disable @typescript-eslint/no-empty-object-type, @typescript-eslint/no-unsafe-declaration-merging, @typescript-eslint/no-unused-vars, @typescript-eslint/no-unnecessary-type-parameters -- see withMembers.ts */
+/* eslint-disable @typescript-eslint/no-empty-object-type, @typescript-eslint/no-unsafe-declaration-merging, @typescript-eslint/no-unused-vars -- see withMembers.ts */
 export interface Client<Extra extends object = object> extends WithMembers<Extra> {}
 
 /**
