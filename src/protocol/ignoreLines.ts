@@ -1,4 +1,5 @@
 // The lines of `.surfignore`, as sync and revert read them. The syntax is that of `.gitignore`.
+import type ignore from 'ignore';
 import { folderOf } from './treeNames.js';
 
 /** Lines that git accepts, but reads differently from what their author most likely meant. */
@@ -28,11 +29,37 @@ export function doubtAboutLine(line: string): string | undefined {
   return isRule(line) ? DOUBTS.find(({ form }) => form.test(line))?.advice : undefined;
 }
 
+/** A rule, and the mark by which a match reports it. */
+export interface MarkedRule {
+  readonly rule: string;
+  readonly mark?: string;
+}
+
 /**
- * A rule of an ignore file in any folder, as a pattern for whole paths. The last pattern that matches decides, so those
- * of a folder must follow those of its parents.
+ * Returns a function that tests a name against only the ignore files above it, so that many such files cost no more
+ * than a few. Names from other clients may not be valid paths, which no rule can match.
+ *
+ * @param files the name and the rules of each; those of outer folders first, because the last match decides
  */
-export function patternOf(file: string, rule: string): string {
+export function nestedMatcher(
+  create: typeof ignore,
+  ignorecase: boolean,
+  files: readonly (readonly [string, readonly MarkedRule[]])[],
+): (name: string) => ignore.TestResult | undefined {
+  const byFolder = new Map<string, ignore.Ignore>();
+  const keyOf = (name: string): string => folderOf(name).normalize().toLowerCase();
+  const nearest = (folder: string): ignore.Ignore | undefined =>
+    byFolder.get(folder) ?? (folder === '' ? undefined : nearest(folderOf(folder.slice(0, -1))));
+  for (const [file, rules] of files) {
+    const matcher = create({ ignorecase }).add(nearest(keyOf(file)) ?? []);
+    for (const { rule, mark = '' } of rules) matcher.add({ pattern: patternOf(file, rule), mark });
+    byFolder.set(keyOf(file), matcher);
+  }
+  return (name) => (create.isPathValid(name) ? nearest(keyOf(name))?.test(name.normalize()) : undefined);
+}
+
+/** A rule of an ignore file in any folder, as a pattern for whole paths. */
+function patternOf(file: string, rule: string): string {
   const folder = folderOf(file).normalize();
   if (folder === '') return rule;
   const sign = rule.startsWith('!') ? '!' : '';

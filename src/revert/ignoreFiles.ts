@@ -1,5 +1,12 @@
 // Sync holds back only the existing files that a change of the rules uncovers, so a revert removes no rule.
-import { compareDepths, doubtAboutLine, isRule, linesOf, patternOf } from '../protocol/ignoreLines.js';
+import {
+  compareDepths,
+  doubtAboutLine,
+  isRule,
+  linesOf,
+  type MarkedRule,
+  nestedMatcher,
+} from '../protocol/ignoreLines.js';
 import { liveRecord, type NamedRecord } from '../protocol/records.js';
 import { IGNORE_FILE, isAttributesEntry, isIgnoreFile } from '../protocol/treeNames.js';
 import { EncodingError, utf8Text } from '../util/utf8.js';
@@ -114,19 +121,20 @@ async function matcher(
   files: ReadonlyMap<string, Versions>,
   textOf: (versions: Versions) => string,
 ): Promise<(name: string) => { readonly file: string; readonly rule: string } | undefined> {
-  const origins = [...files].flatMap(([file, versions]) =>
-    linesOf(textOf(versions))
+  if (files.size === 0) return () => undefined;
+  const origins: { file: string; rule: string }[] = [];
+  const marked = (file: string, text: string): MarkedRule[] =>
+    linesOf(text)
       .filter(isRule)
-      .map((rule) => ({ file, rule })),
-  );
-  if (origins.length === 0) return () => undefined;
+      .map((rule) => ({ rule, mark: String(origins.push({ file, rule }) - 1) }));
   // The client library needs no other package, so this one is loaded on first use.
   const { default: ignore } = await import('ignore');
-  const rules = ignore();
-  for (const [at, { file, rule }] of origins.entries())
-    rules.add({ pattern: patternOf(file, rule), mark: String(at) });
-  return (name) =>
-    ignore.isPathValid(name) ? origins[Number(rules.test(name.normalize()).rule?.mark)] : undefined;
+  const test = nestedMatcher(
+    ignore,
+    true,
+    [...files].map(([file, versions]) => [file, marked(file, textOf(versions))]),
+  );
+  return (name) => origins[Number(test(name)?.rule?.mark)];
 }
 
 /** Empty if the file is missing. Undefined if it cannot be read, or is not UTF-8. */

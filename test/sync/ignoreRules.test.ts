@@ -2,6 +2,8 @@ import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import ignore from 'ignore';
+import { nestedMatcher } from '../../src/protocol/ignoreLines.js';
 import { ignoreRules } from '../../src/sync/folder/ignoreRules.js';
 import { IncrementalState } from '../../src/sync/watch/incremental.js';
 import type { MemoryStore } from './memoryStore.js';
@@ -74,6 +76,24 @@ describe('the ignore file of a folder', () => {
     expect(operations.filter(({ kind }) => kind === 'upload').map(({ name }) => name)).to.have.members(
       listed.slice(0, -1),
     );
+  });
+
+  it('is not consulted for the names in other folders, so that many such files keep a sync fast', () => {
+    const consulted: number[] = [];
+    let count = 0;
+    const counting = (options: ignore.Options): ignore.Ignore => {
+      const rules = ignore(options);
+      const id = count++;
+      const test = rules.test.bind(rules);
+      return Object.assign(rules, { test: (name: string) => (consulted.push(id), test(name)) });
+    };
+    const files = ['', 'a/', 'b/'].map(
+      (folder, at) => [`${folder}.surfignore`, [{ rule: `*.${at}` }]] as const,
+    );
+    const test = nestedMatcher(Object.assign(counting, ignore), false, files);
+    const names = ['c/x.1', 'a/deep/x.0', 'a/x.2', 'b/x.2'];
+    expect(names.map((name) => test(name)?.ignored)).to.deep.equal([false, true, false, true]);
+    expect(consulted).to.deep.equal([0, 1, 1, 2]);
   });
 
   it('applies at once when it appears in a subfolder of a watched folder', async () => {

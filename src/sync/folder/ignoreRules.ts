@@ -1,6 +1,6 @@
 import ignore from 'ignore';
-import { compareDepths, isRule, patternOf } from '../../protocol/ignoreLines.js';
-import { folderOf, IGNORE_FILE, OWN_FOLDER, type Profile } from '../../protocol/treeNames.js';
+import { compareDepths, isRule, type MarkedRule, nestedMatcher } from '../../protocol/ignoreLines.js';
+import { IGNORE_FILE, OWN_FOLDER, type Profile } from '../../protocol/treeNames.js';
 import { pushAll } from '../../util/arrays.js';
 import { RuleFiles, type RuleFile } from './ruleFiles.js';
 
@@ -77,30 +77,29 @@ export async function ignoreRules(
  * are syntax, is not synced either, and is reported.
  */
 function rulesOf(files: readonly RuleFile[], ignorecase: boolean): IgnoreRules {
-  const exact = ignore({ ignorecase });
-  const lenient = ignore({ ignorecase: true });
-  const suspected = ignore({ ignorecase: true });
-  for (const { name, lines, suspects } of files) {
-    for (const [index, line] of lines.entries()) {
-      const mark = `line ${index + 1} of ${name}`;
+  const matcher = (isCaseIgnored: boolean, select: (file: RuleFile) => MarkedRule[]) =>
+    nestedMatcher(
+      ignore,
+      isCaseIgnored,
+      files.map((file) => [file.name, select(file)]),
+    );
+  const exact = matcher(ignorecase, ({ lines }) => lines.filter(isRule).map((rule) => ({ rule })));
+  const suspected = matcher(true, ({ suspects }) => suspects.map((rule) => ({ rule })));
+  const lenient = matcher(true, ({ name, lines }) =>
+    lines.flatMap((line, index) => {
       const literal = line.replaceAll(/^#|(?<!\\)[[\]]/g, '\\$&');
-      if (isRule(line)) exact.add(patternOf(name, line));
-      for (const rule of new Set([line, literal].filter(isRule)))
-        lenient.add({ pattern: patternOf(name, rule), mark });
-    }
-    suspected.add(suspects.map((rule) => patternOf(name, rule)));
-  }
+      const mark = `line ${index + 1} of ${name}`;
+      return [...new Set([line, literal])].filter(isRule).map((rule) => ({ rule, mark }));
+    }),
+  );
   // The state of a folder that is synced on its own has that folder's trash.
-  exact.add(`${OWN_FOLDER}/`);
-  const hasRules = files.length > 0;
   const isExact = (name: string): boolean =>
-    (hasRules || folderOf(name).includes(OWN_FOLDER)) && test(exact, name)?.ignored === true;
-  const nearRule = (name: string): string | undefined =>
-    hasRules ? test(lenient, name)?.rule?.mark : undefined;
+    `/${name}`.includes(`/${OWN_FOLDER}/`) || exact(name)?.ignored === true;
+  const nearRule = (name: string): string | undefined => lenient(name)?.rule?.mark;
   return {
     isIgnored: (name) => isExact(name) || nearRule(name) !== undefined,
     problem: files.find(({ problem }) => problem !== undefined)?.problem,
-    mayCover: (name) => test(suspected, name)?.ignored === true,
+    mayCover: (name) => suspected(name)?.ignored === true,
     doubtAbout: (name) => {
       const rule = isExact(name) ? undefined : nearRule(name);
       return (
@@ -109,9 +108,4 @@ function rulesOf(files: readonly RuleFile[], ignorecase: boolean): IgnoreRules {
       );
     },
   };
-}
-
-/** Names from other clients may not be valid paths, which no rule can match. */
-function test(rules: ignore.Ignore, name: string): ignore.TestResult | undefined {
-  return ignore.isPathValid(name) ? rules.test(name.normalize()) : undefined;
 }
