@@ -391,9 +391,6 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     await setKeys('app/db/pool/size');
     await client.transact([{ key: 'app/db/leader', value: 1, ttl_ms: 600_000 }]);
     const text = await wholeExport('app/db/');
-    expect(text.split('\n')[0]).to.equal(
-      '{"begin":"surfstore kv export","prefix":"app/db/","count":1,"left_out":["app/db/leader"]}',
-    );
     await clear();
     await setKeys('prod/db/gone', 'prod/db/leader', 'prod/web/secret');
     const deleting = (...flags: string[]) =>
@@ -405,6 +402,9 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
     expect(await storedKeys()).to.deep.equal(['prod/db/gone', 'prod/db/leader', 'prod/web/secret']);
     expect(await deleting('prod/db/')).to.include({ status: 0 });
     expect(await storedKeys()).to.deep.equal(['prod/db/leader', 'prod/db/pool/size', 'prod/web/secret']);
+    expect(text.split('\n')[0]).to.equal(
+      '{"begin":"surfstore kv export","prefix":"app/db/","count":1,"left_out":["app/db/leader"]}',
+    );
   });
 
   it('refuse an export that is cut off at any line, and import an edited one', async () => {
