@@ -1,4 +1,5 @@
-import { coloured, table, wrapped } from '../../src/cli/shared/table.js';
+import { coloured, table } from '../../src/cli/shared/table.js';
+import { wrapped } from './wrapped.js';
 import { statusOf, statusWords, type CheckResult, type RunRecord } from '../../lab/kit/runRecord.js';
 
 const DETAILS_MAX = 12;

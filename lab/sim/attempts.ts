@@ -2,7 +2,7 @@ import type { ClientSessions, NumberedCall } from '../../src/protocol/clientSess
 import { ServiceError } from '../../src/protocol/errors.js';
 import type { PendingCall } from '../../src/driver/pendingRequests.js';
 import { sessionIn, type CommandResult } from '../../src/protocol/command.js';
-import { encodeOpenSession } from '../../src/server/stateMachine/entry/encode.js';
+import { encodeOpenSession } from './commandTexts.js';
 import type { Prng } from '../kit/prng.js';
 import { answerTo, commandOf, isWrite, type RequestOutcome, type Request } from './requests.js';
 import { SafetyViolation } from './safety.js';

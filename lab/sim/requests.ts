@@ -1,10 +1,5 @@
 import type { JsonValue, RequestId } from '../../src/protocol/command.js';
-import {
-  encodeAppend,
-  encodeDelete,
-  encodePut,
-  encodeUpdateFile,
-} from '../../src/server/stateMachine/entry/encode.js';
+import { encodeAppend, encodeDelete, encodePut, encodeUpdateFile } from './commandTexts.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type { Prng } from '../kit/prng.js';
 import { plainTextOf } from '../../src/protocol/records.js';

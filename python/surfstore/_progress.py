@@ -22,6 +22,8 @@ _BROKEN_TRANSFERS_MAX = 1
 _PADDING_BYTES = 7_000
 #: A request has stalled after this multiple of the time that it would take at the rate of such a question.
 _STALL_FACTOR = 2
+#: The share of the time that such questions may occupy the link.
+_MEASURING_SHARE = 0.1
 
 
 class Deadline:
@@ -103,9 +105,10 @@ class Transfer:
         began = time.monotonic()
         elapsed = began - self._sent_at
         padding = _PADDING_BYTES if elapsed >= self._measures_after else 0
+        is_ready = self._is_ready(padding)
         if padding:
-            self._measures_after = 2 * elapsed
-        if self._is_ready(padding) and self._upload_end > -math.inf:
+            self._measures_after = elapsed + (time.monotonic() - began) / _MEASURING_SHARE
+        if is_ready and self._upload_end > -math.inf:
             if padding and elapsed > _STALL_FACTOR * (time.monotonic() - began) * self._size / padding:
                 self.deadline.has_stalled = True
                 self.end_upload()

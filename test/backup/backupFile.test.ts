@@ -5,7 +5,7 @@ import { type Backup, readBackup } from '../../src/backup/backupFile.js';
 import { summarizeBackup } from '../../src/backup/backupSummary.js';
 import { BackupError } from '../../src/protocol/backupFormat.js';
 import { LEVEL } from '../../src/protocol/levels.js';
-import { encodePut, encodeRaiseEpoch } from '../../src/server/stateMachine/entry/encode.js';
+import { encodePut, encodeRaiseEpoch } from '../../lab/sim/commandTexts.js';
 import { rejection } from '../server/blocks/suite.js';
 import { corruptions } from '../../lab/system/backupCorruptions.js';
 import { applyTo, cleanUp, newFolder, SavedServer, sealed } from './savedServer.js';

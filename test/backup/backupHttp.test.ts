@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { type Backup, readBackup } from '../../src/backup/backupFile.js';
 import { ServiceError } from '../../src/protocol/errors.js';
-import { encodeDelete, encodePut } from '../../src/server/stateMachine/entry/encode.js';
+import { encodeDelete, encodePut } from '../../lab/sim/commandTexts.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { rejection } from '../server/blocks/suite.js';
 import { cleanUp, newFolder, SavedServer } from './savedServer.js';

@@ -14,7 +14,7 @@ import { readBackup } from '../../src/backup/backupFile.js';
 import { extractBackup } from '../../src/backup/extract.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
 import { keyOf } from '../../src/protocol/blocks.js';
-import { encodePut } from '../../src/server/stateMachine/entry/encode.js';
+import { encodePut } from '../../lab/sim/commandTexts.js';
 import { rejection } from '../server/blocks/suite.js';
 import { cleanUp, newFolder, SavedServer } from './savedServer.js';
 

@@ -9,12 +9,8 @@ import { MemoryBlockStore } from '../../src/server/blocks/blockStore.js';
 import { names, readConfiguration, votersOf } from '../../src/raft/membership/configuration.js';
 import { homesOf } from '../../src/protocol/placement.js';
 import { openDirectory } from '../../src/server/storage/dataDirectory.js';
-import {
-  encodeAppend,
-  encodeCommand,
-  encodeRaiseEpoch,
-  encodeUpdateFile,
-} from '../../src/server/stateMachine/entry/encode.js';
+import { encodeCommand } from '../../src/server/stateMachine/entry/encode.js';
+import { encodeAppend, encodeRaiseEpoch, encodeUpdateFile } from '../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { readOwner } from '../../src/server/storage/directory.js';
 import { isLockName } from '../../src/server/storage/fileNames.js';

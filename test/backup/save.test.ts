@@ -7,7 +7,7 @@ import { saveBackup } from '../../src/backup/save.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { type BlockPeer, PeerUnavailableError } from '../../src/server/blocks/clusterBlocks.js';
-import { encodePut, encodeRaiseEpoch } from '../../src/server/stateMachine/entry/encode.js';
+import { encodePut, encodeRaiseEpoch } from '../../lab/sim/commandTexts.js';
 import { closeServers, listen } from '../support/xmlrpcServer.js';
 import { rejection } from '../server/blocks/suite.js';
 import { cleanUp, lostIn, newFolder, SavedServer, sourceOf } from './savedServer.js';

@@ -21,7 +21,7 @@ import type { CommandResult } from '../../src/protocol/command.js';
 import { BackupService } from '../../src/server/service/backupService.js';
 import { BlockService } from '../../src/server/service/blockService.js';
 import { HistoryService } from '../../src/server/service/historyService.js';
-import { encodeUpdateFile } from '../../src/server/stateMachine/entry/encode.js';
+import { encodeUpdateFile } from '../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { createBudgets } from '../../src/server/admission/budgets.js';

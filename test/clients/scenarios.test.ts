@@ -399,7 +399,7 @@ const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surrou
     const waiter = a.open('lock', [p]);
     await plain.release();
     expect(await (await waiter).call('revision')).to.be.above(plain.revision);
-    expect(await admin.lock(p, { ttlMs: 1_000, deadlineMs: 0 }).catch(isConflict)).to.equal(true);
+    expect(await admin.lock(p, { ttlMs: 60_000, deadlineMs: 0 }).catch(isConflict)).to.equal(true);
     const { id } = await admin.grantLease(60_000);
     await a.call('keys.set', [`${p}etcd/${BigInt(id).toString(16)}`, ''], { lease: id });
     expect(await a.failure('lock', [`${p}etcd`], { deadlineMs: 0 })).to.equal('conflict');

@@ -4,7 +4,7 @@ import { RaftNode } from '../../src/driver/raftNode.js';
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { RequestMessage, ResponseMessage } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
-import { encodeUpdateFile } from '../../src/server/stateMachine/entry/encode.js';
+import { encodeUpdateFile } from '../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { nothingStored } from '../../src/driver/storage.js';
 import type { SendOutcome } from '../../src/driver/transport.js';

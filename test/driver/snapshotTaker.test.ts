@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { SnapshotTaker, type SnapshotPolicy } from '../../src/driver/snapshots.js';
 import { entryBytes } from '../../src/raft/log.js';
 import type { Entry, Snapshot } from '../../src/raft/types.js';
-import { encodeUpdateFile } from '../../src/server/stateMachine/entry/encode.js';
+import { encodeUpdateFile } from '../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { ChunkReader, recordsOf } from '../../src/server/stateMachine/chunks.js';
 import { ManualDefer } from '../support/manualParts.js';

@@ -4,7 +4,7 @@ import { RaftNode } from '../../src/driver/raftNode.js';
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { Entry, RequestMessage, ResponseMessage, Snapshot } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
-import { encodeUpdateFile } from '../../src/server/stateMachine/entry/encode.js';
+import { encodeUpdateFile } from '../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { append, chunkOf, heartbeat, requestVote } from '../support/coreHarness.js';
 import { ManualDefer, ManualTicker } from '../support/manualParts.js';

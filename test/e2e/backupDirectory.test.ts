@@ -202,13 +202,15 @@ describe('a directory of backups', function () {
       expect(await prune('--keep-last', '1')).to.deep.include({ stderr: '' });
     });
 
-    it('warns of a revert from the backup of the other cluster', async () => {
+    it('refuses a revert from the backup of the other cluster', async () => {
       await succeeds('backup', 'save', staging.config, store.directory);
-      const revert = ({ config }: FollowedCluster) =>
-        succeeds('revert', config, 'k', '--keys', '--from-backup', store.directory);
-      expectBothIds(await revert(store));
+      const revert = ({ config }: FollowedCluster, ...flags: string[]) =>
+        command('revert', config, 'k', '--keys', '--from-backup', store.directory, ...flags);
+      const refused = await revert(store);
+      expectBothIds(refused);
+      expect([refused.status, (await revert(staging)).status]).to.deep.equal([2, 0]);
+      await revert(store, '--allow-other-cluster');
       expect(await store.client.keys.get('k')).to.equal('staging');
-      expect((await revert(staging)).stderr).not.to.include('warning');
     });
 
     it('tells the monitor of a replacement, and keeps the last moment of the lost cluster from both releases', async () => {
@@ -294,6 +296,11 @@ describe('a directory of backups', function () {
     await store.follow();
     for (const text of ['replaced', 'current']) await store.client.files.write('f', text);
     await store.recorded();
+    await until(
+      'the blocks are fetched',
+      () => ['replaced', 'current'].map(blockPath).every(existsSync),
+      LONG_TIMEOUT_MS,
+    );
     for (const text of ['in the base', 'replaced']) rmSync(blockPath(text));
     writeFileSync(blockPath('current'), 'damaged');
     const check = () => command('backup', 'check', store.directory);

@@ -61,13 +61,13 @@ describe('an import or a revert that ends early', function () {
   const exported = async (prefix: string) => (await run('kv', 'export', prefix)).stdout;
 
   /** Runs the command after `run: `, directly against the cluster. */
-  async function undo(output: string) {
+  async function undo(output: string, hasChanges = true) {
     const line = [
       ...output.matchAll(/to undo[^\n]*, run: surfstore revert \S+(?: --timeout \S+)? (.*)/g),
     ][0][1];
     const words = [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
     const { status, stderr } = await run('revert', ...words);
-    expect(status, stderr).to.equal(0);
+    expect(status, stderr).to.equal(hasChanges ? 0 : 1);
   }
 
   async function fillStore() {
@@ -195,7 +195,7 @@ describe('an import or a revert that ends early', function () {
         );
 
         await run('kv', 'set', `${prefix}theirs`, 'kept');
-        if (counted.length > 0 || !expected.confirmed) await undo(stdout);
+        if (counted.length > 0 || !expected.confirmed) await undo(stdout, applied.length > 0);
         expect(await exported(prefix)).to.equal(toExport({ ...OLD, theirs: 'kept' }, prefix));
         if (isAlone) await run('kv', 'delete', '--prefix', 'ballast/');
       }

@@ -45,7 +45,7 @@ describe('the package', () => {
     }
     const unexpected = paths.filter(
       (path) =>
-        !/^(dist\/(src|cjs|leveldb|lab|chaos|web)|docs|packaging)\/|^(LICENSE|(README|CONTRIBUTING|SECURITY)\.md|package\.json|(chaos|lab)\/README\.md|myconfig\.txt)$/.test(
+        !/^(dist\/(src|cjs|leveldb|lab|chaos|web)|docs|packaging)\/|^(LICENSE|(README|CHANGELOG|CONTRIBUTING|SECURITY)\.md|package\.json|(chaos|lab)\/README\.md|myconfig\.txt)$/.test(
           path,
         ),
     );

@@ -8,7 +8,7 @@ import { SimCluster } from '../../lab/sim/simCluster.js';
 import type { SimNetwork } from '../../lab/sim/simNetwork.js';
 import { Trace } from '../../lab/sim/trace.js';
 import { VirtualTime } from '../../lab/sim/simHost.js';
-import { encodeUpdateFile } from '../../src/server/stateMachine/entry/encode.js';
+import { encodeUpdateFile } from '../../lab/sim/commandTexts.js';
 import { Calls, type Call } from './calls.js';
 import { ManualServer } from './manualServer.js';
 

@@ -5,7 +5,7 @@ import { DiskLog, type SimDisk } from '../../lab/sim/simDisk.js';
 import type { SimHost } from '../../lab/sim/simHost.js';
 import type { SimProcess, SimServer } from '../../lab/sim/simServer.js';
 import type { CommandResult } from '../../src/protocol/command.js';
-import { encodeUpdateFile } from '../../src/server/stateMachine/entry/encode.js';
+import { encodeUpdateFile } from '../../lab/sim/commandTexts.js';
 import type { FileMetadata } from '../../src/server/stateMachine/fileMetadata.js';
 
 interface Piece {

@@ -1,6 +1,7 @@
 import stringWidth from 'string-width';
 import { seconds } from '../../format.js';
-import { table, wrapped } from '../../../src/cli/shared/table.js';
+import { table } from '../../../src/cli/shared/table.js';
+import { wrapped } from '../../output/wrapped.js';
 import { escaped } from '../../../src/config/savedText.js';
 import { counted } from '../../../src/util/format.js';
 import { doubtOf, pointsText, release, startFailureOf, wasGraded, type GradeResult } from '../result.js';

@@ -1,5 +1,6 @@
 import { seconds } from '../../format.js';
-import { coloured, wrapped } from '../../../src/cli/shared/table.js';
+import { coloured } from '../../../src/cli/shared/table.js';
+import { wrapped } from '../../output/wrapped.js';
 import { counted } from '../../../src/util/format.js';
 import type { Assertion } from '../assertions/assertion.js';
 import type { GradingListener } from '../gradingRun.js';

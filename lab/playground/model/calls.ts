@@ -8,7 +8,7 @@ import {
   isCommandResult,
   sessionIn,
 } from '../../../src/protocol/command.js';
-import { encodeOpenSession, encodePut } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeOpenSession, encodePut } from '../../sim/commandTexts.js';
 import { type KeyOperation, checkKeyValues } from '../../kit/linearizability/index.js';
 import { CLIENTS, type OnClient } from './actions.js';
 import type { CallPicture, ClientView } from './view.js';

@@ -1,12 +1,6 @@
 import { bugs } from '../../sim/bugs.js';
-import {
-  pack,
-  unpack,
-  PREFIX,
-  isIntegerIn,
-  packStart,
-  unpackStart,
-} from '../../../src/protocol/pageLinks.js';
+import { pack, unpack, PREFIX, packStart } from '../../../src/protocol/pageLinks.js';
+import { isIntegerIn, unpackStart } from './linkedStart.js';
 import { type Action, CLIENTS, actionKinds, subjectOf } from './actions.js';
 import type { PlacedAction } from './history.js';
 import type { WorldSetup } from './setup.js';

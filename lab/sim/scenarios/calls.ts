@@ -2,7 +2,7 @@ import { ServiceError } from '../../../src/protocol/errors.js';
 import type { PendingCall } from '../../../src/driver/pendingRequests.js';
 import type { NodeId } from '../../../src/raft/types.js';
 import { sessionIn, type RequestId, type CommandResult } from '../../../src/protocol/command.js';
-import { encodeOpenSession, encodeUpdateFile } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeOpenSession, encodeUpdateFile } from '../commandTexts.js';
 import type { ClientRoute } from '../attempts.js';
 import {
   answerTo,

@@ -11,11 +11,8 @@ import {
 } from '../../../src/protocol/records.js';
 import { changePage, recordOf } from '../../../src/server/stateMachine/changeFeed.js';
 import type { MapCache } from '../../../src/sync/remote/mapCache.js';
-import {
-  encodeAppend,
-  encodeCommand,
-  encodeUpdateFile,
-} from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeAppend, encodeUpdateFile } from '../commandTexts.js';
 import type { PendingCall } from '../../../src/driver/pendingRequests.js';
 import type { Prng } from '../../kit/prng.js';
 import type { VirtualTime } from '../simHost.js';

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { contentIn } from '../../../src/protocol/hashLists.js';
 import { isAttributesEntry, isIgnoreFile } from '../../../src/protocol/treeNames.js';
-import { encodeUpdateFile } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeUpdateFile } from '../commandTexts.js';
 import { keyOf } from '../../../src/protocol/blocks.js';
 import { Prng } from '../../kit/prng.js';
 import type { RunResult } from '../run.js';

@@ -40,17 +40,3 @@ function linesOf(row: readonly string[]): string[][] {
 function padded(cell = { text: '', width: 0 }, width: number): string {
   return cell.text + ' '.repeat(width - cell.width);
 }
-
-/** Text in lines of the given width, without control characters. A longer word has a line of its own. */
-export function wrapped(text: string, width: number): string[] {
-  const lines: string[] = [];
-  let line = '';
-  for (const word of text.replace(/\p{Cc}/gu, ' ').split(' ')) {
-    if (line !== '' && line.length + 1 + word.length > width) {
-      lines.push(line);
-      line = '';
-    }
-    line = line === '' ? word : `${line} ${word}`;
-  }
-  return [...lines, line];
-}

@@ -14,6 +14,8 @@ const PING_MS_MAX = 10_000;
 export const PADDING_BYTES = 7_000;
 /** A request has stalled after this multiple of the time that it would take at the rate of such a ping. */
 const STALL_FACTOR = 2;
+/** The share of the time that such pings may occupy the link. */
+const MEASURING_SHARE = 0.1;
 
 /** Asks the server whether it is ready. Returns the time that a positive answer has taken. */
 type Ping = (isPadded: boolean) => Promise<number | undefined>;
@@ -98,8 +100,10 @@ export class Transfer implements TimeExtension {
   private async ping(): Promise<void> {
     const elapsedMs = performance.now() - this.sentAt;
     const isPadded = this.onStall !== undefined && elapsedMs >= this.measuresAfterMs;
-    if (isPadded) this.measuresAfterMs = 2 * elapsedMs;
+    if (isPadded) this.measuresAfterMs = Infinity;
     const tookMs = await this.upload?.ping(isPadded);
+    if (isPadded)
+      this.measuresAfterMs = elapsedMs + (tookMs === undefined ? elapsedMs : tookMs / MEASURING_SHARE);
     if (tookMs === undefined || this.upload === undefined) return;
     if (isPadded && elapsedMs > (STALL_FACTOR * tookMs * this.upload.bytes) / PADDING_BYTES) {
       this.endUpload();

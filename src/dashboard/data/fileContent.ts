@@ -1,4 +1,6 @@
 // The content of files: the blocks that a hash list names, and their transfer over `/blocks`.
+import { sha256 as digest } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { HashList } from '../../protocol/command.js';
 import { contentIn, EMPTY_BLOCK, isTombstone } from '../../protocol/hashLists.js';
 import type { NamedRecord } from '../../protocol/records.js';
@@ -6,7 +8,6 @@ import { messageOf } from '../../util/errors.js';
 import { bytes } from '../../util/format.js';
 import { pushAll } from '../../util/arrays.js';
 import { call, postJson } from './calls.js';
-import { sha256 } from './sha256.js';
 
 /** The default block size of `sync`. */
 const BLOCK_BYTES = 65_536;
@@ -112,4 +113,11 @@ export function saveAs(name: string, content: Blob): void {
   link.download = name.slice(name.lastIndexOf('/') + 1);
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), SAVE_MS);
+}
+
+/** Browsers offer their own, faster SHA-256 only to pages from `localhost` or HTTPS. */
+async function sha256(bytes: Uint8Array<ArrayBuffer>): Promise<string> {
+  return bytesToHex(
+    isSecureContext ? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)) : digest(bytes),
+  );
 }

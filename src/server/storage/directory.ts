@@ -4,6 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { ConfigurationRecord } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
+import { utf8Text } from '../../util/utf8.js';
 import { codeOf } from '../../util/errors.js';
 import {
   ACKNOWLEDGED,
@@ -122,7 +123,7 @@ export async function readOwner(path: string): Promise<StoredOwner | null> {
   const bytes = await readIfExists(join(path, OWNER));
   if (bytes === null) return null;
   // It is text: editors, Git and FTP may add a byte order mark or change its line ending without changing its content.
-  const text = bytes.toString().trim();
+  const text = utf8Text(bytes, join(path, OWNER), Corruption).trim();
   const json = text.slice(text.indexOf(' ') + 1);
   if (text !== `${checksumOf(json)} ${json}`)
     throw new Corruption(

@@ -5,14 +5,14 @@ import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 import { isExplainedBy, type PlacedOperation } from '../../../lab/sim/historyCheck.js';
 import { Prng } from '../../../lab/kit/prng.js';
 import { sessionIn, SINGLE, type CommandResult, type RequestId } from '../../../src/protocol/command.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import {
   encodeAppend,
-  encodeCommand,
   encodeOpenSession,
   encodePut,
   encodeRaiseEpoch,
   encodeUpdateFile,
-} from '../../../src/server/stateMachine/entry/encode.js';
+} from '../../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import type { KeyOperation } from '../../../lab/kit/linearizability/index.js';
 

@@ -6,7 +6,7 @@ import type { Entry } from '../../../src/raft/types.js';
 import { runPlan, type RunResult } from '../../../lab/sim/run.js';
 import type { RequestId } from '../../../src/protocol/command.js';
 import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
-import { encodeOpenSession } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeOpenSession } from '../../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { Sessions } from '../../../src/server/stateMachine/sessions.js';
 import { pinnedPlan } from './pinnedPlan.js';

@@ -2,14 +2,14 @@ import { expect } from 'chai';
 import { DiskLimit } from '../../../src/server/storage/diskLimit.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import { StateLimit } from '../../../src/driver/stateLimit.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import {
   encodeAppend,
-  encodeCommand,
   encodeDelete,
   encodeOpenSession,
   encodePut,
   encodeUpdateFile,
-} from '../../../src/server/stateMachine/entry/encode.js';
+} from '../../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/statePart.js';
 import type { DiskReading } from '../../../src/server/storage/diskSpace.js';

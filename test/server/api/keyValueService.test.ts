@@ -9,7 +9,7 @@ import type { PendingCall } from '../../../src/driver/pendingRequests.js';
 import type { CommandResult, RequestId } from '../../../src/protocol/command.js';
 import { ReplicatedLog } from '../../../src/server/service/replicatedLog.js';
 import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
-import { encodeOpenSession } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeOpenSession } from '../../../lab/sim/commandTexts.js';
 import { KeyValue } from '../../../src/server/stateMachine/keyValue.js';
 import { Proposals } from '../../../src/server/service/proposals.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';

@@ -5,7 +5,7 @@ import {
   encodeOpenSession,
   encodePut,
   encodeUpdateFile,
-} from '../../../src/server/stateMachine/entry/encode.js';
+} from '../../../lab/sim/commandTexts.js';
 import { carriedByXml, type CallContext } from '../../../src/wire/xmlrpc/index.js';
 import { eventually, nobody, Service, turn } from './service.js';
 

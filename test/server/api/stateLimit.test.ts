@@ -3,7 +3,7 @@ import { ServiceError } from '../../../src/protocol/errors.js';
 import { PendingRequests } from '../../../src/driver/pendingRequests.js';
 import { StateLimit } from '../../../src/driver/stateLimit.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
-import { encodeAppend, encodeDelete, encodePut } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeAppend, encodeDelete, encodePut } from '../../../lab/sim/commandTexts.js';
 import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/statePart.js';
 import { Service } from './service.js';
 

@@ -6,7 +6,7 @@ import { NAME_BYTES_MAX } from '../../../src/protocol/fileInput.js';
 import { fileName, requestId, text, version } from '../../../src/server/api/xmlrpc/validate.js';
 import { SINGLE } from '../../../src/protocol/command.js';
 import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
-import { encodePut, encodeUpdateFile } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodePut, encodeUpdateFile } from '../../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { XmlRpcFault, type ParsedValue } from '../../../src/wire/xmlrpc/index.js';
 import { xmlText } from '../../support/xmlrpcArbitraries.js';

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { LogTails, shownLog } from '../../../src/server/dashboard/logTails.js';
 import type { ShownLog } from '../../../src/protocol/sample.js';
-import { encodePut, encodeUpdateFile } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodePut, encodeUpdateFile } from '../../../lab/sim/commandTexts.js';
 import { Service } from '../api/service.js';
 
 function logOf(id: number, term: number): ShownLog {

@@ -6,7 +6,7 @@ import { RpcLeaderCalls } from '../../../src/server/peers/leaderCalls.js';
 import { errorTable, ServiceError, type ErrorKind } from '../../../src/protocol/errors.js';
 import type { PendingCall } from '../../../src/driver/pendingRequests.js';
 import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
-import { encodePut } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodePut } from '../../../lab/sim/commandTexts.js';
 import { XmlRpcFault, type Dispatch, type ParsedValue } from '../../../src/wire/xmlrpc/index.js';
 import { closePeerClients, peerAt } from '../../support/peerClients.js';
 import { closeServers, startServer, until } from '../../support/xmlrpcServer.js';

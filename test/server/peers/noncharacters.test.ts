@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import type { JsonValue } from '../../../src/protocol/command.js';
 import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
-import { encodeAppend, encodePut } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeAppend, encodePut } from '../../../lab/sim/commandTexts.js';
 import { decodeRequest, encodeMessage } from '../../../src/server/peers/messageCodec.js';
 import { carriedByXml, parseMethodCall, serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { anyText } from '../../support/xmlrpcArbitraries.js';

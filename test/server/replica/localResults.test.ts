@@ -2,11 +2,7 @@ import { expect } from 'chai';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { LocalResults } from '../../../src/server/replica/localResults.js';
 import { withAuthor } from '../../../src/server/stateMachine/entry/author.js';
-import {
-  encodeOpenSession,
-  encodePut,
-  encodeUpdateFile,
-} from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeOpenSession, encodePut, encodeUpdateFile } from '../../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { turn, watched } from '../../driver/routerBench.js';
 

@@ -7,7 +7,7 @@ import {
   type Change,
 } from '../../../src/raft/membership/configuration.js';
 import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
-import { encodeRaiseEpoch, encodeUpdateFile } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeRaiseEpoch, encodeUpdateFile } from '../../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { SnapshotError } from '../../../src/server/stateMachine/statePart.js';
 

@@ -11,13 +11,13 @@ import {
 } from '../../../src/protocol/command.js';
 import type { ClientChange, Command } from '../../../src/server/stateMachine/commandTable.js';
 import { decodeCommand } from '../../../src/server/stateMachine/entry/forms.js';
+import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import {
   encodeAppend,
-  encodeCommand,
   encodeOpenSession,
   encodePut,
   encodeUpdateFile,
-} from '../../../src/server/stateMachine/entry/encode.js';
+} from '../../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { anyText } from '../../support/xmlrpcArbitraries.js';
 import { applyTexts } from './serviceStates.js';

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { CommandResult, HashList } from '../../../src/protocol/command.js';
-import { encodeUpdateFile } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeUpdateFile } from '../../../lab/sim/commandTexts.js';
 import type { FileList } from '../../../src/server/stateMachine/fileMetadata.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { HashList } from '../../../src/protocol/command.js';
-import { encodeUpdateFile } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeUpdateFile } from '../../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { SnapshotError } from '../../../src/server/stateMachine/statePart.js';
 import type { SnapshotReader } from '../../../src/driver/stateMachine.js';

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { SLICE_CHARS } from '../../../src/util/slices/sliced.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
-import { encodeAppend, encodePut, encodeUpdateFile } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeAppend, encodePut, encodeUpdateFile } from '../../../lab/sim/commandTexts.js';
 import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { counted } from '../../support/slices.js';

@@ -9,7 +9,7 @@ import {
   writeQuery,
 } from '../../../src/protocol/binaryNames.js';
 import type { KeyPage } from '../../../src/protocol/command.js';
-import { encodeDelete, encodePut } from '../../../src/server/stateMachine/entry/encode.js';
+import { encodeDelete, encodePut } from '../../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { SortedKeys, type KeyQuery, AFTER_ALL_BYTES } from '../../../src/server/stateMachine/sortedKeys.js';
 

@@ -90,7 +90,6 @@ describe('a data directory in the hands of people', () => {
     'with CRLF': (text) => Buffer.from(text.replace('\n', '\r\n')),
     'without its last line feed': (text) => Buffer.from(text.trimEnd()),
     'with a byte order mark': (text) => Buffer.from(`\uFEFF${text}`),
-    'as UTF-16': (text) => Buffer.from(`\uFEFF${text}`, 'utf16le'),
   };
   for (const [how, save] of Object.entries(savings))
     it(`opens when an editor has saved the file owner ${how}`, async () => {

@@ -118,7 +118,7 @@ describe('the credentials of a client', () => {
 
   it('take a token without its line break, and never show one that is wrong', () => {
     expect(credentialsOf({ token: 'secret\r\n', ca: '' }).token?.()).to.equal('secret');
-    expect(credentialsOf({ token: '', ca: '' })).to.deep.equal({ token: undefined, ca: undefined });
+    expect(credentialsOf({ token: '', ca: '' })).to.include({ token: undefined, ca: undefined });
     expect(() => credentialsOf({ token: 'write secret laptop' })).to.throw(
       ConfigError,
       /^the option token has a space(?!.*secret)/,

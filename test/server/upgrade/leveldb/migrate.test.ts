@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { mock } from 'node:test';
 import { migrate } from '../../../../src/server/upgrade/leveldb/migrate.js';
 import type { Entry } from '../../../../src/raft/types.js';
-import { encodePut, encodeUpdateFile } from '../../../../src/server/stateMachine/entry/encode.js';
+import { encodePut, encodeUpdateFile } from '../../../../lab/sim/commandTexts.js';
 import { WriteAheadLog } from '../../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../../src/driver/storage.js';
