@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { fileURLToPath } from 'node:url';
-import { shellWord, toolCommand } from '../src/config/ownCommand.js';
+import { shellWord } from '../src/util/shellWord.js';
+import { toolCommand } from '../lab/kit/toolCommand.js';
 
 export interface Flags {
   readonly managed?: boolean;

@@ -5,7 +5,7 @@ import { statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { dateText } from '../format.js';
 import { expandHomePaths } from '../../src/config/homePaths.js';
-import { shellWord } from '../../src/config/ownCommand.js';
+import { shellWord } from '../../src/util/shellWord.js';
 import { UsageError } from '../flags.js';
 import { createFolder } from '../output/files.js';
 import { MachineError, requireShell } from '../prerequisites.js';

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { killAtExit } from '../../src/process/watchdog.js';
+import { killAtExit } from '../../lab/kit/processes/killAtExit.js';
 import { offlineCommand } from './subject/confinement.js';
 
 /** Set for the grader that runs without a network, so that it does not restart itself again. */

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Argument, Command } from 'commander';
-import { shellWord } from '../../src/config/ownCommand.js';
+import { shellWord } from '../../src/util/shellWord.js';
 import { stopEverything, temporaryFolder } from '../cluster/cluster.js';
 import { surfstore } from '../cluster/program.js';
 import { buildGo } from '../etcd/goPrograms.js';

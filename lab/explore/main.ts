@@ -1,7 +1,7 @@
 // `npm run explore`: a bounded model checker that runs the production Raft core.
 import { randomInt } from 'node:crypto';
 import { raftPage } from '../../src/config/builtFiles.js';
-import { shellWord } from '../../src/config/ownCommand.js';
+import { shellWord } from '../../src/util/shellWord.js';
 import { exitOnBadUsage } from '../kit/flagValues.js';
 import { randomModel } from './randomModel.js';
 import { BranchCoverage } from './coverage.js';

@@ -2,7 +2,8 @@
 // from a modified core that the page does not have.
 import type { Entry, Role } from '../../src/raft/types.js';
 import { either, isNull, listOf, objectWith, optional, integer } from '../sim/validators.js';
-import { pack, unpack } from '../../src/protocol/pageLinks.js';
+import { pack } from '../../src/protocol/pageLinks.js';
+import { unpack } from '../sim/unpackLink.js';
 
 /** A process at one moment. A second process of a server comes after all servers. */
 export interface LinkedServer {

@@ -1,4 +1,4 @@
-import { shellWord } from '../../src/config/ownCommand.js';
+import { shellWord } from '../../src/util/shellWord.js';
 import type { dataKinds } from './full/dataKinds.js';
 
 /** Guarantees that hold only under some faults, so that a scenario must ask for them. */

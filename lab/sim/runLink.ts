@@ -16,7 +16,8 @@ import {
 } from './validators.js';
 import { isFault } from './faults.js';
 import type { HistoryPlan, Plan, RevisionsPlan } from './plan.js';
-import { pack, unpack } from '../../src/protocol/pageLinks.js';
+import { pack } from '../../src/protocol/pageLinks.js';
+import { unpack } from './unpackLink.js';
 
 /** A reproducible run, which is determined by its plan and by the bug that is injected into the servers. */
 export interface LinkedRun {

@@ -26,8 +26,3 @@ export class Watchdog {
     if (this.shell.pid !== undefined) this.shell.kill('SIGKILL');
   }
 }
-
-/** A watchdog that kills a process, or a process group if the id is negative. */
-export function killAtExit(pid: number): Watchdog {
-  return new Watchdog(['kill', '-s', 'KILL', '--', String(pid)]);
-}

@@ -7,17 +7,7 @@ export async function pack(value: unknown): Promise<string> {
   return toBase64Url(await through(new CompressionStream('deflate-raw'), bytes));
 }
 
-/** @throws Error if the text was not produced by {@link pack} */
-export async function unpack(text: string): Promise<unknown> {
-  try {
-    const bytes = await through(new DecompressionStream('deflate-raw'), fromBase64Url(text));
-    return JSON.parse(new TextDecoder().decode(bytes));
-  } catch {
-    throw new Error('this link is damaged: a part of it may be missing');
-  }
-}
-
-async function through(
+export async function through(
   stream: { readonly readable: ReadableStream; readonly writable: WritableStream },
   bytes: Uint8Array,
 ): Promise<Uint8Array> {
@@ -32,12 +22,6 @@ async function through(
 function toBase64Url(bytes: Uint8Array): string {
   const text = Array.from(bytes, (byte) => String.fromCharCode(byte)).join('');
   return btoa(text).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
-}
-
-function fromBase64Url(text: string): Uint8Array {
-  return Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (character) =>
-    character.charCodeAt(0),
-  );
 }
 
 /** The initial state of a server in a simulation. */

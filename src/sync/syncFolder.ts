@@ -268,7 +268,9 @@ class Sync {
         header.cluster === undefined ? undefined : { last: header.cluster, now: cluster ?? 'unknown' },
     });
     if (this.isHeld(failedChecks)) return failedChecks.filter(({ kind }) => !allowed.has(kind));
-    if (this.options.isProfileImplied === true && (marker === undefined || problem !== undefined))
+    // An older base with a prefix does not show whether the folder was last synced as a tree.
+    const isNewProfile = marker === undefined || problem !== undefined || (isOlder && prefix !== undefined);
+    if (this.options.isProfileImplied === true && isNewProfile)
       refuseDotfiles(plan(trees, this.options), this.rules.current.problem);
     if (failedChecks.length > 0) state.forgetBase(usableBase(trees, failedChecks));
     if (isCopied) this.distrustCopy(state, view.scan);

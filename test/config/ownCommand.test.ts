@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { join } from 'node:path';
-import { toolCommand } from '../../src/config/ownCommand.js';
+import { toolCommand } from '../../lab/kit/toolCommand.js';
 import { root } from '../../lab/cluster/program.js';
 
 describe('the command that runs a tool again', () => {

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
-import { shellWord } from '../../../src/config/ownCommand.js';
+import { shellWord } from '../../../src/util/shellWord.js';
 import { confinedCommand, confinedEnvironment, unconfined, type Confinement } from './confinement.js';
 import { wordsOf } from './template.js';
 

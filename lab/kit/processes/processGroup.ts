@@ -1,6 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
-import { killAtExit, type Watchdog } from '../../../src/process/watchdog.js';
+import { type Watchdog } from '../../../src/process/watchdog.js';
+import { killAtExit } from './killAtExit.js';
 
 /** The exit code, or the name of the signal that ended the process. */
 export type ExitStatus = number | NodeJS.Signals;

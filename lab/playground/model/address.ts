@@ -2,7 +2,7 @@ import { effect, signal } from '@preact/signals';
 import type { Replay } from '../../kit/runRecord.js';
 import { readTraceLink, TRACE_PREFIX } from '../../explore/traceLink.js';
 import { canPageReplay, readRunLink, RUN_PREFIX } from '../../sim/runLink.js';
-import { unpack } from '../../../src/protocol/pageLinks.js';
+import { unpack } from '../../sim/unpackLink.js';
 import { recordingOfTrace } from './explored.js';
 import { FREE_PLAY, type PageModel } from './model.js';
 import { MOMENT_PREFIX, POSITION_MAX, readLink } from './permalink.js';

@@ -1,5 +1,6 @@
 import { bugs } from '../../sim/bugs.js';
-import { pack, unpack, PREFIX, packStart } from '../../../src/protocol/pageLinks.js';
+import { pack, PREFIX, packStart } from '../../../src/protocol/pageLinks.js';
+import { unpack } from '../../sim/unpackLink.js';
 import { isIntegerIn, unpackStart } from './linkedStart.js';
 import { type Action, CLIENTS, actionKinds, subjectOf } from './actions.js';
 import type { PlacedAction } from './history.js';

@@ -2,7 +2,7 @@ import { computed } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { Entry } from '../../../src/raft/types.js';
 import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
-import { termColour } from '../../../src/dashboard/roleShape.js';
+import { termColour } from './termColour.js';
 import { isPhone } from './controls.js';
 import type { ServerPicture } from '../model/view.js';
 import type { NarrationLine } from '../model/narration.js';

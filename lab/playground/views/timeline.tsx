@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { seconds } from '../../../src/dashboard/format.js';
-import { termColour } from '../../../src/dashboard/roleShape.js';
+import { termColour } from './termColour.js';
 import type { Action } from '../model/actions.js';
 import { clientName } from '../model/calls.js';
 import { onActivation } from './controls.js';

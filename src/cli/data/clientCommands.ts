@@ -8,7 +8,6 @@ import { messageOf } from '../../util/errors.js';
 import {
   addOutputFlags,
   CommandError,
-  EXIT,
   type Session,
   clientCommand,
   print,
@@ -18,6 +17,7 @@ import {
   suggest,
   writeCommand,
   type ClientFlags,
+  UsageError,
 } from '../shared/command.js';
 import { getFile, listFiles } from '../shared/fileListing.js';
 import { givenHashes, type ValueFlags } from '../shared/givenValues.js';
@@ -75,7 +75,7 @@ export function fileCommands(program: Command): void {
     .action((config: string, name: string, version: string, texts: string[], flags: Flags) =>
       withClient(config, flags, async (session) => {
         if (!/^-?\d{1,15}$/.test(version))
-          throw new CommandError(`VERSION must be a whole number, got ${version}`, EXIT.usage);
+          throw new UsageError(`VERSION must be a whole number, got ${version}`);
         const applied = await session.client.updateFile(
           name,
           Number(version),
@@ -119,9 +119,8 @@ export function faultCommands(program: Command): void {
     .action((config: string, which: string, { timeout }: { timeout: number }) =>
       withClient(config, { timeout }, async ({ cluster, client }) => {
         if (!/^(?:all|leader|-?\d*)$/.test(which))
-          throw new CommandError(
+          throw new UsageError(
             `restore takes the id of a crashed server, or "all", not ${JSON.stringify(which)}; for a file use undelete or revert, and for a backup use backup restore`,
-            EXIT.usage,
           );
         const servers = which === 'all' ? cluster.servers : [serverOf(cluster, which)];
         const failures: string[] = [];

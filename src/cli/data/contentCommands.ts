@@ -14,12 +14,12 @@ import {
   writeCommand,
   clientCommand,
   CommandError,
-  EXIT,
   print,
   printBytes,
   terminalText,
   withClientOf,
   type ClientFlags,
+  UsageError,
 } from '../shared/command.js';
 import { keepPrivate } from './privateFile.js';
 import { carried } from './clientCommands.js';
@@ -49,7 +49,7 @@ export function contentCommands(program: Command): void {
     .argument('[name]', 'its name in the store (default: the last part of its path)', newFileName)
     .action(async (config: string, path: string, given: string | undefined, flags: Flags) => {
       if (path === '-' && given === undefined)
-        throw new CommandError('stdin has no name: give the name to store it under after the -', EXIT.usage);
+        throw new UsageError('stdin has no name: give the name to store it under after the -');
       const source = await sourceAt(path);
       await withContents(config, flags, (contents) => put(contents, given ?? basename(path), source));
     });
@@ -106,20 +106,20 @@ async function sourceAt(path: string): Promise<Source> {
       codeOf(error) === 'ENOENT'
         ? 'there is no such file: give the path of a local file, or use kv set to store a value under a key'
         : `cannot be read (${messageOf(error)})`;
-    throw new CommandError(`${path}: ${reason}`, EXIT.usage);
+    throw new UsageError(`${path}: ${reason}`);
   });
   const status = await file.stat();
   const { size, mode } = status;
   if (status.isFile()) return { chunks: file.createReadStream(), size, mode: mode & 0o777, mayBeEmpty: true };
   if (!status.isDirectory()) return { chunks: file.createReadStream(), size, mayBeEmpty: path === devNull };
   await file.close();
-  throw new CommandError(`${path} is a directory: use sync to store a whole folder`, EXIT.usage);
+  throw new UsageError(`${path} is a directory: use sync to store a whole folder`);
 }
 
 async function put(contents: FileContents, name: string, source: Source): Promise<void> {
   const { chunks, size, mode, mayBeEmpty = false } = source;
   if (size > FILE_BYTES_MAX)
-    throw new CommandError(`a file can have at most ${FILE_BYTES_MAX} bytes: split it`, EXIT.usage);
+    throw new UsageError(`a file can have at most ${FILE_BYTES_MAX} bytes: split it`);
   const tooLong = (bytesMax: number): string =>
     `at most ${bytesMax} bytes can be read from a pipe: store a file`;
   if (mode !== undefined) await keepPrivate(contents, name, mode);
@@ -132,9 +132,8 @@ async function put(contents: FileContents, name: string, source: Source): Promis
         yield block;
       }
       if (bytes === 0 && !mayBeEmpty)
-        throw new CommandError(
+        throw new UsageError(
           `the input is empty, so nothing was stored; to store an empty file, run: surfstore put ${devNull} ${shellWord(name)}`,
-          EXIT.usage,
         );
     }
     return contents.write(name, blocks());

@@ -16,7 +16,6 @@ import { counted } from '../../util/format.js';
 import {
   clientCommand,
   CommandError,
-  EXIT,
   parseCount,
   parseTimeToLive,
   print,
@@ -26,6 +25,7 @@ import {
   withClientOf,
   writeCommand,
   type ClientFlags,
+  UsageError,
 } from '../shared/command.js';
 import { givenItem, givenPlainValue, givenValue, intact, type ValueFlags } from '../shared/givenValues.js';
 import { exportCommand } from '../exchange/exportCommand.js';
@@ -150,10 +150,7 @@ function deleteCommand(kv: Command): void {
     .action((config: string, key: string, flags: Flags) => {
       const { prefix = false, all = false } = flags;
       if (all ? !prefix : prefix && key === '')
-        throw new CommandError(
-          "to delete every key, give the empty prefix '' with both --prefix and --all",
-          EXIT.usage,
-        );
+        throw new UsageError("to delete every key, give the empty prefix '' with both --prefix and --all");
       if (prefix)
         return withMetadataClient(config, flags, async (client) =>
           print(`deleted ${counted(await client.deletePrefix(key, { all }), 'key')}`),

@@ -9,13 +9,13 @@ import { exitCodeOf, onStopSignal } from '../../process/signals.js';
 import { messageOf } from '../../util/errors.js';
 import {
   CommandError,
-  EXIT,
   parseDuration,
   parseTimeToLive,
   type Session,
   warn,
   withClientOf,
   writeCommand,
+  UsageError,
 } from '../shared/command.js';
 import { LockedCommand } from './lock/lockedCommand.js';
 
@@ -61,7 +61,7 @@ async function runLocked(
   words: readonly string[],
   { ttl, wait, value: given }: LockFlags,
 ): Promise<void> {
-  if (words[0] === '') throw new CommandError('the command is empty', EXIT.usage);
+  if (words[0] === '') throw new UsageError('the command is empty');
   const onWait = waitExplainer(key);
   // This read also reports a cluster that is down, which a lock would wait for.
   const [holder] = (await client.getRecords({ keys: [key] })).keys;

@@ -14,13 +14,13 @@ import { messageOf } from '../../util/errors.js';
 import {
   clientCommand,
   CommandError,
-  EXIT,
   print,
   printJsonLines,
   warn,
   withClientOf,
   writeCommand,
   type ClientFlags,
+  UsageError,
 } from '../shared/command.js';
 import { newFileName } from './contentCommands.js';
 import { givenJsonOrLines } from '../shared/givenValues.js';
@@ -120,15 +120,14 @@ function transactionIn(json: JsonValue): Transaction {
   const { steps, timeout_ms: timeoutMs = 0, ...options } = given;
   const areKnown = Object.keys(options).every((name) => name === 'epoch' || name === 'request');
   if (Array.isArray(steps) && typeof timeoutMs === 'number' && areKnown) return given as { steps: Step[] };
-  throw new CommandError(
+  throw new UsageError(
     'a transaction is a list of steps such as [{"key": "a", "ifRevision": 0, "value": 1}], a step on each line, or an ' +
       'object with the members steps and, optionally, epoch, request and the number timeout_ms',
-    EXIT.usage,
   );
 }
 
 async function rename(client: Client, from: string, to: string): Promise<void> {
-  if (from === to) throw new CommandError('the old name and the new name are the same', EXIT.usage);
+  if (from === to) throw new UsageError('the old name and the new name are the same');
   await client.files.move(from, to).catch((error: unknown) => {
     throw isConflict(error) || isNotFound(error)
       ? new CommandError(messageOf(error).replace(/^\w+: /, ''))

@@ -35,7 +35,7 @@ import type { SyncOptions, SyncResult } from '../../sync/syncOptions.js';
 import { RELEASE, type Release } from '../../sync/folder/uncoveredPaths.js';
 import { SyncSchedule, WATCH_TIMES, watchStore } from '../../sync/watch/watch.js';
 import { CLUSTER_HELP, notACluster, readCluster } from '../shared/clusterArgument.js';
-import { EXIT, CommandError, parseDuration, NOTE_HELP, parseNote } from '../shared/command.js';
+import { EXIT, CommandError, parseDuration, NOTE_HELP, parseNote, UsageError } from '../shared/command.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
 
 /** Exit codes of a sync, besides those of all commands. The contract lists these names; `brake` is a safety check. */
@@ -157,7 +157,7 @@ async function run(path: string, args: SyncArguments): Promise<void> {
       await release?.();
     }
   } catch (error) {
-    if (isOfFolder(error)) throw new CommandError(error.message, EXIT.usage);
+    if (isOfFolder(error)) throw new UsageError(error.message);
     throw stopper.explain(error);
   } finally {
     stopper.end();

@@ -1,7 +1,7 @@
 // Keeps `--delete-missing` from deleting keys that a file lacks only because it does not cover them.
 import type { Plan } from '../../revert/plan.js';
 import { counted } from '../../util/format.js';
-import { CommandError, EXIT } from '../shared/command.js';
+import { UsageError } from '../shared/command.js';
 import type { KeyFile } from './keyFile.js';
 import { findCommonPrefix } from './listings.js';
 
@@ -25,10 +25,9 @@ export function limitDeletions(
     else if (step.delete === true) deleted.push(name);
   const refuse = (names: readonly string[], reason: string, advice: string, isCertain = false): void => {
     if (names.length === 0 || (isAssumedComplete && !isCertain)) return;
-    throw new CommandError(
+    throw new UsageError(
       `--delete-missing would delete ${counted(names.length, 'key')}, such as ${JSON.stringify(names[0])}, but ${title} ${reason}; ` +
         `${advice}${isCertain ? '' : ', or add --assume-complete'}; nothing was written`,
-      EXIT.usage,
     );
   };
 

@@ -19,7 +19,15 @@ import { counted } from '../../util/format.js';
 import { withContents } from '../data/contentCommands.js';
 import { type AbsentFlags, absentOption } from '../operate/absentBlocks.js';
 import { refuseMistakenCluster } from '../shared/clusterArgument.js';
-import { clientCommand, type ClientFlags, CommandError, EXIT, print, warn } from '../shared/command.js';
+import {
+  clientCommand,
+  type ClientFlags,
+  CommandError,
+  EXIT,
+  print,
+  warn,
+  UsageError,
+} from '../shared/command.js';
 import type { FileContents } from '../shared/fileContents.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { KeyFile } from './keyFile.js';
@@ -85,22 +93,20 @@ function failAsDiff(error: unknown, advice = ''): never {
     error instanceof ClientError
       ? error.code === 'noLeader' || error.code === 'deadline'
       : error instanceof CommandError && error.exitCode !== EXIT.failure;
-  throw hasOwnCode ? error : new CommandError(messageOf(error) + advice, EXIT.usage);
+  throw hasOwnCode ? error : new UsageError(messageOf(error) + advice);
 }
 
 async function diff(config: string, given: string, flags: Flags, command: Command): Promise<void> {
   if ((flags.at ?? flags.fromBackup ?? flags.file) === undefined)
-    throw new CommandError('say what to compare with: --at, --from-backup or --file', EXIT.usage);
+    throw new UsageError('say what to compare with: --at, --from-backup or --file');
   if (flags.file === undefined && (flags.format ?? flags.prefix ?? flags.stripPrefix) !== undefined)
-    throw new CommandError(
+    throw new UsageError(
       '--format, --prefix and --strip-prefix need --file; to compare only some names, give their prefix as an argument',
-      EXIT.usage,
     );
   const prefix = command.args.length > 1 ? given : (flags.prefix ?? '');
   if (!prefix.startsWith(flags.prefix ?? '') && flags.prefix?.startsWith(prefix) === false)
-    throw new CommandError(
+    throw new UsageError(
       `no name of the file can begin with ${JSON.stringify(prefix)}, because --prefix is put in front of them first`,
-      EXIT.usage,
     );
   treatOutputAs('comparison');
   const chosen = (['files', 'keys'] as const).filter((of) => flags[of] === true);

@@ -5,7 +5,7 @@ import { STEPS_MAX } from '../../protocol/records.js';
 import type { Comparison, Plan } from '../../revert/plan.js';
 import { counted } from '../../util/format.js';
 import { withContents } from '../data/contentCommands.js';
-import { type ClientFlags, CommandError, EXIT, parseCount, warn, writeCommand } from '../shared/command.js';
+import { type ClientFlags, parseCount, warn, writeCommand, UsageError } from '../shared/command.js';
 import { WriteLedger } from '../undo/writeLedger.js';
 import { limitDeletions } from './deletions.js';
 import { historyBytesOf, planImport, requireSizes } from './importPlan.js';
@@ -60,22 +60,17 @@ function parseTransactionKeys(text: string): number {
 async function importKeys(config: string, path: string, flags: Flags): Promise<void> {
   const { deleteMissing: prefix, all = false, dryRun = false, timeout, note = 'kv import' } = flags;
   if (all ? prefix === undefined : prefix === '')
-    throw new CommandError(
-      "to delete every key that the file lacks, give both --delete-missing '' and --all",
-      EXIT.usage,
-    );
+    throw new UsageError("to delete every key that the file lacks, give both --delete-missing '' and --all");
   if (prefix?.startsWith(flags.prefix ?? '') === false)
-    throw new CommandError(
+    throw new UsageError(
       `--delete-missing cannot reach beyond --prefix; give it a prefix that begins with ${JSON.stringify(flags.prefix)}`,
-      EXIT.usage,
     );
-  if (flags.patch === true && !dryRun) throw new CommandError('--patch needs --dry-run', EXIT.usage);
+  if (flags.patch === true && !dryRun) throw new UsageError('--patch needs --dry-run');
   const file = await KeyFile.read(path, flags);
   const names = [...selectPermanent(file.records, file.title).keys()];
   if (prefix !== undefined && !names.some((name) => name.startsWith(prefix)))
-    throw new CommandError(
+    throw new UsageError(
       `${file.title} has no key that begins with ${JSON.stringify(prefix)}; to delete all those keys, use kv delete --prefix`,
-      EXIT.usage,
     );
   await withContents(config, { timeout, note }, async ({ session, blocks }) => {
     const ledger = new WriteLedger(session.connection);

@@ -7,7 +7,7 @@ import { CLUSTER_KEY, type KeyRecord } from '../../protocol/records.js';
 import { findSyntaxError, notJson } from '../../protocol/valueInput.js';
 import { contentOf } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
-import { CommandError, EXIT, terminalText } from '../shared/command.js';
+import { CommandError, terminalText, UsageError } from '../shared/command.js';
 import { requireExactNumbers } from '../shared/givenValues.js';
 import { nameOf, readLongInput } from '../shared/inputFile.js';
 import { Coverage } from './coverage.js';
@@ -126,7 +126,7 @@ export class KeyFile {
         format === 'json'
           ? error.message
           : `${this.title}, line 1: this is not an export of keys; etcdctl needs -w json`;
-      throw new CommandError(`${reason}; to read a file of settings, add --format ${format}`, EXIT.usage);
+      throw new UsageError(`${reason}; to read a file of settings, add --format ${format}`);
     }
   }
 
@@ -156,9 +156,8 @@ export class KeyFile {
     if (lacksRoom()) processHeap.collect();
     if (!lacksRoom()) return;
     const mib = Math.round(processHeap.bytesMax / MIB);
-    throw new CommandError(
+    throw new UsageError(
       `${this.title} does not fit into the heap of ${mib} MiB: ${this.adviceOnSize}, or set NODE_OPTIONS=--max-old-space-size=${4 * mib}`,
-      EXIT.usage,
     );
   }
 
@@ -231,6 +230,6 @@ export class KeyFile {
   }
 
   private refuseLine(line: number, reason: string): CommandError {
-    return new CommandError(`${this.title}, line ${line}: ${terminalText(reason, true)}`, EXIT.usage);
+    return new UsageError(`${this.title}, line ${line}: ${terminalText(reason, true)}`);
   }
 }

@@ -1,6 +1,6 @@
 // The flags with which `kv import` and `diff --file` read a file of keys.
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { CommandError, EXIT } from '../shared/command.js';
+import { UsageError } from '../shared/command.js';
 import { SETTINGS_FORMATS, type SettingsFormat } from './settings/setting.js';
 
 const ENDS_IN_WORD = /[\p{L}\p{N}]$/u;
@@ -37,9 +37,8 @@ function parsePrefix(text: string): string {
 /** Without a final slash, two words would be joined, or two slashes would meet. @throws CommandError */
 export function requireSeparators({ prefix = '', stripPrefix = '' }: KeyFileFlags): void {
   if (ENDS_IN_WORD.test(prefix) === ENDS_IN_WORD.test(stripPrefix)) return;
-  throw new CommandError(
+  throw new UsageError(
     `${ENDS_IN_WORD.test(prefix) ? '--prefix' : '--strip-prefix'} does not end with a separator; add the slash. ` +
       'If the names begin with a slash, end both flags with one, as in --strip-prefix / --prefix /prod/',
-    EXIT.usage,
   );
 }

@@ -32,7 +32,7 @@ const SIGNATURES = [
   ['header/revision', 'kvs'],
   ['header/revision', 'header/raft_term'],
   ['ClusterID', 'MemberID', 'RaftTerm'],
-  ['name', 'value', 'revision'],
+  ['name', 'value', 'revision', 'created', 'version'],
 ];
 
 /** Whether these settings are the members of an export, or of the answer of etcd. */

@@ -14,7 +14,7 @@ import { saveBackup } from '../../backup/save.js';
 import { blocksText, namesUsing, SavedBlocks } from '../../backup/savedBlocks.js';
 import { blockLocationOf } from '../../config/bucketLocation.js';
 import { type ClusterConfig, serverOf } from '../../config/clusterFile.js';
-import { shellWord } from '../../config/ownCommand.js';
+import { shellWord } from '../../util/shellWord.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import type { Moment } from '../../protocol/history.js';
 import { BlockStoreFullError } from '../../server/blocks/blockStore.js';
@@ -26,7 +26,7 @@ import { messageOf } from '../../util/errors.js';
 import { counted } from '../../util/format.js';
 import { parseAge, parseInterval } from '../shared/age.js';
 import { CLUSTER_HELP, findMembers, readCluster } from '../shared/clusterArgument.js';
-import { CommandError, EXIT, parseDuration, print, warn } from '../shared/command.js';
+import { CommandError, EXIT, parseDuration, print, warn, UsageError } from '../shared/command.js';
 import { MOMENT_HELP, parseMoment, timeText } from '../shared/moment.js';
 import { withProgress } from '../shared/progress.js';
 import { type AbsentFlags, absentOption, requireContents } from './absentBlocks.js';
@@ -270,7 +270,7 @@ function newestIn(directory: string): string | undefined {
 }
 
 async function extract(path: string, prefix: string, to: string, at: Moment | undefined): Promise<void> {
-  if (to === '') throw new CommandError('--to needs a directory', EXIT.usage);
+  if (to === '') throw new UsageError('--to needs a directory');
   const backup = await readMoment(path, at, '--at', at === undefined);
   if ('period' in backup || at !== undefined) warn(foundText(backup));
   else if (backup.file !== path) warn(`using the newest backup, ${backup.file}`);
@@ -291,7 +291,7 @@ async function extract(path: string, prefix: string, to: string, at: Moment | un
 
 async function prune(folder: string, flags: PruneFlags): Promise<void> {
   if (flags.keepLast === undefined && flags.keepWithin === undefined)
-    throw new CommandError('say which backups to keep: give --keep-last, --keep-within or both', EXIT.usage);
+    throw new UsageError('say which backups to keep: give --keep-last, --keep-within or both');
   const { files, changes, blocks, bytes, kept, unreadable, damage, spared } = await pruneBackups(
     folder,
     flags,
@@ -326,15 +326,14 @@ function parseCount(text: string): number {
 
 async function restore(file: string, config: string, id: string, flags: RestoreFlags): Promise<void> {
   const { blocks, reusePrefix, allowMissingBlocks, firstRevision } = flags;
-  if (reusePrefix === true && blocks === undefined)
-    throw new CommandError('--reuse-prefix needs --blocks', EXIT.usage);
+  if (reusePrefix === true && blocks === undefined) throw new UsageError('--reuse-prefix needs --blocks');
   const cluster = readCluster(config);
   const directories = directoriesOf(cluster, id, flags.dataDir);
   const bucket = blocks === undefined ? undefined : new S3BlockStore(blockLocationOf(blocks, process.env));
   try {
     const isChosen = flags.at !== undefined || hasRecordedChanges(file);
     if (!isChosen && isDirectory(file))
-      throw new CommandError(`${file} is a directory; name one of the .jsonl files in it`, EXIT.usage);
+      throw new UsageError(`${file} is a directory; name one of the .jsonl files in it`);
     const backup = await readMoment(file, flags.at, '--at', allowMissingBlocks !== true);
     if (flags.at === undefined && 'period' in backup)
       requireRevision(backup, backup.period.end.through.revision, '--at');

@@ -32,6 +32,7 @@ import {
   withClientOf,
   terminalText,
   warn,
+  UsageError,
 } from '../shared/command.js';
 import { VERIFY_BLOCK_BYTES } from './folderBlocks.js';
 import { withProgress } from '../shared/progress.js';
@@ -210,7 +211,7 @@ function sweptSummary(swept: readonly SweepOutcome[], dryRun: boolean): string {
 async function verify(config: string, flags: VerifyFlags): Promise<void> {
   const { repair = false, from, blockSize: size, output, timeout } = flags;
   if (from !== undefined && !repair)
-    throw new CommandError('--from needs --repair: it stores what the folder holds', EXIT.usage);
+    throw new UsageError('--from needs --repair: it stores what the folder holds');
   const run = async ({ cluster, connection, client }: Session<SurfStoreClient>): Promise<void> => {
     const { id } = await client.findLeader();
     const { clusterLevel = 0, files: filesExpected } = await client.status(id);

@@ -6,7 +6,7 @@ import { withoutPlaceholders } from '../../config/placeholder.js';
 import { COMMON_NAME_FORM, isCommonName } from '../../config/tokensFile.js';
 import { codeOf } from '../../util/errors.js';
 import { readCluster } from '../shared/clusterArgument.js';
-import { CommandError, EXIT, print } from '../shared/command.js';
+import { CommandError, print, UsageError } from '../shared/command.js';
 
 interface CertsFlags {
   readonly caKey?: string;
@@ -103,10 +103,7 @@ function caKeyPathOf(directory: string, given: string | undefined): string {
   const beside = `${full}-ca.key`;
   const path = given ?? (isAbsolute(directory) ? beside : relative('.', beside));
   if (!resolve(path).startsWith(full.endsWith(sep) ? full : full + sep)) return path;
-  throw new CommandError(
-    `${path} would be copied to the servers with ${directory}; choose another --ca-key`,
-    EXIT.usage,
-  );
+  throw new UsageError(`${path} would be copied to the servers with ${directory}; choose another --ca-key`);
 }
 
 function collect(value: string, earlier: readonly string[] = []): string[] {

@@ -12,7 +12,7 @@ import { GAPS, momentText } from '../../protocol/allChanges.js';
 import type { Moment } from '../../protocol/history.js';
 import { counted } from '../../util/format.js';
 import { FIND_MS, findMembers } from '../shared/clusterArgument.js';
-import { CommandError, EXIT, print, warn } from '../shared/command.js';
+import { CommandError, print, warn, UsageError } from '../shared/command.js';
 import { timeText } from '../shared/moment.js';
 import { withProgress } from '../shared/progress.js';
 import { type AbsentFlags, requireContents } from './absentBlocks.js';
@@ -112,7 +112,7 @@ export async function readMoment(
   needsBlocks: boolean,
 ): Promise<FoundBackup> {
   if (flag === '--at' && at !== undefined && statSync(path, { throwIfNoEntry: false })?.isFile() === true)
-    throw new CommandError(`${path} has only one moment; with --at, name its directory`, EXIT.usage);
+    throw new UsageError(`${path} has only one moment; with --at, name its directory`);
   const read = (): Promise<FoundBackup> => readBackupAt(path, at, { needsBlocks, warn });
   const backup = await withProgress('reading the backup', '', read);
   if ('period' in backup && at === undefined) {
@@ -123,7 +123,7 @@ export async function readMoment(
   }
   if ('period' in backup || typeof at !== 'string' || backup.header.time <= at) return backup;
   const advice = 'name the directory of the backups, or an earlier file';
-  throw new CommandError(`${foundText(backup)}, which is after ${flag}; ${advice}`, EXIT.usage);
+  throw new UsageError(`${foundText(backup)}, which is after ${flag}; ${advice}`);
 }
 
 /** @throws CommandError if the reader has gone back before this revision, to a moment whose blocks it has */

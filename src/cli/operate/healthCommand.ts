@@ -20,12 +20,12 @@ import {
 } from '../shared/clusterArgument.js';
 import {
   addOutputFlags,
-  CommandError,
   EXIT,
   parseDuration,
   print,
   terminalText,
   type ExitCode,
+  UsageError,
 } from '../shared/command.js';
 import { askListed, nonMembersAmong, splitAmong } from '../shared/listedClusters.js';
 import { SampleRelay } from './sampleRelay.js';
@@ -149,9 +149,7 @@ async function pollHealth(
 
 /** A denial must not end with exit code 1, which would mean degraded. */
 function rethrowDenialAsUsage(error: unknown): never {
-  throw error instanceof ClientError && error.code === 'denied'
-    ? new CommandError(error.message, EXIT.usage)
-    : error;
+  throw error instanceof ClientError && error.code === 'denied' ? new UsageError(error.message) : error;
 }
 
 /** The status to report if the listed servers are not the members of one cluster; otherwise undefined. */
@@ -200,7 +198,7 @@ async function sampleAll(connections: Target['connections'], cluster: FoundMembe
   try {
     denials.check();
   } catch (error) {
-    throw new CommandError(messageOf(error), EXIT.usage);
+    throw new UsageError(messageOf(error));
   }
   return answers;
 }

@@ -6,7 +6,7 @@ import { clusterReportIn, type ClusterReport } from '../../protocol/clusterRepor
 import type { ParsedValue } from '../../wire/xmlrpc/index.js';
 import { pushAll } from '../../util/arrays.js';
 import { findCluster } from '../shared/clusterArgument.js';
-import { clientCommand, CommandError, EXIT, print } from '../shared/command.js';
+import { clientCommand, CommandError, EXIT, print, UsageError } from '../shared/command.js';
 import { splitAmong } from '../shared/listedClusters.js';
 
 const STEP_MS = 250;
@@ -39,7 +39,7 @@ async function bootstrap(
     const { values, problems } = await callAll(connections, servers, 'surfstore.status');
     const reports = [...values].map(([id, status]) => reportOf(id, status));
     const split = splitAmong(reports);
-    if (split !== undefined) throw new CommandError(`${split.problem}: see surfstore health`, EXIT.usage);
+    if (split !== undefined) throw new UsageError(`${split.problem}: see surfstore health`);
     const member = reports.find(({ cluster }) => cluster !== '');
     if (member !== undefined)
       return hasBegun
@@ -87,21 +87,16 @@ async function callAll(
 function reportOf(id: number, status: ParsedValue): ClusterReport {
   const report = clusterReportIn(status);
   if (report?.id === id) return report;
-  throw new CommandError(
-    `another server answers at the address of server ${id}: check the cluster file`,
-    EXIT.usage,
-  );
+  throw new UsageError(`another server answers at the address of server ${id}: check the cluster file`);
 }
 
 function requireNew({ id, isNew, members }: ClusterReport, servers: readonly ServerInfo[]): void {
   if (!isNew)
-    throw new CommandError(
+    throw new UsageError(
       `server ${id} has no empty data directory; init is for servers with --data-dir and --join`,
-      EXIT.usage,
     );
   if (members?.join() !== servers.map((server) => server.id).join())
-    throw new CommandError(
+    throw new UsageError(
       `the cluster file of server ${id} lists other servers: use the same file everywhere`,
-      EXIT.usage,
     );
 }

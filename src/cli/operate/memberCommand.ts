@@ -23,10 +23,10 @@ import {
   addOutputFlags,
   clientCommand,
   CommandError,
-  EXIT,
   parseDuration,
   print,
   warn,
+  UsageError,
 } from '../shared/command.js';
 import { askListed, splitAmong } from '../shared/listedClusters.js';
 import { clusterFileOf, membersTable } from './memberOutput.js';
@@ -203,16 +203,14 @@ function reportVoters({ members }: ClusterMembers): void {
 /** @throws CommandError, ConfigError */
 function lineOf(config: string, id: number): Line {
   if (!existsSync(config))
-    throw new CommandError(
+    throw new UsageError(
       `${config} is not a cluster file: this command takes the address of server ${id} from its line in that file`,
-      EXIT.usage,
     );
   const cluster = readCluster(config);
   const server = id < cluster.servers.length ? serverOf(cluster, String(id)) : undefined;
   if (server !== undefined && !isPlaceholder(server)) return { id, address: addressOf(server) };
-  throw new CommandError(
+  throw new UsageError(
     `${config} has no address for server ${id}: write "metadata${id}: HOST:PORT" as metadata line ${id + 1}, with M at least ${id + 1}`,
-    EXIT.usage,
   );
 }
 
@@ -288,7 +286,7 @@ async function withMembers(
   // A stray server without a leader cannot take the command, and must not prevent its own removal.
   const split = splitAmong(reports.filter(({ knowsLeader }) => knowsLeader));
   if (split !== undefined)
-    throw new CommandError(`${split.problem} (${split.notes.join('; ')}): ${split.next}`, EXIT.usage);
+    throw new UsageError(`${split.problem} (${split.notes.join('; ')}): ${split.next}`);
   const client = new SurfStoreClient({ servers: await located({ servers, newest }), deadlineMs });
   try {
     await action(client, newest);

@@ -10,7 +10,7 @@ import type { StoredState } from '../../driver/storage.js';
 import { openDirectory } from '../../server/storage/dataDirectory.js';
 import { explained, firstRevisionOption } from './backupCommand.js';
 import { readCluster } from '../shared/clusterArgument.js';
-import { CommandError, EXIT, print } from '../shared/command.js';
+import { print, UsageError } from '../shared/command.js';
 import { withCluster } from '../shared/advice.js';
 
 interface RecoverFlags {
@@ -52,7 +52,7 @@ async function run(
 ): Promise<void> {
   const cluster = readCluster(config);
   const server = serverOf(cluster, id);
-  const nothing = new CommandError(`${dataDir} holds nothing to recover`, EXIT.usage);
+  const nothing = new UsageError(`${dataDir} holds nothing to recover`);
   // Opening a missing directory would create it.
   if (!existsSync(dataDir)) throw nothing;
   const { storage, isEmpty } = await openDirectory(cluster, server, dataDir, clusterName);

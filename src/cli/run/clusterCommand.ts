@@ -7,7 +7,7 @@ import { SurfStoreClient } from '../../client/index.js';
 import { mainProgram } from '../../config/builtFiles.js';
 import { readClusterFile, type ClusterConfig } from '../../config/clusterFile.js';
 import type { ServerOptions } from '../../config/options.js';
-import { shellWord } from '../../config/ownCommand.js';
+import { shellWord } from '../../util/shellWord.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import { tlsPathsIn } from '../../config/tlsFiles.js';
 import { watchedTokens } from '../../config/tokensFile.js';

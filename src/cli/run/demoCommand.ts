@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { shellWord } from '../../config/ownCommand.js';
+import { shellWord } from '../../util/shellWord.js';
 import { messageOf } from '../../util/errors.js';
 import { freePorts } from '../../wire/net/freePorts.js';
 import { runCluster } from './clusterCommand.js';

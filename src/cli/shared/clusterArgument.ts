@@ -7,7 +7,7 @@ import { discoverServers } from '../../client/cluster/discovery.js';
 import type { ServerInfo } from '../../client/index.js';
 import { MemberSurvey, type MembersAnswer } from '../../client/cluster/memberSurvey.js';
 import { ConfigError, readClusterFile, type ClusterConfig } from '../../config/clusterFile.js';
-import { shellWord } from '../../config/ownCommand.js';
+import { shellWord } from '../../util/shellWord.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import { shown } from '../../config/savedText.js';
 import { sharedAddresses } from '../../wire/net/addressBook.js';

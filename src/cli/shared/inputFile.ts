@@ -6,7 +6,7 @@ import { standardInput } from '../../process/stdio.js';
 import { utf8Text } from '../../util/utf8.js';
 import { messageOf } from '../../util/errors.js';
 import { findCluster, FIND_MS } from './clusterArgument.js';
-import { CommandError, EXIT, UsageError } from './command.js';
+import { CommandError, UsageError } from './command.js';
 import { askListed } from './listedClusters.js';
 
 const SPACE = 0x20;
@@ -29,7 +29,7 @@ export async function readInput(file: string, config?: string): Promise<string> 
 export async function readLongInput(file: string, mibMax: number, advice: string): Promise<string> {
   const requireSize = (bytes = 0): void => {
     if (bytes > mibMax * 1024 * 1024)
-      throw new CommandError(`${nameOf(file)} is larger than ${mibMax} MiB: ${advice}`, EXIT.usage);
+      throw new UsageError(`${nameOf(file)} is larger than ${mibMax} MiB: ${advice}`);
   };
   if (file !== '-') requireSize((await stat(file).catch(() => undefined))?.size);
   const chunks: Buffer[] = [];
@@ -78,7 +78,7 @@ async function* chunksOf(file: string): AsyncIterable<Buffer> {
   try {
     yield* file === '-' ? standardInput() : createReadStream(file);
   } catch (error) {
-    throw new CommandError(`cannot read ${nameOf(file)}: ${messageOf(error)}`, EXIT.usage);
+    throw new UsageError(`cannot read ${nameOf(file)}: ${messageOf(error)}`);
   }
 }
 

@@ -9,7 +9,7 @@ import {
 import { HISTORY_BYTES, HISTORY_BYTES_MAX } from '../../protocol/history.js';
 import { parseAge, refuseBareMinutes } from '../shared/age.js';
 import { findMembers, FIND_MS } from '../shared/clusterArgument.js';
-import { addOutputFlags, clientCommand, CommandError, EXIT, print, warn } from '../shared/command.js';
+import { addOutputFlags, clientCommand, print, warn, UsageError } from '../shared/command.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { withMetadataClient } from '../data/revisionCommands.js';
 import { listHeapWarnings, viewCluster } from '../operate/statusCommand.js';
@@ -82,10 +82,7 @@ export function historyCommand(program: Command): void {
     .action((config: string, flags: CompactFlags) => {
       const { files, keys, before, all } = flags;
       if ((before ?? all) === undefined)
-        throw new CommandError(
-          'a compaction cannot be undone: give either --before WHEN or --all',
-          EXIT.usage,
-        );
+        throw new UsageError('a compaction cannot be undone: give either --before WHEN or --all');
       return printStatus(config, flags, (client) =>
         client.compactHistory({
           ...(files !== keys && { of: files === true ? 'files' : 'keys' }),

@@ -6,7 +6,7 @@ import type { MetadataClient, Moment, NameSpace } from '../../client/index.js';
 import type { Activity } from '../../protocol/activity.js';
 import { type Version, versionsOf } from '../../protocol/pagedReads.js';
 import type { Scope } from '../../revert/plan.js';
-import { CommandError, EXIT, warn } from '../shared/command.js';
+import { warn, UsageError } from '../shared/command.js';
 import { otherSpaceHint } from '../shared/hints.js';
 
 export interface LogSource {
@@ -35,7 +35,7 @@ export function historySource(client: MetadataClient): LogSource {
 
 export function backupSource(directory: string): LogSource {
   if (!hasRecordedChanges(directory))
-    throw new CommandError(`${directory} is not a directory of backup follow`, EXIT.usage);
+    throw new UsageError(`${directory} is not a directory of backup follow`);
   const catalog = readCatalog(directory);
   return {
     title: 'the backup',

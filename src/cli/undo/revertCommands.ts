@@ -16,7 +16,7 @@ import { RevertError } from '../../revert/store.js';
 import { explained } from '../operate/backupCommand.js';
 import { foundText, readMoment } from '../operate/followCommand.js';
 import { FIND_MS, findMembers } from '../shared/clusterArgument.js';
-import { CommandError, EXIT, UsageError, warn, writeCommand, type ClientFlags } from '../shared/command.js';
+import { CommandError, UsageError, warn, writeCommand, type ClientFlags } from '../shared/command.js';
 import { withContents, fileName } from '../data/contentCommands.js';
 import type { FileContents } from '../shared/fileContents.js';
 import { otherSpaceHint } from '../shared/hints.js';
@@ -92,7 +92,7 @@ async function revert(config: string, name: string, flags: Flags): Promise<void>
   const { to, fromBackup } = flags;
   const request = requestOf(name, flags);
   if (fromBackup !== undefined && isFiltering(flags) && to === undefined)
-    throw new CommandError('--by and --by-note need --to, the moment before the changes', EXIT.usage);
+    throw new UsageError('--by and --by-note need --to, the moment before the changes');
   if (typeof to === 'string') warn(`--to means ${timeText(to)}`);
   if (fromBackup !== undefined) await revertToBackup(config, request, flags, fromBackup);
   else if (to !== undefined) await withReverter(config, request, flags, (reverter) => reverter.revert(to));
@@ -110,9 +110,8 @@ async function revertToBackup(
     const { file } = backup;
     const saved = await SavedBlocks.beside(backup.file);
     if (!('period' in backup) && isFiltering(flags))
-      throw new CommandError(
+      throw new UsageError(
         `${file} has no authors, which only backup follow records: omit --by and --by-note`,
-        EXIT.usage,
       );
     if (flags.allowOtherCluster !== true)
       await requireSameCluster(config, backup.header.cluster, flags.timeout);
@@ -144,11 +143,9 @@ async function requireSameCluster(config: string, cluster: ClusterId, timeoutMs 
 
 function requestOf(name: string, flags: Flags): RevertRequest {
   const { prefix = false, keys = false, overwriteExpiring = false } = flags;
-  if (!prefix && name === '')
-    throw new CommandError('the name is empty; to revert all names, add --prefix', EXIT.usage);
-  if (!keys && isAttributesEntry(name)) throw new CommandError(NOT_REVERTIBLE, EXIT.usage);
-  if (!keys && overwriteExpiring)
-    throw new CommandError('only keys expire: --overwrite-expiring needs --keys', EXIT.usage);
+  if (!prefix && name === '') throw new UsageError('the name is empty; to revert all names, add --prefix');
+  if (!keys && isAttributesEntry(name)) throw new UsageError(NOT_REVERTIBLE);
+  if (!keys && overwriteExpiring) throw new UsageError('only keys expire: --overwrite-expiring needs --keys');
   // Scripts read the lines of a plan, so only a terminal gets more.
   const hasPreviews = process.stdout.isTTY;
   return {

@@ -7,7 +7,7 @@ import type { Lock } from '../../../client/index.js';
 import { lockWatchdogProgram } from '../../../config/builtFiles.js';
 import { exitCodeOf } from '../../../process/signals.js';
 import { messageOf } from '../../../util/errors.js';
-import { CommandError, EXIT, warn } from '../../shared/command.js';
+import { CommandError, EXIT, warn, UsageError } from '../../shared/command.js';
 import { nowMs } from './clock.js';
 import { CommandProcesses, statusOf, type CommandScope } from './commandProcesses.js';
 import { inheritedDescriptors } from './inheritedDescriptors.js';
@@ -57,7 +57,7 @@ export class LockedCommand {
     lost.addEventListener('abort', this.terminate);
     try {
       const [code, signal] = await this.start(revision).catch((error: unknown) => {
-        throw new CommandError(`cannot run ${this.words[0] ?? ''}: ${messageOf(error)}`, EXIT.usage);
+        throw new UsageError(`cannot run ${this.words[0] ?? ''}: ${messageOf(error)}`);
       });
       this.wasInterrupted = (await this.lastStop?.isOfJob) === true && signal === 'SIGINT';
       if (this.lastStop !== undefined) await this.awaitChildren(this.lastStop.signal, lost);

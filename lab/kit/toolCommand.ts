@@ -1,8 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join, sep } from 'node:path';
-import { shellWord } from '../util/shellWord.js';
-
-export { shellWord };
+import { shellWord } from '../../src/util/shellWord.js';
 
 /**
  * The command line that starts a tool from the current directory. npm scripts work only in the root of a clone.
