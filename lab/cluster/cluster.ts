@@ -168,7 +168,19 @@ export class Cluster extends LocalCluster<Program | InProcessServer> {
   private argsOf(id: number, flags: readonly string[]): string[] {
     const isRouted = this.layout.route !== undefined;
     const name = isRouted && this.options.isNamed !== false ? ['--cluster-name', 'routed'] : [];
-    return this.serverArgs(id, isRouted ? this.writeConfigOf(id) : this.configFile, [...flags, ...name]);
+    const hasMode =
+      this.options.durable === true || flags.some((flag) => /^--(?:data-dir|in-memory)/.test(flag));
+    // Another release may not know the flag, and does not need it.
+    const needsMode =
+      !hasMode &&
+      this.main === undefined &&
+      flags.some((flag) => /^--(?:etcd|tokens|tls|blocks)\b/.test(flag));
+    const mode = needsMode ? ['--in-memory'] : [];
+    return this.serverArgs(id, isRouted ? this.writeConfigOf(id) : this.configFile, [
+      ...flags,
+      ...name,
+      ...mode,
+    ]);
   }
 
   private add<Server extends Program | InProcessServer>(id: number, server: Server): Server {

@@ -14,6 +14,8 @@ import { programVersion } from '../server/setup.js';
 import { watchOutput } from '../process/stdio.js';
 import { backupCommand } from './operate/backupCommand.js';
 import { blocksCommand } from './operate/blocksCommand.js';
+import { setupCommand } from './operate/setupCommand.js';
+import { tokenCommand } from './operate/tokenCommand.js';
 import { certsCommand } from './operate/certsCommand.js';
 import { faultCommands, fileCommands } from './data/clientCommands.js';
 import { clusterCommand } from './run/clusterCommand.js';
@@ -91,6 +93,8 @@ export function createProgram(): Command {
   simCommand(program);
   backupCommand(program);
   recoverCommand(program);
+  setupCommand(program);
+  tokenCommand(program);
   certsCommand(program);
   arrangeHelp(program);
   return expandHomePaths(program);

@@ -109,18 +109,23 @@ export const serverFlags = {
       value.split(',').every((name) => isIP(name) !== 0 || /^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_.-]*$/u.test(name))
         ? undefined
         : `host names without scheme, port or wildcard, separated by commas, got ${JSON.stringify(value)}`,
-    text: 'accept requests only for these host names, those of the cluster file, localhost and IP addresses (default: any)',
+    text: 'further host names under which browsers and HTTP clients without a token may call this server, such as that of a proxy',
   },
   tls: {
     kind: 'text',
     placeholder: 'dir',
     complaint: (value) => (value === '' ? 'the path of a directory' : undefined),
-    text: 'offer TLS with tls.crt, tls.key and ca.crt from this directory; the files may be replaced while the server runs; see the command certs',
+    text: 'use only TLS, with tls.crt, tls.key and ca.crt from this directory; the files may be replaced while the server runs; see the command certs',
   },
   tlsOnly: {
     kind: 'switch',
     default: false,
-    text: 'refuse plain connections, and never call a peer without TLS',
+    text: 'refuse plain connections, as --tls does by default',
+  },
+  allowPlain: {
+    kind: 'switch',
+    default: false,
+    text: 'with --tls, while a cluster moves to TLS: also serve plain connections, and call peers that have no TLS, without a token',
   },
   etcd: {
     kind: 'switch',
@@ -135,7 +140,7 @@ export const serverFlags = {
   chaosHooks: {
     kind: 'switch',
     default: true,
-    text: 'do not offer the calls that crash this server or cut it off from others',
+    text: 'do not offer the calls that crash this server or cut it off from others, as with a folder of setup',
   },
   // Off by default, because the assignment requires a leader without a majority to keep its clients waiting.
   checkQuorum: {
@@ -191,6 +196,11 @@ export const serverFlags = {
     placeholder: 'dir',
     complaint: (value) => (value === '' ? 'the path of a directory' : undefined),
     text: 'keep term, vote, log and snapshot in this directory (default: in memory)',
+  },
+  inMemory: {
+    kind: 'switch',
+    default: false,
+    text: 'accept that a restart loses all data; --etcd, --tokens, --tls and --blocks need this or --data-dir',
   },
   join: {
     kind: 'switch',

@@ -64,11 +64,28 @@ export function validateOptions(options: ServerOptions): ServerOptions {
     throw new ConfigError(
       `${spellingOf('grpcPort')} needs ${spellingOf('etcd')}: only the etcd API uses gRPC`,
     );
-  if (options.tlsOnly && options.tls === undefined)
+  for (const name of ['tlsOnly', 'allowPlain'] as const)
+    if (options[name] && options.tls === undefined)
+      throw new ConfigError(
+        `${spellingOf(name)} needs ${spellingOf('tls')} DIR; surfstore certs makes its files`,
+      );
+  if (options.tlsOnly && options.allowPlain)
+    throw new ConfigError('give --tls-only or --allow-plain, not both');
+  if (options.inMemory && options.dataDir !== undefined)
+    throw new ConfigError('give --data-dir or --in-memory, not both');
+  const teamFlag = teamFlagOf(options);
+  if (teamFlag !== undefined && options.dataDir === undefined && !options.inMemory)
     throw new ConfigError(
-      `${spellingOf('tlsOnly')} needs ${spellingOf('tls')} DIR; surfstore certs makes its files`,
+      `${teamFlag} needs --data-dir DIR, because a restart would otherwise lose all data; if that is intended, add --in-memory`,
     );
   return options;
+}
+
+/** The first flag that shows that this is not the server of the assignment, which is open and keeps nothing. */
+export function teamFlagOf(options: ServerOptions): string | undefined {
+  const names = ['dataDir', 'etcd', 'tokens', 'tls', 'blocks'] as const;
+  const name = names.find((each) => (options[each] ?? false) !== false);
+  return name && spellingOf(name);
 }
 
 /** Options whose values are capped instead of refused; see {@link withinBounds}. */

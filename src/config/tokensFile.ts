@@ -42,18 +42,31 @@ export interface Tokens {
   readonly peerToken: string | undefined;
   /** The holders of client certificates, by common name. Only the etcd API and `/metrics` accept certificates. */
   readonly certified: ReadonlyMap<string, Principal>;
+  /** The lines that grant something, in order. */
+  readonly lines: readonly TokenLine[];
+  /** Equal for two files that admit the same callers. It could confirm a guess of all tokens, so only peers get it. */
+  readonly digest: string;
   /** The numbers of the lines whose token can be guessed. */
   readonly guessableLines: readonly number[];
   /** Warnings for the operator. They never contain a token. */
   readonly warnings: readonly string[];
   /**
-   * Undefined for a token that is not in the file. A token holder has at least the permissions of anonymous callers.
+   * Undefined for a token that is not in the file, or has expired. A token holder has at least the permissions of anonymous callers.
    */
   holderOf(token: string): Principal | undefined;
 }
 
-interface Line extends Principal {
+/** What may be shown of a line. */
+export interface TokenLine {
   readonly number: number;
+  readonly name: string;
+  /** The first word, without the expiry. */
+  readonly permissions: string;
+  /** In milliseconds since 1970. */
+  readonly expiresAt?: number | undefined;
+}
+
+interface Line extends Principal, TokenLine {
   readonly token: string;
   readonly isNamed: boolean;
   /** The line is for a client certificate, and `token` is its common name. */
@@ -69,7 +82,9 @@ const TOKEN_CHARS_MAX = 1024;
 const NAME_CHARS_MAX = 64;
 const LIMITED_FORM = '"write:keys=app-a/,read:files=shared/ TOKEN NAME"';
 const GRANT_PART = /\b(?:keys|files)=/i;
-/** It is part of the first word, so that release 0.4 refuses the line instead of reading the name as a token. */
+/** The expiry is part of the first word, so that a server which does not know it refuses the line instead of ignoring it. */
+const EXPIRY = /,expires=([^,]*)$/i;
+const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/;
 const CERTIFICATE_MARK = /^cert:/i;
 const MAKE_ONE = '`openssl rand -hex 16` makes one';
 
@@ -90,7 +105,7 @@ function modeWarnings(path: string): string[] {
 
 /**
  * Reads lines of `LEVEL TOKEN NAME`; the name may be left out, and `#` begins a comment. A limited token has its
- * permissions in place of the level, where release 0.4 refuses them. No message quotes a line: in a line that is wrong,
+ * permissions in place of the level. No message quotes a line: in a line that is wrong,
  * any word may be a secret.
  *
  * @param source the name of the file, for messages
@@ -116,30 +131,43 @@ export function parseTokens(text: string, source: string): Tokens {
     name: EVERYBODY,
     requestScope: grants.length > 0 ? EVERYBODY : undefined,
   };
-  const weaknesses = secret.flatMap(({ number, token }) => {
-    const kind = weaknessOf(token);
-    return kind === undefined ? [] : { number, kind };
-  });
-  const warnings = weaknesses.map(
-    ({ number, kind }) => `${source}:${number}: ${kind} can be guessed; ${MAKE_ONE}`,
+  const guessableLines = secret.filter(({ token }) => isGuessable(token)).map(({ number }) => number);
+  const warnings = guessableLines.map(
+    (number) =>
+      `${source}:${number}: a token of plain words or repeated characters can be guessed; ${MAKE_ONE}`,
   );
-  for (const line of [...secret, ...certificates]) {
-    const warning = whyNotLimited(line, everybody) ?? whyNameIsDoubtful(line);
-    if (warning !== undefined) warnings.push(`${source}:${line.number}: ${warning}`);
-  }
+  for (const { number } of [...secret, ...certificates].filter((line) => isRaised(line, everybody)))
+    warnings.push(
+      `${source}:${number}: this token is limited to prefixes, but the line with * grants more to every caller, including this one`,
+    );
   if (everybody.level === 'peer')
     warnings.push(
       `${source} lets everybody do everything: remove "peer *" when all servers and clients have tokens`,
     );
   // Tokens are looked up by their digests, so the lookup time reveals nothing about a token.
-  const holders = new Map(secret.map((line) => [digestOf(line.token), principalOf(line, everybody)]));
+  const holders = new Map(
+    secret.map((line) => [
+      digestOf(line.token),
+      { principal: principalOf(line, everybody), expiresAt: line.expiresAt },
+    ]),
+  );
   return {
     everybody,
     peerToken: secret.find(({ level }) => level === 'peer')?.token,
     certified: new Map(certificates.map((line) => [line.token, principalOf(line, everybody)])),
-    guessableLines: weaknesses.map(({ number }) => number),
+    lines: all.map(({ number, name, permissions, expiresAt }) => ({ number, name, permissions, expiresAt })),
+    digest: digestOf(
+      all
+        .map(({ permissions, expiresAt, token }) => JSON.stringify([permissions, expiresAt, token]))
+        .sort()
+        .join(),
+    ),
+    guessableLines,
     warnings,
-    holderOf: (token) => holders.get(digestOf(token)),
+    holderOf: (token) => {
+      const { principal, expiresAt } = holders.get(digestOf(token)) ?? {};
+      return expiresAt !== undefined && expiresAt <= Date.now() ? undefined : principal;
+    },
   };
 }
 
@@ -159,35 +187,21 @@ function principalOf(
   };
 }
 
-/** A warning for a token that reaches more than its line suggests. */
-function whyNotLimited({ grants, name, token }: Line, everybody: Principal): string | undefined {
-  if (grants.length === 0)
-    return GRANT_PART.test(`${token} ${name}`)
-      ? `this token is not limited to prefixes; to limit it, put the permissions first, as in ${LIMITED_FORM}`
-      : undefined;
-  const isRaised =
-    isAtLeast(everybody.level, 'read') ||
-    everybody.grants.some(({ right, of, prefix }) => !isGranted(grants, right, of, prefix));
-  return isRaised
-    ? 'this token is limited to prefixes, but the line with * grants more to every caller, including this one'
-    : undefined;
+/** Whether a limited token reaches more than its line suggests. */
+function isRaised({ grants }: Line, everybody: Principal): boolean {
+  return (
+    grants.length > 0 &&
+    (isAtLeast(everybody.level, 'read') ||
+      everybody.grants.some(({ right, of, prefix }) => !isGranted(grants, right, of, prefix)))
+  );
 }
 
-/** Only a warning, because such a name was valid before the level `monitor` existed. */
-function whyNameIsDoubtful({ name }: Line): string | undefined {
-  const [, word = ''] = /monitor (\S+)/.exec(name) ?? [];
-  return weaknessOf(word) === undefined
-    ? 'the name may hold a token, and names are shown: check whether a line break is missing before "monitor"'
-    : undefined;
-}
-
-/** An empty shell variable leaves the name in the token's place, and a quoted one is not expanded. */
-function weaknessOf(token: string): string | undefined {
-  if (token.length < TOKEN_CHARS_MIN) return `a token under ${TOKEN_CHARS_MIN} characters`;
-  if (/^\$(?:[A-Z_]+|\{\w+\})$/.test(token)) return 'the name of a shell variable';
-  if (/^[a-z]+(?:[-_.@][a-z]+)+$/.test(token) || new Set(token).size < DISTINCT_CHARS_MIN)
-    return 'a token of plain words or repeated characters';
-  return undefined;
+function isGuessable(token: string): boolean {
+  return (
+    token.length < TOKEN_CHARS_MIN ||
+    /^[a-z]+(?:[-_.@][a-z]+)+$/.test(token) ||
+    new Set(token).size < DISTINCT_CHARS_MIN
+  );
 }
 
 function digestOf(token: string): string {
@@ -199,9 +213,13 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   const wrong = (reason: string): ConfigError => new ConfigError(`${source}:${number}: ${reason}`);
   const words = text.trim().split(/\s+/);
   const commentAt = words.findIndex((word) => word.startsWith('#'));
-  const [marked = '', token, ...rest] = commentAt < 0 ? words : words.slice(0, commentAt);
-  if (marked === '') return undefined;
-  const first = marked.replace(CERTIFICATE_MARK, '');
+  const [firstWord = '', token, ...rest] = commentAt < 0 ? words : words.slice(0, commentAt);
+  if (firstWord === '') return undefined;
+  const permissions = firstWord.replace(EXPIRY, '');
+  const end = EXPIRY.exec(firstWord)?.[1];
+  const expiresAt = end === undefined ? undefined : TIME.test(end) ? Date.parse(end) : NaN;
+  if (Number.isNaN(expiresAt)) throw wrong('write the expiry as in write,expires=2030-01-31T00:00:00Z');
+  const first = permissions.replace(CERTIFICATE_MARK, '');
   const isLimited = /^(?:read|write):/i.test(first) || GRANT_PART.test(first);
   const level = isLimited
     ? 'open'
@@ -212,31 +230,58 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
     if (typeof grant === 'string') throw wrong(`permission ${at + 1} is not valid: ${grant}`);
     return grant;
   });
-  if (first !== marked) {
+  if (end !== undefined && (level === 'peer' || token === EVERYBODY || first !== permissions))
+    throw wrong('the token of the servers, the line with * and the line of a certificate cannot expire');
+  if (first !== permissions) {
     if (level === 'peer') throw wrong('a client certificate cannot have the level peer');
     const commonName = token === undefined || rest.length > 0 ? undefined : parseCommonName(token);
     if (commonName === undefined)
       throw wrong(
         `a line for a client certificate is "cert:LEVEL NAME", with a common name of ${COMMON_NAME_FORM}; percent-encode other characters, such as %20 for a space`,
       );
-    return { number, level, grants, token: commonName, name: commonName, isNamed: true, isCertificate: true };
+    return {
+      number,
+      permissions,
+      level,
+      grants,
+      token: commonName,
+      name: commonName,
+      isNamed: true,
+      isCertificate: true,
+    };
   }
   if (isLimited && hasStraySpace(token ?? '', rest))
     throw wrong(
       `the permissions must be one word, as in ${LIMITED_FORM}: write a space in a prefix as %20, choose a token that does not end with a slash, and a name that does not look like a token`,
     );
+  if ([token ?? '', ...rest].some((word) => GRANT_PART.test(word) || /\bexpires=/i.test(word)))
+    throw wrong(`the permissions and the expiry must be in the first word, as in ${LIMITED_FORM}`);
   if (token === undefined) throw wrong(`the token is missing: ${FORM}; ${MAKE_ONE}`);
   if (!/^[\x21-\x7e]+$/.test(token) || token.length > TOKEN_CHARS_MAX)
     throw wrong(`a token has up to ${TOKEN_CHARS_MAX} visible characters of ASCII; ${MAKE_ONE}`);
   if (/^["']/.test(token)) throw wrong('write the token without quotes');
   if (token === 'TOKEN') throw wrong(`put a secret in place of the word TOKEN; ${MAKE_ONE}`);
+  if (/^\$(?:[A-Z_]+\d?$|[{(])/i.test(token))
+    throw wrong(`the token is the name of a shell variable; put its value there`);
+  // An empty shell variable leaves the name in the token's place.
+  if (token !== EVERYBODY && token.length < TOKEN_CHARS_MIN)
+    throw wrong(`a token needs at least ${TOKEN_CHARS_MIN} characters: ${FORM}; ${MAKE_ONE}`);
   const name = rest.join(' ').normalize();
   if (name.length > NAME_CHARS_MAX || /\p{Cc}/u.test(name))
     throw wrong(`a name has up to ${NAME_CHARS_MAX} visible characters: ${FORM}`);
   // Names are shown, so a token must not be mistaken for one.
-  if (token.length < TOKEN_CHARS_MIN && rest.some((word) => word.length >= TOKEN_CHARS_MIN))
+  if (token === EVERYBODY && rest.some((word) => word.length >= TOKEN_CHARS_MIN))
     throw wrong(`the name looks more like a token than the token does: ${FORM}`);
-  return { number, level, grants, token, name: name === '' ? `line ${number}` : name, isNamed: name !== '' };
+  return {
+    number,
+    permissions,
+    expiresAt,
+    level,
+    grants,
+    token,
+    name: name === '' ? `line ${number}` : name,
+    isNamed: name !== '',
+  };
 }
 
 export const COMMON_NAME_FORM = `up to ${NAME_CHARS_MAX} letters, digits and characters of _.:@-`;
@@ -281,8 +326,8 @@ function refuseAmbiguousCertificates(
 function hasStraySpace(token: string, name: readonly string[]): boolean {
   if (token.endsWith('/') || token.startsWith(',') || [token, ...name].some((word) => GRANT_PART.test(word)))
     return true;
-  const isDoubtful = token.includes('/') || weaknessOf(token) !== undefined;
-  return name.some((word) => weaknessOf(word) === undefined && (isDoubtful || /[a-z0-9+/]{20}/i.test(word)));
+  const isDoubtful = token.includes('/') || isGuessable(token);
+  return name.some((word) => !isGuessable(word) && (isDoubtful || /[a-z0-9+/]{20}/i.test(word)));
 }
 
 function refuseAmbiguity(lines: readonly Line[], source: string): void {
@@ -298,8 +343,7 @@ function refuseAmbiguity(lines: readonly Line[], source: string): void {
     // A long word after a level is the token of a second line whose line break is missing.
     const isToken = (word: string, at: number): boolean =>
       word.length >= TOKEN_CHARS_MIN &&
-      (firstLines.has(word) ||
-        accessLevels.some((level) => level !== 'monitor' && words[at - 1]?.endsWith(level)));
+      (firstLines.has(word) || accessLevels.some((level) => words[at - 1]?.endsWith(level)));
     if (words.some(isToken))
       throw new ConfigError(`${source}:${number}: the name holds a token, and names are shown: ${FORM}`);
   }

@@ -43,6 +43,7 @@ export function notesOf(cluster: ClusterSummary): Note[] {
   return [
     ...crashed.flatMap((id) => on(id, [`server ${id} was crashed by its crash hook`])),
     ...gone.flatMap((view) => on(view.id, notesOfGone(view))),
+    ...notesOfTokens(up),
     ...isolated.flatMap((id) =>
       on(id, [`server ${id} is cut off: fault injection isolates it from all other servers`]),
     ),
@@ -150,6 +151,23 @@ function notesOfResources(sample: Sample): string[] {
   return notes;
 }
 
+/** Names the servers that differ from the most others: a token that was removed may still be valid there. */
+function notesOfTokens(up: readonly Sample[]): Note[] {
+  const reports = (one: Sample, other: Sample): boolean =>
+    one.concerns?.differingTokenPeers?.includes(other.id) === true;
+  const differences = up.map((one) => ({
+    id: one.id,
+    others: up.filter((other) => reports(one, other) || reports(other, one)).map(({ id }) => id),
+  }));
+  const most = Math.max(1, ...differences.map(({ others }) => others.length));
+  return differences
+    .filter(({ others }) => others.length === most)
+    .map(({ id, others }) => ({
+      about: [id],
+      text: `server ${id} has other tokens than ${serverNames(others)}: copy the same tokens file to all servers`,
+    }));
+}
+
 /** Problems that would surface at the next restart or election. A server that is down is reported separately. */
 function notesOfRestart(
   { id, concerns, failedCalls = [], checkFailure }: Sample,
@@ -221,7 +239,8 @@ export function warningsOf(
   );
   warn(
     ({ concerns }) => concerns?.acceptsPlainTokens === true,
-    (names) => `tokens may cross the network in plain text to ${names}: use --tls-only, then rotate them`,
+    (names) =>
+      `tokens may cross the network in plain text to ${names}: use --tls without --allow-plain, then rotate them`,
   );
   warn(
     (sample) => guessableLines(sample).length > 0,

@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 
 /** The addresses that a server with this host and this `--bind` listens on. */
 export function listenAddresses(host: string, bind?: string): { address: string; optional: boolean }[] {
-  return bind === undefined ? addressesFor(host) : addressesOf(bind);
+  return bind === undefined ? addressesFor(host.toLowerCase()) : addressesOf(bind.toLowerCase());
 }
 
 /**

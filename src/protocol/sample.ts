@@ -110,6 +110,8 @@ export interface AlertConditions {
   readonly isOpenToWrites?: boolean;
   /** Whether other machines may send tokens without TLS. */
   readonly acceptsPlainTokens?: boolean;
+  /** The peers whose tokens differ from this server's. Absent on a server that does not compare them. */
+  readonly differingTokenPeers?: readonly number[];
   /** The lines of the token file that hold a guessable token. */
   readonly guessableTokenLines?: readonly number[];
   /** The number of recent leader changes that were not leadership transfers. */

@@ -74,12 +74,14 @@ export async function assembleApis(
   const services = servicesOf(setup, replica, peers, blocks, metrics, budgets);
   const control = openAccessControl(setup, metrics);
   const access = control?.access;
+  access?.onChange(() => void peers.probes.probeAll([]));
   const restart = new RestartCheck(setup, storage, peers.probes, members);
   const marks = openPrefixMarks(setup, replica);
   const budgetWatch = new BudgetWatch(budgetsByName(budgets));
   const concerns = (): AlertConditions => ({
     ...alertConditionsOf(setup, replica, blocks, restart, marks),
     exhaustedBudgets: budgetWatch.exhausted,
+    differingTokenPeers: [...peers.probes.differingTokens],
   });
   const checkRestart = async (): Promise<FailedCall[]> =>
     (await Promise.all([restart.run(), blocks.checkStore(), marks?.check()]))[0];
@@ -133,7 +135,7 @@ export async function assembleApis(
     pages: probePages(
       status,
       xmlrpc.methods.map(({ name }) => name),
-      options.tlsOnly ? 'https' : 'http',
+      options.tls !== undefined && !options.allowPlain ? 'https' : 'http',
       (leader) => peers.dashboardCalls.whyUnreachable(leader),
     ),
     routes: [
@@ -151,7 +153,10 @@ export async function assembleApis(
     ],
     lines: messages,
     access,
-    allowedHosts: options.allowedHosts?.split(',').concat(setup.cluster.servers.map(({ host }) => host)),
+    allowedHosts: [
+      ...(options.allowedHosts?.split(',') ?? []),
+      ...setup.cluster.servers.map(({ host }) => host),
+    ],
     recipient: { id: members.self, cluster: () => clusterIdOf(members) },
     membersIndex: () => members.announcedIndex,
     memberHosts: () => members.ids.flatMap((id) => members.addressesOf(id).map(({ host }) => host)),

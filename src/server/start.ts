@@ -15,6 +15,7 @@ import { descriptorLimit, sharesOf } from '../process/descriptors.js';
 import { buildReplica, type Replica } from './replica/replica.js';
 import type { ServerSetup } from './setup.js';
 import { openStorage, type StateAndStorage } from './replica/storedState.js';
+import { rememberProtection } from './listener/protection.js';
 import { followTlsFiles, tlsOfferOf, trustOf } from './listener/tls.js';
 
 /** A server that is listening. */
@@ -59,6 +60,7 @@ export async function startServer(setup: ServerSetup): Promise<RunningServer> {
     transientBytes: () => admission.transientBytes,
     isReplying: () => admission.isReplying,
   });
+  await rememberProtection(setup);
   const { peers, shares } = connectPeers(setup);
   const metrics = new ServerMetrics();
   const replica = buildReplica(setup, stored, peers, metrics.node);

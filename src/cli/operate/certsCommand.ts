@@ -1,8 +1,10 @@
-import { isAbsolute, relative, resolve, sep } from 'node:path';
+import { existsSync } from 'node:fs';
+import { isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { IssuedCertificate } from '../../certs/certificateFolder.js';
 import { withFolderLock } from '../../certs/folderLock.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
+import { CA_KEY_FILE, SERVERS_FOLDER } from '../../config/serverFolder.js';
 import { COMMON_NAME_FORM, isCommonName } from '../../config/tokensFile.js';
 import { codeOf } from '../../util/errors.js';
 import { readCluster } from '../shared/clusterArgument.js';
@@ -18,6 +20,7 @@ interface CertsFlags {
   readonly dropOldCa?: boolean;
 }
 
+export const CERTIFICATE_DAYS = 365;
 const DAYS_MAX = 3650;
 
 export function certsCommand(program: Command): void {
@@ -29,9 +32,12 @@ export function certsCommand(program: Command): void {
     )
     .argument('<config>', 'cluster file')
     .argument('<folder>', 'where to write tls.crt, tls.key and ca.crt; all servers use the same files')
-    .option('--ca-key <file>', "the authority's key, which no server needs (default: FOLDER-ca.key)")
+    .option(
+      '--ca-key <file>',
+      "the authority's key, which no server needs (default: FOLDER-ca.key, or the ca.key of setup)",
+    )
     .option('--host <name>', 'an additional name or address of the servers; may be repeated', collect)
-    .option('--days <number>', 'how long the certificate is valid', parseDays, 365)
+    .option('--days <number>', 'how long the certificate is valid', parseDays, CERTIFICATE_DAYS)
     .option('--renew', 'write a new tls.crt from the newest authority; remove tls.key first for a new key')
     .addOption(
       new Option('--new-ca', 'add a new authority to ca.crt; run --renew afterwards').conflicts(
@@ -100,7 +106,9 @@ async function run(config: string, directory: string, flags: CertsFlags): Promis
 /** The path of the CA key file. It is outside the directory, because the whole directory is copied to the servers. */
 function caKeyPathOf(directory: string, given: string | undefined): string {
   const full = resolve(directory);
-  const beside = `${full}-ca.key`;
+  // The whole folder of the servers is copied, so setup keeps the key one level further out.
+  const isOfSetup = full.endsWith(join(sep, SERVERS_FOLDER, 'tls')) && !existsSync(`${full}-ca.key`);
+  const beside = isOfSetup ? resolve(full, '..', '..', CA_KEY_FILE) : `${full}-ca.key`;
   const path = given ?? (isAbsolute(directory) ? beside : relative('.', beside));
   if (!resolve(path).startsWith(full.endsWith(sep) ? full : full + sep)) return path;
   throw new UsageError(`${path} would be copied to the servers with ${directory}; choose another --ca-key`);

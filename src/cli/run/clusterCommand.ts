@@ -9,6 +9,7 @@ import { readClusterFile, type ClusterConfig } from '../../config/clusterFile.js
 import type { ServerOptions } from '../../config/options.js';
 import { shellWord } from '../../util/shellWord.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
+import { findServerFolder, withFolderDefaults } from '../../config/serverFolder.js';
 import { tlsPathsIn } from '../../config/tlsFiles.js';
 import { watchedTokens } from '../../config/tokensFile.js';
 import { onStopSignal } from '../../process/signals.js';
@@ -45,10 +46,13 @@ export function clusterCommand(program: Command): void {
   const command = program
     .command('cluster')
     .description('run all servers of a cluster on this machine, one process each, until Ctrl-C')
-    .argument('<config>', 'cluster file');
+    .argument('<config>', 'cluster file, or the folder that setup has written');
   addServerFlags(command).action((config: string, flags: Partial<ServerOptions>, self: Command) => {
-    const credentials = credentialsFor(serverOptionsFrom(flags));
-    return runCluster(config, (id) => flagsOf(self, id), credentials, flags.dataDir);
+    const folder = findServerFolder(config);
+    const options = serverOptionsFrom(
+      folder === undefined ? flags : withFolderDefaults(flags, folder, folder.data),
+    );
+    return runCluster(config, (id) => flagsOf(self, id), credentialsFor(options), options.dataDir);
   });
 }
 
@@ -74,7 +78,9 @@ export async function runCluster(
   dataDir?: string,
 ): Promise<void> {
   treatOutputAs('optional');
-  const cluster = { servers: withoutPlaceholders(readClusterFile(config).servers) };
+  const cluster = {
+    servers: withoutPlaceholders(readClusterFile(findServerFolder(config)?.clusterFile ?? config).servers),
+  };
   const children = new Children(config, serverFlags);
   const interrupted = new Promise<'interrupted'>((resolve) => {
     const onSignal = (signal: NodeJS.Signals): void => {
@@ -249,6 +255,7 @@ function flagsOf(command: Command, id: number): string[] {
     const value: unknown = command.getOptionValue(name);
     if (name === 'dataDir') return [option.long ?? '', join(String(value), `server${id}`)];
     if (name === 'grpcPort') return [option.long ?? '', String(Number(value) + id)];
-    return typeof value === 'boolean' ? [option.long ?? ''] : [option.long ?? '', String(value)];
+    if (typeof value !== 'boolean') return [option.long ?? '', String(value)];
+    return value === option.negate ? [] : [option.long ?? ''];
   });
 }

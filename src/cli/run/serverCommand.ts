@@ -21,7 +21,10 @@ export function serverCommand(program: Command): void {
   const command = program
     .command('server')
     .description('run one server of a cluster, until SIGTERM, SIGINT or SIGHUP')
-    .argument('<config>', 'cluster file: "M: N", then a line "metadataI: host:port" per server')
+    .argument(
+      '<config>',
+      'cluster file: "M: N", then a line "metadataI: host:port" per server; or the folder that setup has written',
+    )
     .argument('<id>', 'number of this server, from 0');
   addServerFlags(command).action((config: string, id: string, flags: Partial<ServerOptions>) =>
     run(config, id, flags),
@@ -104,6 +107,9 @@ function untilStopped(failed: Promise<Error>, log: Logger): Promise<number> {
 /** Adds the flags that tune a server. Their values are checked together by `serverOptionsFrom`. */
 export function addServerFlags(command: Command): Command {
   for (const [name, flag] of allFlags) {
+    // With both forms declared, the flag has no value unless one of them is given.
+    if (name === 'chaosHooks')
+      command.option('--chaos-hooks', 'offer the crash hooks even with a folder of setup');
     const option = optionOf(spellingOf(name), flag);
     command.addOption(flag.env === undefined ? option : option.env(flag.env));
   }

@@ -1,4 +1,5 @@
 // From a server's arguments to a listening server. Signals and the exit code belong to serverCommand.ts.
+import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { readClusterFile, serverOf } from '../../config/clusterFile.js';
 import { spellingOf } from '../../config/flags.js';
@@ -9,11 +10,13 @@ import {
   validateOptions,
   withinBounds,
 } from '../../config/options.js';
+import { findServerFolder, withFolderDefaults } from '../../config/serverFolder.js';
 import { watchTlsFiles } from '../../config/tlsFiles.js';
 import { watchedTokens } from '../../config/tokensFile.js';
 import { createLogger, type LogSink } from '../../process/logger.js';
 import { blockedPortWarning } from '../../server/dashboard/blockedPorts.js';
 import { NodeLog } from '../../server/health/nodeLog.js';
+import { requireProtection } from '../../server/listener/protection.js';
 import { programVersion } from '../../server/setup.js';
 import { type RunningServer, startServer } from '../../server/start.js';
 import { addressOf } from '../../wire/net/connections.js';
@@ -39,9 +42,14 @@ export async function launchServer(
   flags: Partial<ServerOptions>,
   sink?: LogSink,
 ): Promise<LaunchedServer> {
-  const options = serverOptionsFrom(flags);
-  const cluster = readClusterFile(config);
+  const folder = findServerFolder(config);
+  const clusterFile = folder?.clusterFile ?? config;
+  const cluster = readClusterFile(clusterFile);
   const server = serverOf(cluster, idText);
+  const options = serverOptionsFrom(
+    folder === undefined ? flags : withFolderDefaults(flags, folder, join(folder.data, `server${server.id}`)),
+  );
+  requireProtection(server, options);
   const tls = options.tls === undefined ? undefined : watchTlsFiles(options.tls, server.host);
   const tokens = options.tokens === undefined ? undefined : watchedTokens(options.tokens);
   const complete = (text: unknown): unknown => (typeof text === 'string' ? withCluster(text) : text);
@@ -59,7 +67,7 @@ export async function launchServer(
   const slow = setTimeout(() => log.info(SLOW_START), SLOW_START_MS).unref();
   const running = await startServer({
     cluster,
-    clusterFile: config,
+    clusterFile,
     server,
     options,
     tls,

@@ -28,7 +28,7 @@ export interface Apis {
   readonly events?: CallEvents;
   /** The CORS origins allowed in addition to this server's own, such as `http://localhost:3000`. */
   readonly allowedOrigins?: readonly string[];
-  /** The host names that requests may carry, in addition to `localhost` and IP addresses. @default any name */
+  /** The host names that requests may carry, in addition to local names and IP addresses. */
   readonly allowedHosts?: readonly string[] | undefined;
   /** This server, which refuses requests that name another recipient. */
   readonly recipient?: Recipient;

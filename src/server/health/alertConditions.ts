@@ -28,7 +28,8 @@ export function alertConditionsOf(
     restartProblems: restart.problems,
     hasOpenHooks: hasOpenHooks(setup),
     isOpenToWrites: isOpenToWrites(setup),
-    acceptsPlainTokens: tokens !== undefined && !options.tlsOnly && isOnNetwork(setup),
+    acceptsPlainTokens:
+      tokens !== undefined && (tls === undefined || options.allowPlain) && isOnNetwork(setup),
     guessableTokenLines: tokens?.current.guessableLines ?? [],
     certificateEndsAtMs: tls?.current.endsAt ?? null,
     checksums: state.results.sums,

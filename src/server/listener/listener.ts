@@ -69,7 +69,7 @@ export class HttpListener {
   private readonly beyondLimit: BeyondLimit;
   private readonly fastPath: FastPath;
   private readonly origins: CorsPolicy;
-  private readonly hosts: AllowedHosts | undefined;
+  private readonly hosts: AllowedHosts;
   private readonly authorization: Authorization | undefined;
   private readonly peerHeader: string;
 
@@ -86,7 +86,7 @@ export class HttpListener {
     tls?: TlsOffer,
   ) {
     this.origins = new CorsPolicy(apis.allowedOrigins);
-    this.hosts = apis.allowedHosts && new AllowedHosts(apis.allowedHosts, apis.memberHosts);
+    this.hosts = new AllowedHosts(apis.allowedHosts ?? [], apis.memberHosts, apis.access);
     const { access } = apis;
     this.peerHeader = limits.peerHeader;
     this.authorization = access && new Authorization(access, limits.peerHeader);
@@ -205,7 +205,7 @@ export class HttpListener {
     if (!isAdmitted && !this.beyondLimit.admits(call, isXmlRpc)) return;
     const route = isXmlRpc ? undefined : routes?.find((candidate) => candidate.matches(path));
     const refusal =
-      this.hosts?.check(request) ??
+      this.hosts.check(call, isXmlRpc) ??
       (this.apis.recipient && wrongRecipient(request, this.apis.recipient)) ??
       this.origins.check(request, response) ??
       misdirected(request, path) ??

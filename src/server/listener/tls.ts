@@ -20,22 +20,20 @@ export function tlsOfferOf({ tls, tokens, options }: ServerSetup): TlsOffer | un
   return {
     context: () => tls.current.context,
     options: socketOptions,
-    isRequired: options.tlsOnly,
+    isRequired: !options.allowPlain,
   };
 }
 
 /**
- * The TLS settings for calls to peers. Without `--tls-only`, peers that have no TLS are called in plaintext, so that a
+ * The TLS settings for calls to peers. With `--allow-plain`, peers that have no TLS are called in plaintext, so that a
  * running cluster can enable or disable TLS one server at a time.
  */
-export function trustOf({ tls, tokens, options, log }: ServerSetup): Pick<Credentials, 'ca' | 'onPlain'> {
+export function trustOf({ tls, options, log }: ServerSetup): Pick<Credentials, 'ca' | 'onPlain'> {
   if (tls === undefined) return {};
   const denials = new DenialLog(log);
-  const onPlain = (address: string): void =>
-    denials.calledPlainly(address, tokens?.current.peerToken !== undefined);
   return {
     ca: () => tls.current.ca,
-    onPlain: options.tlsOnly ? undefined : onPlain,
+    onPlain: options.allowPlain ? (address) => denials.calledPlainly(address) : undefined,
   };
 }
 

@@ -167,6 +167,7 @@ const PEER_METHODS: ReadonlySet<unknown> = new Set([
   'surfstore.sample',
   'surfstore.logTail',
   'surfstore.reached',
+  'surfstore.hasTokens',
 ]);
 
 interface Value {

@@ -19,7 +19,7 @@ const MEANINGS: readonly (readonly [RegExp, string])[] = [
     /certificate is not trusted/,
     "a peer's certificate is not trusted: give all servers the same files of --tls",
   ],
-  [/does not speak TLS/, 'a peer has no TLS, and --tls-only forbids calling it: start it with --tls'],
+  [/does not speak TLS/, 'a peer has no TLS: start it with --tls, or this server with --allow-plain'],
   [/notAllowed: .*only TLS/, 'a peer accepts only TLS: start this server with --tls'],
   [/notAllowed: /, "a peer does not accept this server's token: give all servers the same file of --tokens"],
 ];
@@ -43,11 +43,12 @@ export class DenialLog {
     return meaning !== undefined;
   }
 
-  calledPlainly(address: string, hasToken: boolean): void {
-    const text =
-      'a peer has no TLS, and is called in plain text: start it with --tls, then all with --tls-only';
-    const exposure = '; the peer token is exposed: rotate it once all servers have --tls-only';
-    this.warn(address, { address }, hasToken ? `${text}${exposure}` : text);
+  calledPlainly(address: string): void {
+    this.warn(
+      address,
+      { address },
+      'a peer has no TLS, and is called in plain text and without a token: start it with --tls, then remove --allow-plain from all servers',
+    );
   }
 
   /** One warning covers all clients with the same kind of problem, because anybody can connect. */

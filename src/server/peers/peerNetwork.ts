@@ -60,7 +60,7 @@ export class PeerNetwork {
     const clients = { get: (peer: NodeId) => this.peerOf(peer)?.client };
     this.name = nameOfServer(addressOf(server), options.bind);
     this.claims = new ClaimCalls({ credentials, lookup: this.lookup });
-    this.probes = new PeerProbes(members, credentials, new DenialLog(log));
+    this.probes = new PeerProbes(members, credentials, new DenialLog(log), setup.tokens);
     this.transport = new RpcTransport(
       clients,
       options.rpcTimeoutMs,

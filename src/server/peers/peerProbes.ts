@@ -1,4 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Tokens } from '../../config/tokensFile.js';
+import type { WatchedFiles } from '../../config/watchedFiles.js';
 import { errorTable } from '../../protocol/errors.js';
 import type { NodeId } from '../../raft/types.js';
 import type { FailedCall } from '../../protocol/sample.js';
@@ -26,6 +28,8 @@ const RETRY_MS = 2_000;
 export class PeerProbes {
   /** The peers that cannot be called because of a certificate or a token, with the reason. */
   readonly denied = new Map<NodeId, string>();
+  /** The peers whose tokens differed from this server's at the last probe. */
+  readonly differingTokens = new Set<NodeId>();
   private timer: NodeJS.Timeout | undefined;
   private isClosed = false;
 
@@ -33,6 +37,7 @@ export class PeerProbes {
     private readonly members: Pick<Members, 'self' | 'servers'>,
     private readonly credentials: Credentials | undefined,
     private readonly log: DenialLog,
+    private readonly tokens?: WatchedFiles<Tokens>,
   ) {}
 
   /** Records a failed call of any kind. A peer stays in `denied` until a probe gives a different result. */
@@ -42,10 +47,7 @@ export class PeerProbes {
     const reason = reasonOf(cause);
     if (this.isClosed || !this.log.failed(peer, reason)) return;
     this.denied.set(peer, reason);
-    this.timer ??= setTimeout(() => {
-      this.timer = undefined;
-      for (const each of this.peers) if (this.denied.has(each.id)) void this.probePeer(each);
-    }, RETRY_MS).unref();
+    this.probeAgain();
   };
 
   /**
@@ -69,9 +71,16 @@ export class PeerProbes {
     return failures;
   }
 
+  /** Answers the probe of a peer. */
+  async hasTokens(digest: string): Promise<boolean> {
+    await this.tokens?.refresh();
+    return this.tokens?.current.digest === digest;
+  }
+
   /** Drops what is known about a peer that was removed, or has another address. */
   forget(peer: NodeId): void {
     this.denied.delete(peer);
+    this.differingTokens.delete(peer);
   }
 
   close(): void {
@@ -85,6 +94,15 @@ export class PeerProbes {
     return [...servers.filter(({ id }) => id > self), ...servers.filter(({ id }) => id < self)];
   }
 
+  private probeAgain(): void {
+    if (this.isClosed) return;
+    this.timer ??= setTimeout(() => {
+      this.timer = undefined;
+      for (const each of this.peers)
+        if (this.denied.has(each.id) || this.differingTokens.has(each.id)) void this.probePeer(each);
+    }, RETRY_MS).unref();
+  }
+
   private async probePeer(peer: PeerAddress): Promise<string | undefined> {
     const reason = await this.probe(peer);
     this.denied.delete(peer.id);
@@ -94,18 +112,32 @@ export class PeerProbes {
 
   /** Returns the reason for a failure, or undefined if the expected server answers and accepts the peer token. */
   private async probe({ id, host, port }: PeerAddress): Promise<string | undefined> {
-    const { credentials } = this;
+    const { onPlain } = this.credentials ?? {};
+    let digest = this.tokens?.current.digest;
+    const withholdDigest = (address: string): void => {
+      digest = undefined;
+      onPlain?.(address);
+    };
+    const credentials = { ...this.credentials, onPlain: onPlain && withholdDigest };
     const addresses = new AddressBook();
     if (!(await addresses.prefetch(host))) return 'the DNS resolver does not answer';
     const { lookup } = addresses;
     const headers = { ...peerHeaders, ...headersFor(id) };
-    const client = new XmlRpcClient({ host, port, credentials, headers, lookup, keepAlive: false });
+    const client = new XmlRpcClient({ host, port, credentials, headers, lookup });
+    let hasSameTokens = true;
     try {
       readSample(await client.call('surfstore.sample', [], { timeoutMs: PROBE_MS }), id);
+      if (digest !== undefined)
+        hasSameTokens =
+          (await client.call('surfstore.hasTokens', [digest], { timeoutMs: PROBE_MS })) === true;
       return undefined;
     } catch (error) {
       const isOlder = error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.METHOD_NOT_FOUND;
       return isOlder ? undefined : reasonOf(error, PROBE_MS);
+    } finally {
+      client.close();
+      this.differingTokens[hasSameTokens ? 'delete' : 'add'](id);
+      if (!hasSameTokens) this.probeAgain();
     }
   }
 }

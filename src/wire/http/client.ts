@@ -238,7 +238,7 @@ class Exchange implements HttpExchange {
   run(connection: Connection): void {
     this.connection = connection;
     const head = headOf(this.request, this.pool.hostHeader, this.keepAlive);
-    const { token } = this;
+    const token = this.pool.fallbacks.has(connection) ? undefined : this.token;
     connection.send(
       this,
       token === undefined ? head : `${head}Authorization: Bearer ${token}\r\n`,
@@ -344,6 +344,8 @@ class Exchange implements HttpExchange {
 
 /** The connections to one server. */
 class Pool {
+  /** The connections that are plain because the server has no TLS. It may be an impostor, so they carry no token. */
+  readonly fallbacks = new WeakSet<Connection>();
   /** Empty if the host name cannot be written in a Host header. */
   readonly hostHeader: string;
   private readonly idle: Connection[] = [];
@@ -464,6 +466,7 @@ class Pool {
     }
     this.size += 1;
     const connection = new Connection(socket, this);
+    if (isPlain) this.fallbacks.add(connection);
     exchange.run(connection);
     if ('encrypted' in socket && this.maxSockets !== Infinity) this.countHandshake(connection, socket);
   }

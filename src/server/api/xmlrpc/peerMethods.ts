@@ -3,9 +3,10 @@ import type { ReplicatedLog } from '../../service/replicatedLog.js';
 import { raftMethod, raftMethods, withCrashedFault } from './assignmentMethods.js';
 import { method, type Method } from './method.js';
 import type { MethodsForPeers } from './surfstoreMethods.js';
-import { flag, serverId, textOrBytes } from './validate.js';
+import { flag, serverId, text, textOrBytes } from './validate.js';
 import type { Replica } from '../../replica/replica.js';
 import type { DashboardCalls } from '../../peers/dashboardCalls.js';
+import type { PeerProbes } from '../../peers/peerProbes.js';
 import { confirmationOf } from '../../peers/confirmationHeader.js';
 import type { PeerResolver } from '../../peers/peerResolver.js';
 
@@ -19,6 +20,7 @@ interface OwnDashboard {
 
 interface Peers {
   readonly members: { readonly self: number };
+  readonly probes: Pick<PeerProbes, 'hasTokens'>;
   readonly reached: Pick<PeerResolver, 'tell'>;
   readonly dashboardCalls: Pick<DashboardCalls, 'relayedSample'>;
 }
@@ -36,7 +38,10 @@ export function peerMethods(
   };
 }
 
-function reportMethods(dashboard: OwnDashboard, { members, reached, dashboardCalls }: Peers): Method[] {
+function reportMethods(
+  dashboard: OwnDashboard,
+  { members, probes, reached, dashboardCalls }: Peers,
+): Method[] {
   return [
     method(
       'surfstore.sample',
@@ -76,6 +81,14 @@ function reportMethods(dashboard: OwnDashboard, { members, reached, dashboardCal
       'Only for the servers of this cluster: which servers this one reaches at the addresses in its cluster file, as JSON. ' +
         'Answers when crashed too.',
       ([isInDoubt]) => reached.tell(isInDoubt),
+    ),
+    method(
+      'surfstore.hasTokens',
+      'peer',
+      [text('digest')],
+      'boolean',
+      'Only for the servers of this cluster: whether the tokens of this server have this digest. Answers when crashed too.',
+      ([digest]) => probes.hasTokens(digest),
     ),
   ];
 }
