@@ -44,7 +44,7 @@ export class ClusterSecrets {
 
   flagsOf(id: number, isTlsOnly = true): string[] {
     const { tls, tokens } = this.pathsOf(id);
-    return ['--tokens', tokens, '--tls', tls, ...(isTlsOnly ? ['--tls-only'] : [])];
+    return ['--tokens', tokens, '--tls', tls, ...(isTlsOnly ? [] : ['--allow-plain'])];
   }
 
   private pathsOf(id: number): { tls: string; tokens: string } {

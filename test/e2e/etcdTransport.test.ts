@@ -282,7 +282,16 @@ describe('the transports of the etcd API', function () {
           'cert:write Calico%20Node\n',
       );
       [grpcPort = 0] = await freePorts(1);
-      await start('--etcd', '--tls', tls, '--tokens', tokens, '--grpc-port', String(grpcPort));
+      await start(
+        '--etcd',
+        '--tls',
+        tls,
+        '--allow-plain',
+        '--tokens',
+        tokens,
+        '--grpc-port',
+        String(grpcPort),
+      );
       const certs = surfstore(['certs', cluster.configFile, tls, '--client', 'kube']);
       expect(await certs.closed, certs.stderr).to.equal(0);
     });

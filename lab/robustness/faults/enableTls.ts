@@ -9,14 +9,14 @@ export const enableTls: Fault = {
   async inject({ bed: { access }, operator, loads, say }) {
     const tokens = newTokens();
     await access.secrets.certs();
-    say('restarts with --tls and --tokens');
+    say('restarts with --tls, --allow-plain and --tokens');
     access.tokenFile = [...linesOf(tokens), 'peer *'];
     access.isTlsOnly = false;
     await operator.roll();
     access.giveClients(tokens);
     await loads.drain();
     await operator.disturbance;
-    say('restarts with --tls-only');
+    say('restarts without --allow-plain');
     access.tokenFile = linesOf(tokens);
     access.isTlsOnly = true;
     await operator.roll();

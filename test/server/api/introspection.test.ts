@@ -52,6 +52,7 @@ describe('api: introspection', () => {
       'surfstore.openSession': [['string']],
       'surfstore.tester_getversion': [['int', 'string']],
       'surfstore.logTail': [['string']],
+      'surfstore.hasTokens': [['boolean', 'string']],
       'surfstore.reached': [['string', 'boolean']],
       'surfstore.sample': [
         ['string'],

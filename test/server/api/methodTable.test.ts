@@ -29,6 +29,7 @@ describe('api: the method table', () => {
       'surfstore.getrecords',
       'surfstore.getversions',
       'surfstore.grantlease',
+      'surfstore.hasTokens',
       'surfstore.hasblocks',
       'surfstore.holdhistory',
       'surfstore.init',

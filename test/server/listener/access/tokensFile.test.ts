@@ -77,7 +77,25 @@ describe('files of secrets', () => {
       ['quotes', `peer "${ONE}"`, 'tokens:1: write the token without quotes'],
       ['the word of the example', 'peer TOKEN servers', 'tokens:1: put a secret in place'],
       ['an invisible character', `peer ${ONE}\u200b`, 'visible characters of ASCII'],
-      ['name and token swapped', `${PEER}read laptop ${TWO}`, 'tokens:2: the name looks more like a token'],
+      ['name and token swapped', `${PEER}read laptop ${TWO}`, 'tokens:2: a token needs at least 16'],
+      ['an empty variable', `${PEER}operate  admin`, 'tokens:2: a token needs at least 16'],
+      [
+        'an unexpanded variable',
+        `${PEER}read $SURFSTORE_TOKEN_2 laptop`,
+        'tokens:2: the token is the name of a shell',
+      ],
+      [
+        'permissions after the token',
+        `${PEER}write ${TWO} keys=app-a/`,
+        'tokens:2: the permissions and the expiry must',
+      ],
+      [
+        'an expiry after the token',
+        `${PEER}write ${TWO} expires=2030-01-01`,
+        'tokens:2: the permissions and the expiry must',
+      ],
+      ['an expiry without a time', `${PEER}write,expires=soon ${TWO}`, 'tokens:2: write the expiry'],
+      ['a monitor on the same line', `peer ${ONE} servers monitor ${TWO}`, 'tokens:1: the name holds'],
       ['a token as a name', `${PEER}read ${TWO} ${ONE}`, 'tokens:2: the name holds a token'],
       ['two lines joined', `peer ${ONE} servers read ${TWO} laptop`, 'tokens:1: the name holds'],
     ];
@@ -89,30 +107,24 @@ describe('files of secrets', () => {
           .that.does.not.include('s3cret');
       });
 
-    it('warns of a short token, of "peer *", and when all users can read it', () => {
+    it('warns of a guessable token, of "peer *", and when all users can read it', () => {
       writeFileSync(file, PEER, { mode: 0o640 });
       expect(watchedTokens(file).current.warnings).to.deep.equal([]);
-      writeFileSync(file, 'peer *\nread s3cret');
+      writeFileSync(file, 'peer *\nread some-secret-words');
       chmodSync(file, 0o644);
       const { warnings } = watchedTokens(file).current;
       expect(warnings).to.have.length(3);
       expect(warnings.join())
         .to.include('chmod o-rw')
-        .and.include(':2: a token under 16 characters')
+        .and.include(':2: a token of plain words')
         .and.include('remove "peer *"')
-        .and.not.include('s3cret');
+        .and.not.include('some-secret');
     });
 
-    it('names the lines whose token is a name, an unexpanded variable or a repetition', () => {
-      const tokens = [
-        '0f3a9c51e7d24b68a1c5',
-        'admin',
-        'backup-administrator',
-        '$SURFSTORE_TOKEN',
-        'a'.repeat(32),
-      ];
+    it('names the lines whose token is a name or a repetition', () => {
+      const tokens = ['0f3a9c51e7d24b68a1c5', 'backup-administrator', 'a'.repeat(32)];
       const text = tokens.map((token) => `peer ${token}`).join('\n');
-      expect(parseTokens(text, 'tokens').guessableLines).to.deep.equal([2, 3, 4, 5]);
+      expect(parseTokens(text, 'tokens').guessableLines).to.deep.equal([2, 3]);
     });
   });
 

@@ -46,7 +46,7 @@ const mirror: Route = {
 
 function setupOf(folder: TestFolder | undefined, tlsOnly = false): ServerSetup {
   const tls = folder && watchTlsFiles(folder.path, 'localhost');
-  return { tls, log, options: { ...defaultOptions, tlsOnly } } as ServerSetup;
+  return { tls, log, options: { ...defaultOptions, allowPlain: !tlsOnly } } as ServerSetup;
 }
 
 async function serve(
@@ -104,7 +104,7 @@ describe('connections with TLS', function () {
   after(removeFolders);
 
   describe('at a server', () => {
-    it('share the port with plain ones until --tls-only', async () => {
+    it('share the port with plain ones under --allow-plain', async () => {
       const both = await serve(setupOf(folder));
       const only = await serve(setupOf(folder, true));
       expect(await ask(clientOf({}), both)).to.equal('plain');
@@ -112,7 +112,7 @@ describe('connections with TLS', function () {
       for (const port of [both, only]) expect(await ask(clientOf(trusting), port)).to.equal('TLS');
     });
 
-    it('carry lines, which --tls-only refuses in plain text', async () => {
+    it('carry lines, which --tls refuses in plain text', async () => {
       const port = await serve(setupOf(folder, true));
       const secure = connect({ socket: socketTo(port), ca: folder.text('ca'), servername: 'localhost' });
       const answers = [secure, socketTo(port)].map((socket) => {
@@ -349,7 +349,7 @@ describe('connections with TLS', function () {
   });
 
   describe('of a peer', () => {
-    it('fall back to plain text for a server without TLS, with one warning, until --tls-only', async () => {
+    it('fall back to plain text for a server without TLS, with one warning, only under --allow-plain', async () => {
       const port = await serve(setupOf(undefined));
       const peer = clientOf(trustOf(setupOf(folder)));
       expect([await ask(peer, port), await ask(peer, port)]).to.deep.equal(['plain', 'plain']);
@@ -357,11 +357,9 @@ describe('connections with TLS', function () {
       expect(await ask(clientOf(trustOf(setupOf(folder, true))), port)).to.equal('ENOTLS');
     });
 
-    it('warn that the peer token must be rotated when they send it in plain text', async () => {
-      const tokens = { current: { peerToken: 'one' } };
-      const peer = clientOf(trustOf({ ...setupOf(folder), tokens } as ServerSetup));
-      await ask(peer, await serve(setupOf(undefined)));
-      expect(warnings.join()).to.include('the peer token is exposed: rotate it');
+    it('carry no token when they fall back', async () => {
+      const peer = clientOf({ ...trustOf(setupOf(folder)), token: () => 'one' });
+      expect(await ask(peer, await serve(setupOf(undefined)))).to.equal('plain');
     });
 
     it('do not fall back for a certificate that is not trusted', async () => {
