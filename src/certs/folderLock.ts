@@ -12,7 +12,7 @@ const RETRY_MS = 50;
  *
  * @throws an error of the file system, or one with the code ELOCKED
  */
-export async function withFolderLock(directory: string, action: () => Promise<void>): Promise<void> {
+export async function withFolderLock(directory: string, action: () => Promise<void> | void): Promise<void> {
   const isNew = mkdirSync(directory, { recursive: true }) !== undefined;
   const release = await lockfile.lock(directory, {
     lockfilePath: join(directory, '.lock'),
@@ -20,7 +20,7 @@ export async function withFolderLock(directory: string, action: () => Promise<vo
     retries: { retries: (2 * STALE_MS) / RETRY_MS, factor: 1, minTimeout: RETRY_MS },
   });
   try {
-    await action().finally(release);
+    await Promise.resolve().then(action).finally(release);
   } catch (error) {
     if (isNew && readdirSync(directory).length === 0) rmdirSync(directory);
     throw error;

@@ -9,7 +9,7 @@ export const SERVERS_FOLDER = 'servers';
 export const CA_KEY_FILE = 'ca.key';
 
 /** The paths of a servers' folder. */
-export interface ServerFolder {
+interface ServerFolder {
   readonly clusterFile: string;
   readonly tokens: string;
   readonly tls: string;

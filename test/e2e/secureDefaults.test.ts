@@ -20,7 +20,8 @@ import { exchangeRaw } from '../support/xmlrpcServer.js';
 
 /** The exit code and all output of a command. */
 async function run(args, env = {}) {
-  const program = callSurfstore(args, { env });
+  // The library for certificates defines global variables.
+  const program = (['setup', 'certs'].includes(args[0]) ? surfstore : callSurfstore)(args, { env });
   return `${await program.closed} ${program.stdout}${program.stderr}`;
 }
 
@@ -107,7 +108,7 @@ describe('the defaults of a server', function () {
       ['--no-chaos-hooks'],
     ];
     const isClosed = async () => {
-      expect(await statusOf(ports[0], 'GET /values/k', 'Host: localhost')).to.equal(426);
+      expect(await statusOf(ports[0], 'GET /values/k', 'Host: localhost')).to.equal(403);
       const ca = join(folder, 'tls', 'ca.crt');
       for (const args of [
         ['kv', 'get', base[0], 'k'],
@@ -183,6 +184,8 @@ describe('surfstore setup', function () {
     expect(readdirSync(directory)).to.have.members(['admin.env', 'ca.key', 'servers']);
     expect(await run(['setup', directory, 'localhost:1'])).to.match(/^2 .*is not empty/);
     expect(await run(['certs', join(folder, 'cluster.txt'), join(folder, 'tls'), '--renew'])).to.match(/^0 /);
+    await run(['certs', join(folder, 'cluster.txt'), join(folder, 'tls'), '--client', 'kube']);
+    expect(readdirSync(directory)).to.include('tls-kube.key');
     const other = temporaryFolder();
     for (const servers of [['localhost'], ['a:1', 'a:1']])
       expect(await run(['setup', other, ...servers])).to.match(/^2 /);

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { isAbsolute, join, relative, resolve, sep } from 'node:path';
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { IssuedCertificate } from '../../certs/certificateFolder.js';
 import { withFolderLock } from '../../certs/folderLock.js';
@@ -80,7 +80,10 @@ async function run(config: string, directory: string, flags: CertsFlags): Promis
     `${certificate} is valid until ${endsAt.toISOString().slice(0, 10)} for ${names.join(', ')}.`;
   const copy = `Copy ${directory} to every server`;
   if (flags.client !== undefined) {
-    const stem = `${resolve(directory)}-${flags.client}`;
+    const stem = join(
+      privateFolderOf(directory) ?? dirname(resolve(directory)),
+      `${basename(resolve(directory))}-${flags.client}`,
+    );
     const endsAt = await folder.issueClient(flags.client, stem, flags.days);
     print(`${stem}.crt is valid until ${endsAt.toISOString().slice(0, 10)}.`);
     print(`Copy it to the client, with ${stem}.key and ${ca}.`);
@@ -103,12 +106,18 @@ async function run(config: string, directory: string, flags: CertsFlags): Promis
   }
 }
 
+/** The whole folder that `setup` writes for the servers is copied, so other keys belong one level further out. */
+function privateFolderOf(directory: string): string | undefined {
+  const full = resolve(directory);
+  const isOfSetup = full.endsWith(join(sep, SERVERS_FOLDER, 'tls')) && !existsSync(`${full}-ca.key`);
+  return isOfSetup ? resolve(full, '..', '..') : undefined;
+}
+
 /** The path of the CA key file. It is outside the directory, because the whole directory is copied to the servers. */
 function caKeyPathOf(directory: string, given: string | undefined): string {
   const full = resolve(directory);
-  // The whole folder of the servers is copied, so setup keeps the key one level further out.
-  const isOfSetup = full.endsWith(join(sep, SERVERS_FOLDER, 'tls')) && !existsSync(`${full}-ca.key`);
-  const beside = isOfSetup ? resolve(full, '..', '..', CA_KEY_FILE) : `${full}-ca.key`;
+  const ofSetup = privateFolderOf(directory);
+  const beside = ofSetup === undefined ? `${full}-ca.key` : join(ofSetup, CA_KEY_FILE);
   const path = given ?? (isAbsolute(directory) ? beside : relative('.', beside));
   if (!resolve(path).startsWith(full.endsWith(sep) ? full : full + sep)) return path;
   throw new UsageError(`${path} would be copied to the servers with ${directory}; choose another --ca-key`);

@@ -125,7 +125,6 @@ async function editTokens(
       chownSync(next, uid, gid);
       chmodSync(next, mode);
       renameSync(next, path);
-      return Promise.resolve();
     });
   } catch (error) {
     throw error instanceof Error && 'syscall' in error ? new CommandError(error.message) : error;
