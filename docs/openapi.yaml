@@ -19,7 +19,7 @@ info:
 
     Only `/keys`, `/values` and `/files` evaluate `If-Match` and `If-None-Match` in a write.
     Any other such condition, and
-    `If-Unmodified-Since`, is refused with 400, and a `Host` outside `--allowed-hosts` with 421.
+    `If-Unmodified-Since`, is refused with 400, and an unknown `Host` without a valid token with 421 (see `--allowed-hosts`).
 
     HEAD works like GET, and so does OPTIONS at `/livez`, `/readyz` and `/leader`. Other methods are answered with 405 and the methods that exist, other paths with 404, requests
     with the `Origin` of another site with 403 unless the server allows it (`--allow-origins`), a body without

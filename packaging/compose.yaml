@@ -1,25 +1,27 @@
-# Three servers on one machine, each with a volume of its own:
-#   docker compose -f packaging/compose.yaml up --build --wait
-#   docker compose -f packaging/compose.yaml exec server0 surfstore health /etc/surfstore/cluster.txt
-#   docker compose -f packaging/compose.yaml exec server0 surfstore backup save /etc/surfstore/cluster.txt /var/backups/surfstore
-# Clients on the host use the cluster file with the published ports:
-#   surfstore sync packaging/cluster-host.txt FOLDER
-# The dashboard is at http://localhost:9001/ui/. The ports are open to this machine only, since there are no tokens.
-# Before Docker 28, hosts on the local network can reach them nevertheless: upgrade, or use a firewall.
-# --allowed-hosts keeps web pages out that use DNS rebinding; add the host name of your proxy, if you have one.
+# Three servers on one machine, with TLS and tokens, each with a volume of its own. In this folder:
+#   docker compose up --build --wait
+#   docker compose exec server0 sh -c '. /etc/surfstore/admin.env && surfstore health'
+#   docker compose exec server0 sh -c '. /etc/surfstore/admin.env && surfstore backup save /var/backups/surfstore'
+# Clients on the host need the certificate of the authority, a token, and the cluster file with the published ports:
+#   docker compose cp server0:/etc/surfstore/servers/tls/ca.crt .
+#   export SURFSTORE_CA=$PWD/ca.crt SURFSTORE_CLUSTER=$PWD/cluster-host.txt
+#   export SURFSTORE_TOKEN=$(docker compose run --rm -T setup surfstore token add /etc/surfstore laptop write)
+# The dashboard is at https://localhost:9001/ui/.
 
 name: surfstore
 
-x-server: &server
+x-image: &image
   build:
     context: ..
     dockerfile: packaging/Dockerfile
   init: true
-  restart: unless-stopped
   read_only: true
-  configs:
-    - source: cluster
-      target: /etc/surfstore/cluster.txt
+
+x-server: &server
+  <<: *image
+  restart: unless-stopped
+  depends_on:
+    setup: { condition: service_completed_successfully }
   ulimits:
     nofile: 65536
 
@@ -29,38 +31,48 @@ x-healthcheck: &healthcheck
   start_period: 60s
 
 services:
+  # The first run writes the configuration. Every run renews the certificate, which also covers clients on the host.
+  setup:
+    <<: *image
+    entrypoint: []
+    command:
+      - sh
+      - -ec
+      - |
+        cd /etc/surfstore
+        test -e servers || surfstore setup . server0:9001 server1:9002 server2:9003 >/dev/null
+        surfstore certs servers/cluster.txt servers/tls --renew --host localhost
+    volumes: ['config:/etc/surfstore']
+
   server0:
     <<: *server
-    command: server /etc/surfstore/cluster.txt 0 --data-dir /var/lib/surfstore --no-chaos-hooks --allowed-hosts localhost
+    command: server /etc/surfstore 0 --data-dir /var/lib/surfstore
     ports: ['127.0.0.1:9001:9001']
-    volumes: ['data0:/var/lib/surfstore', 'backups:/var/backups/surfstore']
+    volumes: ['config:/etc/surfstore:ro', 'data0:/var/lib/surfstore', 'backups:/var/backups/surfstore']
     healthcheck:
       <<: *healthcheck
-      test: surfstore health /etc/surfstore/cluster.txt --server 0
+      test: . /etc/surfstore/admin.env && surfstore health --server 0
 
   server1:
     <<: *server
-    command: server /etc/surfstore/cluster.txt 1 --data-dir /var/lib/surfstore --no-chaos-hooks --allowed-hosts localhost
+    command: server /etc/surfstore 1 --data-dir /var/lib/surfstore
     ports: ['127.0.0.1:9002:9002']
-    volumes: ['data1:/var/lib/surfstore', 'backups:/var/backups/surfstore']
+    volumes: ['config:/etc/surfstore:ro', 'data1:/var/lib/surfstore', 'backups:/var/backups/surfstore']
     healthcheck:
       <<: *healthcheck
-      test: surfstore health /etc/surfstore/cluster.txt --server 1
+      test: . /etc/surfstore/admin.env && surfstore health --server 1
 
   server2:
     <<: *server
-    command: server /etc/surfstore/cluster.txt 2 --data-dir /var/lib/surfstore --no-chaos-hooks --allowed-hosts localhost
+    command: server /etc/surfstore 2 --data-dir /var/lib/surfstore
     ports: ['127.0.0.1:9003:9003']
-    volumes: ['data2:/var/lib/surfstore', 'backups:/var/backups/surfstore']
+    volumes: ['config:/etc/surfstore:ro', 'data2:/var/lib/surfstore', 'backups:/var/backups/surfstore']
     healthcheck:
       <<: *healthcheck
-      test: surfstore health /etc/surfstore/cluster.txt --server 2
-
-configs:
-  cluster:
-    file: cluster.txt
+      test: . /etc/surfstore/admin.env && surfstore health --server 2
 
 volumes:
+  config:
   data0:
   data1:
   data2:

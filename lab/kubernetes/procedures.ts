@@ -170,8 +170,8 @@ async function swappedAddresses(site: Installation): Promise<void> {
 async function scaleUp(site: Installation): Promise<void> {
   await site.change(`sed -i 's/^M: 3/M: 5/; s/count: 3/count: 5/' cluster.txt kustomization.yaml
     for id in 3 4; do echo "metadata$id: surfstore-$id.surfstore-peers.surfstore.svc:9001"; done >>cluster.txt
-    surfstore certs cluster.txt tls --renew
-    kubectl -n surfstore create secret generic surfstore-tls --from-file=tls --dry-run=client -o yaml | kubectl replace -f -
+    surfstore certs cluster.txt secrets/servers/tls --renew
+    kubectl -n surfstore create secret generic surfstore-tls --from-file=secrets/servers/tls --dry-run=client -o yaml | kubectl replace -f -
     kubectl apply -k .`);
   await site.reconcile();
   assert.match(await runJob(site, 'surfstore-init'), /nothing was changed/);

@@ -59,16 +59,8 @@ spec:
       containers:
         - name: surfstore
           image: surfstore
-          args:
-            - server
-            - $(SURFSTORE_CLUSTER)
-            - $(SERVER_ID)
-            - --data-dir=/var/lib/surfstore
-            - --join
-            - --no-chaos-hooks
-            - --tokens=/etc/surfstore/tokens
-            - --tls=/etc/surfstore/tls
-            - --tls-only
+          # The folder stands for its cluster file, tokens and TLS files, and no server starts without them.
+          args: [server, /etc/surfstore, $(SERVER_ID), --data-dir=/var/lib/surfstore, --join]
           # The SURFSTORE_ variables also serve the commands that you run with kubectl exec.
           env:
             - { name: SURFSTORE_CLUSTER, value: /etc/surfstore/cluster.txt }

@@ -10,6 +10,8 @@ import { root, type Block } from './markdown.js';
 /** The ports of `myconfig.txt`, which the documents name: 9001 to 9005. */
 const DOCUMENTED_PORT = 9001;
 const SERVERS = 5;
+/** The documents put further servers on 9006 to 9008. */
+const PORTS = 8;
 
 /** These pages continue each other, on servers that the first page installs. */
 export const OPERATING = [
@@ -104,10 +106,10 @@ export class Workplace {
     }));
   }
 
-  /** The documented ports, and the first one after them, replaced by those of this place. */
+  /** The documented ports, replaced by those of this place. */
   toReal(text: string): string {
     const placed = this.isMachine ? text.replace(/\/(?:etc|mnt|var)\//g, `${this.folder}$&`) : text;
-    return placed.replace(/\b900[1-6]\b/g, (port) => String(this.firstPort + Number(port) - DOCUMENTED_PORT));
+    return placed.replace(/\b900[1-8]\b/g, (port) => String(this.firstPort + Number(port) - DOCUMENTED_PORT));
   }
 
   toDocumented(text: string): string {
@@ -322,10 +324,10 @@ function pattern(expected: string): RegExp {
   return new RegExp(`^${source}$`);
 }
 
-/** The first of as many free ports in a row as there are servers. */
+/** The first of as many free ports in a row as the documents use. */
 async function portsInARow(): Promise<number> {
   for (;;) {
-    const [first = 0, ...others] = await freePorts(SERVERS);
+    const [first = 0, ...others] = await freePorts(PORTS);
     if (others.every((port, at) => port === first + at + 1)) return first;
   }
 }

@@ -14,6 +14,8 @@ setting() {
 start() {
   local file line
   unset "${!SURFSTORE_@}"
+  line=$(setting Environment "$1")
+  [ -z "$line" ] || export "${line?}"
   file=$(setting EnvironmentFile "$1")
   if [ -f "$file" ]; then
     while IFS= read -r line; do [[ $line != [A-Z]*=* ]] || export "${line?}"; done <"$file"

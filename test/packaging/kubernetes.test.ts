@@ -34,6 +34,12 @@ describe('the Kubernetes manifests', () => {
     expect(fieldOf('servers.yaml', 'StatefulSet', 'spec.updateStrategy.type')).to.equal('OnDelete');
   });
 
+  it('start each server from a folder, which cannot run without tokens and TLS', () => {
+    const argument = (at: number): unknown =>
+      fieldOf('servers.yaml', 'StatefulSet', `spec.template.spec.containers.0.args.${at}`);
+    expect([argument(0), argument(1)]).to.deep.equal(['server', '/etc/surfstore']);
+  });
+
   it('keep the policy of existing StatefulSets, which cannot be changed', () => {
     expect(fieldOf('servers.yaml', 'StatefulSet', 'spec.podManagementPolicy')).to.equal('Parallel');
   });

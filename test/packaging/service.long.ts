@@ -1,6 +1,6 @@
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect } from 'chai';
@@ -29,17 +29,38 @@ describe('under systemd and in a container', function () {
   });
   afterEach(stopEverything);
 
-  it('ends the start of the unit when the server has exited', async () => {
+  /** A root directory with the command, and an empty `/etc`. */
+  function newMachine(): { machine: string; env: Record<string, string> } {
     const machine = temporaryFolder();
-    mkdirSync(join(machine, 'etc/surfstore'), { recursive: true });
-    symlinkSync(config, join(machine, 'etc/surfstore/cluster.txt'));
+    mkdirSync(join(machine, 'etc'));
     symlinkSync(join(root, 'dist/src/cli/main.js'), join(machine, 'surfstore'));
-    writeFileSync(join(machine, 'etc/surfstore/environment'), 'SURFSTORE_FLAGS=--mistyped\n');
-    const systemctl = new Program([join(root, 'test/docs/systemctl.sh'), 'start', 'surfstore@0'], {
-      env: { MACHINE: machine, PATH: `${machine}:${process.env['PATH'] ?? ''}` },
-    });
+    return { machine, env: { MACHINE: machine, PATH: `${machine}:${process.env['PATH'] ?? ''}` } };
+  }
+
+  /** Starts the unit on a folder of setup that `damage` has changed, and returns the server's log. */
+  async function logOfUnit(damage: (folder: string) => void): Promise<string> {
+    const { machine, env } = newMachine();
+    const folder = join(machine, 'etc/surfstore');
+    execFileSync('surfstore', ['setup', 'new', `localhost:${port}`], { cwd: machine, env });
+    renameSync(join(machine, 'new/servers'), folder);
+    damage(folder);
+    const systemctl = new Program([join(root, 'test/docs/systemctl.sh'), 'start', 'surfstore@0'], { env });
     await within(systemctl.ended, DEADLINE_MS, 'the end of the start');
-    expect(readFileSync(join(machine, 'run/0.log'), 'utf8')).to.contain("unknown option '--mistyped'");
+    return readFileSync(join(machine, 'run/0.log'), 'utf8');
+  }
+
+  it('ends the start of the unit when the server has exited', async () => {
+    const log = await logOfUnit((folder) =>
+      appendFileSync(join(folder, 'environment'), 'SURFSTORE_FLAGS=--mistyped\n'),
+    );
+    expect(log).to.contain("unknown option '--mistyped'");
+  });
+
+  it('starts no open server if the unit has neither its environment nor its tokens', async () => {
+    const log = await logOfUnit((folder) => {
+      for (const name of ['environment', 'tokens']) rmSync(join(folder, name));
+    });
+    expect(log).to.match(/^surfstore: .*etc\/surfstore\/tokens/m);
   });
 
   for (const unit of ['surfstore@.service', 'surfstore-backup.service'])
@@ -109,20 +130,60 @@ describe('under systemd and in a container', function () {
     });
   });
 
-  it('has a compose file with an init process, a volume for backups, and a cluster file for the host', () => {
-    const { services } = parse(readFileSync(packaged('compose.yaml'), 'utf8'), { merge: true }) as {
-      services: Record<string, { command: string; init: boolean; ports: string[]; volumes: string[] }>;
-    };
-    const inside = readClusterFile(packaged('cluster.txt')).servers;
-    const outside = readClusterFile(packaged('cluster-host.txt')).servers;
-    expect(outside).to.have.length(inside.length);
-    for (const { id, host, port: own } of inside) {
-      expect(services[host]).to.deep.include({
-        init: true,
-        ports: [`127.0.0.1:${outside[id]?.port}:${own}`],
-      });
-      expect(services[host]?.command).to.contain(' --allowed-hosts ');
-      expect(services[host]?.volumes).to.include('backups:/var/backups/surfstore');
+  describe('the compose file', () => {
+    interface Service {
+      readonly command: string | readonly string[];
+      readonly volumes: readonly string[];
+      readonly healthcheck?: { readonly test: string };
     }
+
+    const text = readFileSync(packaged('compose.yaml'), 'utf8');
+    const outside = readClusterFile(packaged('cluster-host.txt')).servers;
+    const servicesIn = (yaml: string): Record<string, Service> =>
+      (parse(yaml, { merge: true }) as { services: Record<string, Service> }).services;
+
+    it('has an init process, a volume for backups, and a cluster file for the host', () => {
+      const services = servicesIn(text);
+      expect(Object.keys(services)).to.deep.equal(['setup', ...outside.map(({ id }) => `server${id}`)]);
+      for (const { id, port: published } of outside) {
+        expect(text).to.contain(` server${id}:${published} `);
+        expect(services[`server${id}`]).to.deep.include({
+          init: true,
+          ports: [`127.0.0.1:${published}:${published}`],
+          depends_on: { setup: { condition: 'service_completed_successfully' } },
+        });
+        expect(services[`server${id}`]?.volumes).to.include('backups:/var/backups/surfstore');
+      }
+    });
+
+    it('has commands that give a healthy cluster, which refuses a client without a token', async () => {
+      const { machine, env } = newMachine();
+      const folder = join(machine, 'etc/surfstore');
+      mkdirSync(folder);
+      const ports = await freePorts(outside.length);
+      const { setup, ...servers } = servicesIn(
+        text
+          .replace(/server(\d):900\d/g, (_address, id: string) => `127.0.0.1:${ports[Number(id)]}`)
+          .replaceAll('/etc/surfstore', folder),
+      );
+      const run = (script: string): Program => new Program(['sh', '-c', script], { env });
+      const runSetup = async (): Promise<string> => {
+        const program = new Program([setup?.command ?? []].flat(), { env });
+        expect(await program.closed, program.stderr).to.equal(0);
+        return readFileSync(join(folder, 'servers/tokens'), 'utf8');
+      };
+      expect(await runSetup(), 'the tokens after a second run').to.equal(await runSetup());
+      for (const [name, { command }] of Object.entries(servers))
+        run(`exec surfstore ${String(command).replace('/var/lib/surfstore', join(machine, name))}`);
+      for (const { healthcheck } of Object.values(servers)) {
+        const check = run(`${healthcheck?.test} --wait 60s`);
+        expect(await check.closed, check.stdout + check.stderr).to.equal(0);
+      }
+      const stranger = run(
+        `SURFSTORE_CA=${folder}/servers/tls/ca.crt surfstore kv set localhost:${ports[0]} key value`,
+      );
+      expect(await stranger.closed).not.to.equal(0);
+      expect(stranger.stderr).to.contain('token');
+    });
   });
 });
