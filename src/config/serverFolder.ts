@@ -1,6 +1,6 @@
 // The folder that `surfstore setup` writes for the servers, and the flags that it stands for.
-import { existsSync, statSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { existsSync, lstatSync, statSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 import { ConfigError } from './clusterFile.js';
 import type { ServerOptions } from './options.js';
 
@@ -51,6 +51,10 @@ export function withFolderDefaults(
   { tokens, tls }: ServerFolder,
   dataDir: string,
 ): Partial<ServerOptions> {
+  const folder = resolve(dirname(tokens));
+  // The data could lie beside the link or beside its target, and the wrong guess would start an empty server.
+  if (flags.dataDir === undefined && flags.inMemory !== true && lstatSync(folder).isSymbolicLink())
+    throw new ConfigError(`${folder} is a symbolic link: give the folder itself, or add --data-dir`);
   return {
     tokens,
     tls,

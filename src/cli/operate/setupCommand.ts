@@ -21,7 +21,13 @@ export function setupCommand(program: Command): void {
     .argument('<folder>', 'a new or empty directory')
     .argument('<servers...>', 'HOST:PORT of each server; three or five are usual')
     .action(async (directory: string, servers: string[]) => {
+      if (/^[^/]*:\d+$/.test(directory))
+        throw new UsageError(`${directory} is an address: name a new directory first, such as my-cluster`);
       const addresses = servers.map(addressIn);
+      if (addresses.some(({ host }) => /^[0.:]+$/.test(host)))
+        throw new UsageError(
+          '0.0.0.0 and [::] name no machine: give the host by which clients reach each server',
+        );
       // Whatever is created here, also by the certificate library, is private from the start.
       const umask = process.umask(0o077);
       try {

@@ -138,6 +138,7 @@ function parseName(text: string): string {
 }
 
 function parsePermissions(text: string): string {
+  if (/,expires=/i.test(text)) throw new InvalidArgumentError('Give the expiry with --expires.');
   if (/^(?!cert:)\S+$/i.test(text) && !text.startsWith('#')) return text;
   throw new InvalidArgumentError(
     'Write a level such as write, or prefixes such as write:keys=app/, with %20 for a space.',

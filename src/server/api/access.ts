@@ -169,7 +169,10 @@ function refusalOf(
   what: string,
 ): ServiceError {
   if (principal === undefined)
-    return new ServiceError('notAllowed', `this server does not know the token; check it, and ${HOW}`);
+    return new ServiceError(
+      'notAllowed',
+      `this server does not know the token, or it has expired; check it, and ${HOW}`,
+    );
   const lack = `${what} needs ${levelText(level, principal)}`;
   return headers?.authorization === undefined
     ? new ServiceError('notAllowed', `${lack}; ${HOW}`)
