@@ -36,7 +36,7 @@ export function requestText(line: string, headers: readonly string[] = [], body 
   const isChunked = headers.includes('Transfer-Encoding: chunked');
   const length = isChunked ? [] : [`Content-Length: ${Buffer.byteLength(body)}`];
   const sent = isChunked ? `${body.length.toString(16)}\r\n${body}\r\n0\r\n\r\n` : body;
-  return [`${line} HTTP/1.1`, 'Host: test', ...length, ...headers, '', sent].join('\r\n');
+  return [`${line} HTTP/1.1`, 'Host: localhost', ...length, ...headers, '', sent].join('\r\n');
 }
 
 /** The only server of a cluster, in this process, so that a test need not wait until it reads its tokens. */
