@@ -345,6 +345,8 @@ function refuseAmbiguity(lines: readonly Line[], source: string): void {
       word.length >= TOKEN_CHARS_MIN &&
       (firstLines.has(word) || accessLevels.some((level) => words[at - 1]?.endsWith(level)));
     if (words.some(isToken))
-      throw new ConfigError(`${source}:${number}: the name holds a token, and names are shown: ${FORM}`);
+      throw new ConfigError(
+        `${source}:${number}: the name holds a token, and names are shown; add the missing line break, or shorten the name: ${FORM}`,
+      );
   }
 }

@@ -55,7 +55,7 @@ async def test_the_body_of_an_aiohttp_request_is_stored_whole_or_not_at_all():
             assert (await outcomes.get(), await client.files.read("async")) == (int, data)
     began.clear()
     _, writer = await asyncio.open_connection(host, port)
-    writer.write(b"PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\na part")
+    writer.write(b"PUT / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\na part")
     await began.wait()
     writer.close()
     assert issubclass(await outcomes.get(), ConnectionError)

@@ -26,15 +26,14 @@ describe('the word monitor in the name of a token', () => {
   const token = '0b9e7a41c2d84f6e9d3b';
   const parse = (name: string) => parseTokens(`peer 6f1c0e0b7d5a4c39a2e8\nread ${token} ${name}`, 'tokens');
 
-  it('remains a name', () => {
-    const tokens = parse('monitor production-europe');
-    expect(tokens.holderOf(token)).to.include({ level: 'read', name: 'monitor production-europe' });
-    expect(tokens.warnings).to.deep.equal([]);
+  it('remains a name before a short word', () => {
+    expect(parse('monitor europe').holderOf(token)).to.include({ level: 'read', name: 'monitor europe' });
   });
 
-  it('causes a warning if a secret follows', () => {
-    expect(parse('annmonitor 5d41402abc4b2a76b971').warnings.join())
-      .to.include('line break')
-      .and.not.include('5d41');
+  it('is refused if a secret follows', () => {
+    expect(() => parse('annmonitor 5d41402abc4b2a76b971'))
+      .to.throw('line break')
+      .with.property('message')
+      .not.to.include('5d41');
   });
 });

@@ -118,7 +118,7 @@ describe('the transports of the etcd API', function () {
       const socket = createConnection(cluster.port(0), '127.0.0.1').on('error', () => undefined);
       atEnd(() => socket.destroy());
       const head =
-        'POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nGrpc-Timeout: 1S\r\nContent-Length: 900000\r\n\r\n';
+        'POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nGrpc-Timeout: 1S\r\nContent-Length: 900000\r\n\r\n';
       socket.write(head + ' '.repeat(500_000));
       expect(String((await once(socket, 'data'))[0])).to.match(/^HTTP\/1.1 504 /);
       await until('the body is released', async () => !(await holdsBodies()), LONG_TIMEOUT_MS / 2);

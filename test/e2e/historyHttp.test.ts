@@ -124,7 +124,7 @@ describe('history, leases and plain bytes on a follower of a new durable cluster
     for (let count = 0; count < 40; count += 1) {
       const upload = connectRaw(
         port,
-        `PUT /files/kept HTTP/1.1\r\nHost: x\r\nContent-Length: 200000\r\n\r\n${'x'.repeat(100_000)}`,
+        `PUT /files/kept HTTP/1.1\r\nHost: localhost\r\nContent-Length: 200000\r\n\r\n${'x'.repeat(100_000)}`,
       );
       upload.socket.end();
       await upload.closed;

@@ -196,7 +196,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
   it('400 for a write to the keys "." and "..", however they are written, and for JSON that lost its path', async () => {
     for (const path of ['/keys/.', '/keys/..', '/keys/%2e', '/keys/%2E%2e', '/keys/.%2e']) {
       const value = '{"type": "PUT", "value": ["a"]}';
-      const head = `Host: a\r\nContent-Type: application/json\r\nContent-Length: ${value.length}`;
+      const head = `Host: localhost\r\nContent-Type: application/json\r\nContent-Length: ${value.length}`;
       for (const [method, status, reason] of [
         ['GET', 404, 'no such key'],
         ['DELETE', 404, 'no such key'],

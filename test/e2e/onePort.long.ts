@@ -13,9 +13,9 @@ const garbage: readonly (string | Buffer)[] = [
   '{"half a message',
   '{"type":"put"}\n'.repeat(100),
   '[[[[[[\n'.repeat(1_000),
-  'POST /keys/k HTTP/1.1\r\nHost: test\r\nContent-Length: 100\r\n\r\n{"type":',
-  'POST /RPC2 HTTP/1.1\r\nHost: test\r\nContent-Length: 11\r\n\r\n<methodCall>',
-  'GET /keys/%zz HTTP/1.1\r\nHost: test\r\n\r\n{"and": "a line"}\n',
+  'POST /keys/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{"type":',
+  'POST /RPC2 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 11\r\n\r\n<methodCall>',
+  'GET /keys/%zz HTTP/1.1\r\nHost: localhost\r\n\r\n{"and": "a line"}\n',
   Buffer.from('16030100c8010000c40303', 'hex'),
 ];
 

@@ -101,7 +101,11 @@ describe('the package', () => {
     try {
       unpackInto(folder);
       const main = join(folder, 'dist', 'src', 'cli', 'main.js');
-      const cluster = await Cluster.start(1, { main, flags: ['--etcd'], startMs: LONG_TIMEOUT_MS });
+      const cluster = await Cluster.start(1, {
+        main,
+        flags: ['--etcd', '--in-memory'],
+        startMs: LONG_TIMEOUT_MS,
+      });
       client = new Etcd3({ hosts: `127.0.0.1:${cluster.port(0)}` });
       const lease = { ID: '9007199254740993', TTL: '60' };
       expect(await client.leaseClient.leaseGrant(lease)).to.include(lease);

@@ -37,7 +37,14 @@ export async function postBody(
   headers: string[] = [],
 ): Promise<HttpAnswer> {
   const text = Buffer.isBuffer(body) ? body : Buffer.from(body);
-  const head = ['POST /RPC2 HTTP/1.1', 'Host: test', `Content-Length: ${text.length}`, ...headers, '', ''];
+  const head = [
+    'POST /RPC2 HTTP/1.1',
+    'Host: localhost',
+    `Content-Length: ${text.length}`,
+    ...headers,
+    '',
+    '',
+  ];
   return send(port, Buffer.concat([Buffer.from(head.join('\r\n')), text]));
 }
 

@@ -97,7 +97,7 @@ export function connectRaw(port: number, text: string | Buffer): RawConnection {
 /** A POST request with these headers and this body. */
 export function post(body: string, headers: readonly string[] = []): string {
   const length = `Content-Length: ${Buffer.byteLength(body)}`;
-  return ['POST /RPC2 HTTP/1.1', 'Host: test', length, ...headers, '', body].join('\r\n');
+  return ['POST /RPC2 HTTP/1.1', 'Host: localhost', length, ...headers, '', body].join('\r\n');
 }
 
 interface RawResponse {

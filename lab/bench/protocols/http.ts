@@ -95,13 +95,13 @@ export function putValue(key: string): Conversation {
 
 /** Writes these bytes at `/values`. */
 export function putBytes(key: string, bytes: Buffer): Conversation {
-  const head = `PUT /values/${key} HTTP/1.1\r\nHost: bench\r\nContent-Length: ${bytes.length}${HEAD_END}`;
+  const head = `PUT /values/${key} HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${bytes.length}${HEAD_END}`;
   const request = Buffer.concat([Buffer.from(head), bytes]);
   return new HttpConversation(() => request, 'HTTP/1.1 204');
 }
 
 export function getKey(): Conversation {
-  const request = Buffer.from(`GET /keys/${BENCH_KEY} HTTP/1.1\r\nHost: bench\r\n\r\n`);
+  const request = Buffer.from(`GET /keys/${BENCH_KEY} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
   return new HttpConversation(() => request, '["');
 }
 
@@ -195,7 +195,7 @@ function postJson(path: string, body: object): Buffer {
 }
 
 function post(path: string, contentType: string, body: string): Buffer {
-  const head = `POST ${path} HTTP/1.1\r\nHost: bench\r\nContent-Type: ${contentType}\r\n`;
+  const head = `POST ${path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: ${contentType}\r\n`;
   return Buffer.from(`${head}Content-Length: ${Buffer.byteLength(body)}${HEAD_END}${body}`);
 }
 

@@ -29,11 +29,11 @@ export function hostileConnections(target: Target): void {
       'POST /RPC2 HTTP/1.1\r\nContent-Length: 1e3\r\n\r\n',
       'POST /RPC2 HTTP/1.1\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\nhello',
       'POST /RPC2 HTTP/1.1\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\nhello',
-      'POST /RPC2 HTTP/1.1\r\nHost: test\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n',
-      'POST /RPC2 HTTP/1.1\r\nHost: test\r\nTransfer-Encoding: chunked\r\n\r\nfffffffffffffffff\r\n',
+      'POST /RPC2 HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n',
+      'POST /RPC2 HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nfffffffffffffffff\r\n',
       `POST /RPC2 HTTP/1.1\r\nX-Long: ${'x'.repeat(200_000)}\r\n\r\n`,
       `POST /RPC2 HTTP/1.1\r\n${'X-Many: 1\r\n'.repeat(20_000)}\r\n`,
-      'CONNECT 127.0.0.1:22 HTTP/1.1\r\nHost: test\r\n\r\n',
+      'CONNECT 127.0.0.1:22 HTTP/1.1\r\nHost: localhost\r\n\r\n',
       'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n',
     ];
     for (const bytes of garbage) {

@@ -97,7 +97,7 @@ export function hostileKeyValues(target: Target): void {
       '/keys?prefix=%ff',
     ];
     for (const path of paths) {
-      const answer = await send(port, `GET ${path} HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n`);
+      const answer = await send(port, `GET ${path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`);
       expect(answer.status, path).to.be.within(400, 499);
     }
   });
@@ -145,7 +145,7 @@ function post(
   type = 'application/json',
 ): ReturnType<typeof send> {
   const bytes = Buffer.isBuffer(body) ? body : Buffer.from(body);
-  const head = `POST ${path} HTTP/1.1\r\nHost: test\r\nContent-Type: ${type}\r\nContent-Length: ${bytes.length}\r\n\r\n`;
+  const head = `POST ${path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: ${type}\r\nContent-Length: ${bytes.length}\r\n\r\n`;
   return send(port, Buffer.concat([Buffer.from(head), bytes]));
 }
 

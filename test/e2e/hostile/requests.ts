@@ -110,7 +110,7 @@ export function hostileRequests(target: Target): void {
   );
 
   hostile('a body of 50 MB is refused with 413, with and without Content-Length', async (port) => {
-    const head = ['POST /RPC2 HTTP/1.1', 'Host: test'];
+    const head = ['POST /RPC2 HTTP/1.1', 'Host: localhost'];
     const part = Buffer.alloc(MEBIBYTE, 'x');
     const whole = Buffer.concat(Array.from({ length: 50 }, () => part));
     expect((await postBody(port, whole)).status).to.equal(413);
@@ -127,7 +127,7 @@ export function hostileRequests(target: Target): void {
       for (const method of ['GET', 'PUT', 'DELETE', 'HEAD', 'OPTIONS', 'PATCH', 'TRACE', 'PROPFIND']) {
         const { status } = await send(
           port,
-          `${method} /RPC2 HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n`,
+          `${method} /RPC2 HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`,
         );
         expect(status, method).to.equal(405);
       }
@@ -141,7 +141,7 @@ export function hostileRequests(target: Target): void {
         '/%00',
         '/\u00ff',
       ]) {
-        const request = `POST ${path} HTTP/1.1\r\nHost: test\r\nContent-Length: 0\r\nConnection: close\r\n\r\n`;
+        const request = `POST ${path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\nConnection: close\r\n\r\n`;
         expect((await send(port, Buffer.from(request, 'latin1'))).status, path).to.be.oneOf([400, 404]);
       }
       const compressed = await postBody(port, Buffer.from('1f8b08', 'hex'), ['Content-Encoding: br']);

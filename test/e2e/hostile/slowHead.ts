@@ -12,7 +12,7 @@ export async function neverFinishHead(port: number): Promise<number> {
   atEnd(() => socket.destroy());
   socket.on('error', () => undefined);
   socket.resume();
-  socket.write('POST /RPC2 HTTP/1.1\r\nHost: test\r\n');
+  socket.write('POST /RPC2 HTTP/1.1\r\nHost: localhost\r\n');
   const trickle = setInterval(() => socket.write('X-Slow: 1\r\n'), 500);
   // However it ends: a reset counts as an error, and a trickle that goes on would keep the test run alive.
   await once(socket, 'close').finally(() => clearInterval(trickle));

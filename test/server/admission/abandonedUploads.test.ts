@@ -23,7 +23,7 @@ describe('an upload to /files that has waited for memory', () => {
       const upload = (name: string) =>
         rawTo(
           port,
-          `PUT /files/${name} HTTP/1.1\r\nHost: a\r\nContent-Length: ${bytes}\r\n\r\n${'o'.repeat(bytes)}`,
+          `PUT /files/${name} HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${bytes}\r\n\r\n${'o'.repeat(bytes)}`,
         );
       const others = occupy(budgets.bodies, -1);
       const abandoned = upload('abandoned');
@@ -59,7 +59,7 @@ describe('an upload to /files that has waited for a majority', () => {
       return find(...args);
     };
     const port = await listen(listenerOf({ routes: [new ContentHttp(service.services, 100_000)] }));
-    const head = 'PUT /files/a HTTP/1.1\r\nHost: a\r\nContent-Length: 200000\r\n\r\n';
+    const head = 'PUT /files/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 200000\r\n\r\n';
     rawTo(port).socket.end(head + 'o'.repeat(200_000));
     await until(() => outcome !== undefined);
     expect(await outcome?.catch(String)).to.include('the client has left');

@@ -137,7 +137,7 @@ describe('calls that wait for memory', () => {
 
   it('count a body of unknown length as it arrives', async () => {
     await start();
-    const head = 'POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n';
+    const head = 'POST / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n';
     connectRaw(port, `${head}186a0\r\n${'a'.repeat(100_000)}\r\n`);
     await until(() => budgets.bodies.used > 0);
     expect(budgets.bodies.used).to.be.below(101_000);

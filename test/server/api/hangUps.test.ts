@@ -29,7 +29,7 @@ describe('api: a client that hangs up on an HTTP call is noticed', () => {
 
   for (const start of ['GET /keys/k', 'POST /keys/k', 'POST /messages']) {
     it(`on the first request of its connection: ${start}`, async () => {
-      const head = `${start} HTTP/1.1\r\nHost: h\r\nContent-Length: 0\r\n\r\n`;
+      const head = `${start} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n`;
       const clients = Array.from({ length: CLIENTS }, () => rawTo(port, head));
       await until(() => calls.length === CLIENTS);
       expect(hangUps).to.equal(0);
@@ -39,11 +39,11 @@ describe('api: a client that hangs up on an HTTP call is noticed', () => {
   }
 
   it('on a later request, and only for that one', async () => {
-    const client = rawTo(port, 'GET /keys/k HTTP/1.1\r\nHost: h\r\n\r\n');
+    const client = rawTo(port, 'GET /keys/k HTTP/1.1\r\nHost: localhost\r\n\r\n');
     await until(() => calls.length === 1);
     calls[0]?.text(200, 'answer');
     await until(() => client.received().includes('answer'));
-    client.socket.write('GET /keys/k HTTP/1.1\r\nHost: h\r\n\r\n');
+    client.socket.write('GET /keys/k HTTP/1.1\r\nHost: localhost\r\n\r\n');
     await until(() => calls.length === 2);
     client.socket.destroy();
     await until(() => hangUps > 0);

@@ -228,6 +228,7 @@ export class Service {
     const dashboard = { sampleText: () => Promise.resolve('{}'), logTailText: () => '{}' };
     const forPeers = peerMethods(replica, services.log, dashboard, {
       members: replica.status.members,
+      probes: { hasTokens: () => true },
       reached: { tell: () => '{}' },
       dashboardCalls: { relayedSample: dashboard.sampleText },
     });

@@ -224,7 +224,7 @@ describe('blocks over slow links and through proxies', () => {
     const reasons: unknown[] = [];
     const { port } = await serve((_request, response) => {
       if (reasons.length === 0) response.writeHead(502).end('<html><title>502 Bad Gateway</title></html>');
-      else response.end('{"id":0,"partner_node_status_server_far:9001":2}');
+      else response.end('{"id":0,"members":[{"id":1,"address":"far:9001"}]}');
     });
     const servers = await findServers(`127.0.0.1:${port}`, [], ended.signal, (reason) =>
       reasons.push(reason),

@@ -24,7 +24,7 @@ const everyPath: Route = {
 };
 
 function get(path: string, more = ''): string {
-  return `GET ${path} HTTP/1.1\r\nHost: h\r\n${more}\r\n`;
+  return `GET ${path} HTTP/1.1\r\nHost: localhost\r\n${more}\r\n`;
 }
 
 describe('the limit of connections', () => {

@@ -150,7 +150,7 @@ describe('api: the HTTP listener', () => {
         },
       };
       const port = await listen(listenerOf({ routes: [route] }, { unreadMs: 100 }));
-      rawTo(port, 'GET /large HTTP/1.1\r\nHost: a\r\n\r\n').socket.pause();
+      rawTo(port, 'GET /large HTTP/1.1\r\nHost: localhost\r\n\r\n').socket.pause();
       await until(() => isCut);
     });
 
@@ -250,7 +250,7 @@ describe('api: the HTTP listener', () => {
       };
       const at = await listen(listenerOf({ routes: [route] }));
       const socket = socketTo(at);
-      socket.write('POST /slow HTTP/1.1\r\nHost: test\r\nContent-Length: 9\r\n\r\nhalf');
+      socket.write('POST /slow HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\nhalf');
       await until(() => response !== undefined);
       socket.resetAndDestroy();
       await until(() => response?.destroyed === true);
@@ -341,7 +341,7 @@ describe('api: the HTTP listener', () => {
       const silent = socketTo(port);
       await once(silent, 'connect');
       const stuck = socketTo(port);
-      stuck.write('POST /RPC2 HTTP/1.1\r\nHost: test\r\nContent-Length: 100\r\n\r\n<methodCall>');
+      stuck.write('POST /RPC2 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n<methodCall>');
       await once(stuck, 'connect');
       const cut = Promise.all([once(silent, 'close'), once(stuck, 'close')]);
       await ask(port, '/');

@@ -27,6 +27,7 @@ describe('api: requests that web pages send', () => {
         pages: new Map([['/livez', () => textPage(200, 'ok')]]),
         routes: [route],
         lines: linesOf(() => Promise.resolve('{}')),
+        allowedHosts: ['server.example', 'surf.example'],
         allowedOrigins: ['http://localhost:1', 'https://grader.example'],
       }),
     );

@@ -28,8 +28,8 @@ const garbage: readonly (string | Buffer)[] = [
   '\r\n'.repeat(1_000),
   'GET /echo/never HTTP/9.9\r\n\r\n',
   'POST /RPC2 HTTP/1.1\r\nContent-Length: -1\r\n\r\n',
-  'POST /RPC2 HTTP/1.1\r\nHost: test\r\nContent-Length: 100\r\n\r\n<methodCall>',
-  'POST /RPC2 HTTP/1.1\r\nHost: test\r\nContent-Length: 1\r\n\r\n<{"and": "a line"}\n',
+  'POST /RPC2 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n<methodCall>',
+  'POST /RPC2 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n<{"and": "a line"}\n',
   '',
   ' ',
 ];

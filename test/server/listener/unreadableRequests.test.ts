@@ -61,7 +61,9 @@ describe('api: requests that are not as they should be', () => {
 
   describe('what the HTTP parser cannot read is answered in a sentence', () => {
     it('431 to a head that is too large', async () => {
-      const client = await answersTo(`GET / HTTP/1.1\r\nHost: h\r\nCookie: ${'c'.repeat(17_000)}\r\n\r\n`);
+      const client = await answersTo(
+        `GET / HTTP/1.1\r\nHost: localhost\r\nCookie: ${'c'.repeat(17_000)}\r\n\r\n`,
+      );
       expect(answerIn(client.received())).to.match(/^431 The head of the request is too large/);
     });
 
@@ -79,7 +81,7 @@ describe('api: requests that are not as they should be', () => {
 
     it('411 to a POST without Content-Length, whether its body comes with the head or not', async () => {
       for (const body of [serializeMethodCall('a', []), '']) {
-        const client = await answersTo(`POST /RPC2 HTTP/1.1\r\nHost: h\r\n\r\n${body}`);
+        const client = await answersTo(`POST /RPC2 HTTP/1.1\r\nHost: localhost\r\n\r\n${body}`);
         expect(answerIn(client.received())).to.match(
           /^411 A POST with a body needs the header Content-Length/,
         );
@@ -100,7 +102,7 @@ describe('api: requests that are not as they should be', () => {
         },
       };
       const port = await listen(listenerOf({ routes: [route] }));
-      const client = rawTo(port, `GET / HTTP/1.1\r\nHost: h\r\n${UNUSUAL}\r\n\r\nhello\r\n\r\n`);
+      const client = rawTo(port, `GET / HTTP/1.1\r\nHost: localhost\r\n${UNUSUAL}\r\n\r\nhello\r\n\r\n`);
       await until(() => client.received().includes('begun'));
       end();
       await client.closed;
@@ -109,17 +111,22 @@ describe('api: requests that are not as they should be', () => {
   });
 
   describe('an answer never contradicts what was done', () => {
-    const chunked = 'DELETE /keys/d HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n';
+    const chunked = 'DELETE /keys/d HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n';
     const cases: [title: string, sent: string, statuses: number[], done: string[]][] = [
       ['a zero byte behind HTTP/1.0', 'DELETE /keys/d HTTP/1.0\r\n\r\n\0', [204], ['/keys/d']],
       ['a zero byte behind a last call', `${call('a', UNUSUAL, 'Connection: close')}\0`, [200], ['a']],
       ['a zero byte behind a call', `${call('a', UNUSUAL)}\0`, [200, 400], ['a']],
       ['a broken body that nobody reads', `${chunked}nonsense\r\n`, [204], ['/keys/d']],
       ['a broken body that is read', `${chunked.replace('DELETE /keys/d', 'POST /')}nonsense\r\n`, [400], []],
-      ['a stray byte behind a refusal', `GET /RPC2 HTTP/1.1\r\nHost: h\r\n${UNUSUAL}\r\n\r\ny`, [405], []],
+      [
+        'a stray byte behind a refusal',
+        `GET /RPC2 HTTP/1.1\r\nHost: localhost\r\n${UNUSUAL}\r\n\r\ny`,
+        [405],
+        [],
+      ],
       [
         'a call behind an answer that closes',
-        `GET /no HTTP/1.1\r\nHost: h\r\n${UNUSUAL}\r\n\r\n${call('a')}`,
+        `GET /no HTTP/1.1\r\nHost: localhost\r\n${UNUSUAL}\r\n\r\n${call('a')}`,
         [404],
         [],
       ],
@@ -152,7 +159,7 @@ describe('api: requests that are not as they should be', () => {
     it('a call that comes after an answer that closes has left is not done', async () => {
       const port = await serve();
       const socket = socketTo(port, '127.0.0.1', { allowHalfOpen: true }).resume();
-      socket.write('GET /no HTTP/1.1\r\nHost: h\r\n\r\n');
+      socket.write('GET /no HTTP/1.1\r\nHost: localhost\r\n\r\n');
       await until(() => socket.readableEnded);
       socket.end(call('late'));
       await until(() => socket.destroyed);
@@ -196,7 +203,7 @@ describe('api: requests that are not as they should be', () => {
       return answerIn(client.received());
     }
 
-    const head = 'POST /RPC2 HTTP/1.1\r\nHost: h\r\nContent-Length: 100000\r\n\r\n';
+    const head = 'POST /RPC2 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100000\r\n\r\n';
 
     it('is served however long its body takes, while it keeps coming', async () => {
       const client = rawTo(

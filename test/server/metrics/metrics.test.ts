@@ -195,7 +195,7 @@ describe('metrics', () => {
     server.peers.reachable = false;
     const body = '<methodCall><methodName>surfstore.getfileinfomap</methodName></methodCall>';
     const socket = connect(server.port, 'localhost');
-    socket.write(`POST / HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+    socket.write(`POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
     while ((await server.scrape()).value('surfstore_server_waiting_calls') === 0);
     socket.destroy();
     while ((await server.scrape()).value('surfstore_server_waiting_calls') === 1);

@@ -77,7 +77,7 @@ describe('a server with tokens', () => {
 
     it('a long body without waiting for it', async () => {
       for (const line of ['POST /RPC2', 'POST /messages', 'POST /keys/k', 'PUT /blocks/batch']) {
-        const head = `${line} HTTP/1.1\r\nHost: test\r\nContent-Length: 200000\r\n\r\n`;
+        const head = `${line} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 200000\r\n\r\n`;
         expect((await exchangeRaw(server.port, head)).status, line).to.equal(401);
       }
     });

@@ -70,10 +70,8 @@ describe('permissions in the tokens file', () => {
         .with.property('message')
         .not.to.include(SECRET));
 
-  it('leave a line of release 0.4 its meaning, with a warning', () => {
-    const tokens = parse(`write ${SECRET} keys=app-a/`);
-    expect(tokens.holderOf(SECRET)).to.deep.include({ level: 'write', grants: [] });
-    expect(tokens.warnings.join()).to.include('tokens:2: this token is not limited');
+  it('are refused after the token, where they would limit nothing', () => {
+    expect(() => parse(`write ${SECRET} keys=app-a/`)).to.throw('must be in the first word');
   });
 
   it('get a warning if the line with * grants more', () => {

@@ -58,6 +58,7 @@ async function serve(
     budgets: createBudgets(),
     xmlrpc: { dispatch },
     routes: [mirror],
+    allowedHosts: ['db.test'],
     lines: linesOf((line) => Promise.resolve(line)),
   };
   const front = new HttpListener(surfaces, { handshakeMs }, limits, tlsOfferOf(setup));
