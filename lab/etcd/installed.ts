@@ -16,7 +16,11 @@ export async function checkInstalled(): Promise<void> {
     writeFileSync(join(project, 'package.json'), '{}');
     run(project, 'npm', 'install', '--prefer-offline', '--no-audit', '--no-update-notifier', source);
     const main = join(project, 'node_modules', '.bin', 'surfstore');
-    const cluster = await Cluster.start(1, { main, flags: ['--etcd'], startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(1, {
+      main,
+      flags: ['--etcd', '--in-memory'],
+      startMs: LONG_TIMEOUT_MS,
+    });
     await cluster.leader(LONG_TIMEOUT_MS);
     const etcdctl = (...args: string[]): string =>
       run(project, 'etcdctl', `--endpoints=127.0.0.1:${cluster.port(0)}`, ...args);

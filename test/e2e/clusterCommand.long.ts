@@ -101,7 +101,14 @@ describe('surfstore cluster', () => {
     await program.kill();
     const { port, close } = await occupyPort();
     atEnd(close);
-    program = surfstore(['cluster', writeClusterFile(ports), '--etcd', '--grpc-port', String(port - 2)]);
+    program = surfstore([
+      'cluster',
+      writeClusterFile(ports),
+      '--in-memory',
+      '--etcd',
+      '--grpc-port',
+      String(port - 2),
+    ]);
     expect(await within(program.closed, 10_000, 'the end of all processes')).to.equal(1);
     expect(program.stderr).to.include(`port ${port} (--grpc-port`);
   });

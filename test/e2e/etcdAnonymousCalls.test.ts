@@ -20,7 +20,7 @@ describe('gRPC calls without a token', function () {
 
   async function start(openFilesMax: number): Promise<RawGrpc> {
     const cluster = await Cluster.prepare(1);
-    const flags = ['--etcd', '--tokens', temporaryFile('tokens', `peer ${token}\n`)];
+    const flags = ['--etcd', '--in-memory', '--tokens', temporaryFile('tokens', `peer ${token}\n`)];
     const limited = ['sh', '-c', `ulimit -n ${openFilesMax}; exec "$@"`, 'sh', ...surfstoreCommand];
     server = new Program([...limited, 'server', cluster.configFile, '0', ...flags]);
     port = cluster.port(0);

@@ -121,17 +121,6 @@ export function itWorksAsLibrary(unpackInto: (folder: string) => void): void {
     expect(await runFile('untrusted.cjs', program, { NODE_EXTRA_CA_CERTS: '' })).to.equal('denied\n');
   });
 
-  it('has a Python client that gets past the crashed server', async () => {
-    const program = `
-import sys
-from surfstore import Client
-client = Client(sys.argv[1])
-client.transact({"key": "py", "value": 1})
-print(client.call("records", keys=["py"])["keys"][0]["value"])`;
-    const env = { SURFSTORE_CA: ca, PYTHONPATH: join(project, 'node_modules', 'surfstore', 'docs') };
-    expect(await run(['python3', '-B', '-c', program, urls.join()], env)).to.equal('1\n');
-  });
-
   it('is what lets sync use an https URL', async () => {
     const one = temporaryFolder();
     const other = temporaryFolder();

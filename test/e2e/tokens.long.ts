@@ -48,7 +48,7 @@ describe('a cluster that gets tokens while it runs', function () {
 
   it('refuses to start with a file that is not usable: exit code 2, line and reason', async () => {
     const file = temporaryFile('tokens', `${TOKENS}raed ${LAPTOP}\n`);
-    const server = surfstore(['server', cluster.configFile, '0', '--tokens', file]);
+    const server = surfstore(['server', cluster.configFile, '0', '--in-memory', '--tokens', file]);
     expect(await server.closed).to.equal(2);
     expect(server.stderr).to.include(`${file}:4: a line is "LEVEL TOKEN NAME"`).and.not.include('s3cret');
   });

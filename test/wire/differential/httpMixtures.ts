@@ -6,7 +6,13 @@ import type { Prng } from '../../../lab/kit/prng.js';
  */
 const TREATMENTS = ['read', 'read', 'read', 'read', 'skip', 'skip', 'close', 'refuse'];
 
-const BODIES = ['', 'abc', '\r\n\r\n', 'GET /p/skip-smuggled HTTP/1.1\r\nHost: h\r\n\r\n', 'x'.repeat(3_000)];
+const BODIES = [
+  '',
+  'abc',
+  '\r\n\r\n',
+  'GET /p/skip-smuggled HTTP/1.1\r\nHost: localhost\r\n\r\n',
+  'x'.repeat(3_000),
+];
 
 /** Headers that the fast path reads itself, or leaves to node:http, or that neither accepts. */
 const HEADERS = [
@@ -22,7 +28,7 @@ const HEADERS = [
   'Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c',
   'Expect: 100-continue',
   'Expect: a miracle',
-  'Host: other',
+  'Host: other.localhost',
   'X: \xe9',
   'X: a\r\n b',
   'X: a\rb',
@@ -68,7 +74,7 @@ function requestOf(random: Prng, number: number): string {
     random.between(1, 3) === 1
       ? random.pick(FRAMINGS)(body)
       : `Content-Length: ${body.length}\r\n\r\n${body}`;
-  const text = `${method} ${path} HTTP/1.${rarely('0', '1')}\r\n${rarely('', 'Host: h\r\n')}${headers}${rest}`;
+  const text = `${method} ${path} HTTP/1.${rarely('0', '1')}\r\n${rarely('', 'Host: localhost\r\n')}${headers}${rest}`;
   const at = random.between(0, Math.min(text.length, 150));
   const damaged = text.slice(0, at) + random.pick(STRAY) + text.slice(at + random.between(0, 1));
   return rarely(damaged, text) + rarely(random.pick(STRAY));

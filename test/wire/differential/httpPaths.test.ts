@@ -138,7 +138,7 @@ describe('the fast path and node:http', function () {
     const port = await listenPlain(server);
     for (const path of ['/200', '/204']) {
       const answers = ['', 'TE: trailers\r\n'].map(async (unusual) => {
-        const client = connectRaw(port, `GET ${path} HTTP/1.1\r\nHost: h\r\n${unusual}\r\n`);
+        const client = connectRaw(port, `GET ${path} HTTP/1.1\r\nHost: localhost\r\n${unusual}\r\n`);
         client.socket.end();
         await client.closed;
         return client.received().replace(/^Date: .* GMT$/m, 'Date');

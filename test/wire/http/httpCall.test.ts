@@ -68,7 +68,9 @@ describe('http: a reply in pieces that many share', () => {
   });
 
   it('is held while its clients read, and let go of when they have, or have gone', async () => {
-    const slow = Array.from({ length: 4 }, () => rawTo(port, 'GET /large HTTP/1.1\r\nHost: a\r\n\r\n'));
+    const slow = Array.from({ length: 4 }, () =>
+      rawTo(port, 'GET /large HTTP/1.1\r\nHost: localhost\r\n\r\n'),
+    );
     for (const { socket } of slow) socket.pause();
     await until(() => budgets.replies.used > 0);
     await get(port, {});
@@ -80,7 +82,7 @@ describe('http: a reply in pieces that many share', () => {
 
   it('is sent whole to a client that half-closes meanwhile', async () => {
     for (const version of ['1.0', '1.1']) {
-      const client = rawTo(port, `GET /large HTTP/${version}\r\nHost: a\r\n\r\n`);
+      const client = rawTo(port, `GET /large HTTP/${version}\r\nHost: localhost\r\n\r\n`);
       client.socket.once('data', () => client.socket.end());
       await client.closed;
       expect(client.received().split('\r\n\r\n')[1]).to.have.length(20_000_000);
@@ -95,7 +97,7 @@ describe('http: a reply in pieces that many share', () => {
     }
     const handle = (given: HttpCall) => void (call = given).sendPieces(200, 'text/plain', body);
     const port = await listen(listenerOf({ budgets, routes: [{ needs: {}, matches: () => true, handle }] }));
-    const client = rawTo(port, 'GET /pieces HTTP/1.1\r\nHost: a\r\n\r\n');
+    const client = rawTo(port, 'GET /pieces HTTP/1.1\r\nHost: localhost\r\n\r\n');
     await until(() => call !== undefined);
     client.socket.end();
     await client.closed;
@@ -107,7 +109,7 @@ describe('http: a reply in pieces that many share', () => {
     const port = await listen(
       listenerOf({ budgets, routes: [{ needs: {}, matches: () => true, handle: (call) => (late = call) }] }),
     );
-    const client = rawTo(port, 'GET /pieces HTTP/1.1\r\nHost: a\r\n\r\n');
+    const client = rawTo(port, 'GET /pieces HTTP/1.1\r\nHost: localhost\r\n\r\n');
     await until(() => late !== undefined);
     client.socket.destroy();
     await until(() => late?.isGone === true);

@@ -143,9 +143,14 @@ describe('XML-RPC client', () => {
     });
 
     it('is ETIMEDOUT, nothing sent, for a call that waited for a connection', async () => {
-      const { port } = await startServer(never);
+      let called = false;
+      const { port } = await startServer((...call) => {
+        called = true;
+        return never(...call);
+      });
       const client = clientOf(port, { maxSockets: 1 });
       const first = errorOf(client.call('m'));
+      await until(() => called);
       expect(await errorOf(client.call('m', [], { timeoutMs: 30 }))).to.include({
         code: 'ETIMEDOUT',
         sent: false,
