@@ -261,7 +261,7 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
     throw wrong(`a token has up to ${TOKEN_CHARS_MAX} visible characters of ASCII; ${MAKE_ONE}`);
   if (/^["']/.test(token)) throw wrong('write the token without quotes');
   if (token === 'TOKEN') throw wrong(`put a secret in place of the word TOKEN; ${MAKE_ONE}`);
-  if (/^\$(?:[A-Z_]+\d?$|[{(])/i.test(token))
+  if (/^\$(?:[A-Z_]\w*$|[{(])/i.test(token))
     throw wrong(`the token is the name of a shell variable; put its value there`);
   // An empty shell variable leaves the name in the token's place.
   if (token !== EVERYBODY && token.length < TOKEN_CHARS_MIN)

@@ -81,7 +81,7 @@ describe('files of secrets', () => {
       ['an empty variable', `${PEER}operate  admin`, 'tokens:2: a token needs at least 16'],
       [
         'an unexpanded variable',
-        `${PEER}read $SURFSTORE_TOKEN_2 laptop`,
+        `${PEER}read $K8S_OPERATOR_TOKEN laptop`,
         'tokens:2: the token is the name of a shell',
       ],
       [
