@@ -97,7 +97,8 @@ class Transport:
                 f"set ca= or SURFSTORE_CA, or give the cluster as http://{server} to send it in plain text"
             )
             raise DeniedError(f"{server}: the token is not sent without TLS: {advice}")
-        headers = {**headers, **authorization}
+        # A web page cannot send this header, so a server accepts the request under any host name.
+        headers = {**headers, **authorization, "Sec-Surfstore-Client": "1"}
         canceled = canceled or Event()
         with self._guard:
             exchange = Exchange(server, self._take_idle(server), limits)

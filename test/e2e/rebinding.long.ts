@@ -21,7 +21,7 @@ describe('a browser, with a server that has no flags', function () {
       // Any page of that origin stands for the one that was loaded before its name was rebound.
       await page.goto(`http://${host}:${cluster.port(0)}/livez`);
       return page.evaluate(`(async () => {
-        const posing = { 'Surfstore-Recipient': '0', 'User-Agent': '', Range: 'bytes=0-' };
+        const posing = { 'Sec-Surfstore-Client': '1', 'Surfstore-Recipient': '0', 'User-Agent': '', Range: 'bytes=0-' };
         const call = '<methodCall><methodName>getfileinfomap</methodName></methodCall>';
         return [
           await fetch('/values/k', { method: 'PUT', body: 'x' }),

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import {
   Cluster,
   LONG_TIMEOUT_MS,
@@ -13,6 +13,7 @@ import {
 import { callSurfstore, InProcessServer } from '../../lab/cluster/inProcess.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { Program, surfstore } from '../../lab/cluster/program.js';
+import { PYTHON_ENV } from '../../lab/cluster/python.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { connect } from '../../src/client/index.js';
@@ -95,6 +96,19 @@ describe('the defaults of a server', function () {
       for (const host of [hostname(), 'a.localhost', 'a.local', 'host.docker.internal'])
         expect(await statusOf(cluster.port(0), 'GET /values/k', `Host: ${host}`), host).to.equal(404);
     }
+  });
+
+  it('serve the commands and the Python package under any host name', async () => {
+    const { cluster } = await Cluster.startWithLeader(1, { inProcess: true });
+    // The resolver reads this as 127.0.0.1, but to a server it is an unknown name.
+    const alias = `127.1:${cluster.port(0)}`;
+    expect(await statusOf(cluster.port(0), 'GET /values/k', `Host: ${alias}`)).to.equal(421);
+    expect(await run(['sync', '--flat', alias, dirname(temporaryFile('a.txt', 'hi')), '4096'])).to.match(
+      /^0 /,
+    );
+    expect(await run(['kv', 'set', alias, 'k', 'v'])).to.match(/^0 /);
+    const script = `import surfstore; print(surfstore.connect('${alias}').files.read('a.txt'))`;
+    expect(await new Program(['python3', '-c', script], { env: PYTHON_ENV }).output()).to.include("b'hi'");
   });
 
   it('keep a secured directory closed, whichever flags a restart leaves out', async () => {

@@ -8,7 +8,7 @@ import {
   questionTo,
   requestWithIdleTimeout,
 } from '../../wire/http/idleTimeoutRequest.js';
-import type { HttpResponse } from '../../wire/http/message.js';
+import { CLIENT_HEADER, type HttpResponse } from '../../wire/http/message.js';
 import { addressOf, endpointOf, type Endpoint } from '../../wire/net/connections.js';
 import {
   FAULT_CODES,
@@ -112,7 +112,7 @@ export class ConnectionPool {
         {
           ...server,
           path,
-          headers: { 'Content-Type': 'application/json', ...headers },
+          headers: { 'Content-Type': 'application/json', ...headers, [CLIENT_HEADER]: '1' },
           body: [body],
           bodyBytesMax: () => RESPONSE_BYTES_MAX,
           timeoutMs: Number.isFinite(timeoutMs) ? timerMs(timeoutMs) : undefined,
@@ -133,12 +133,12 @@ export class ConnectionPool {
 
   /** Sends a request that may take any time, as long as the server shows signs of life. Never rejects. */
   request(request: HttpRequest, idleTimeout: IdleTimeout): Promise<HttpResponse | HttpError> {
-    return requestWithIdleTimeout(this.http, request, idleTimeout);
+    return requestWithIdleTimeout(this.http, withClientHeader(request), idleTimeout);
   }
 
   /** Whether the server answers the request at all, even with a refusal. */
   isAnswered(request: HttpRequest, idleTimeout: IdleTimeout): Promise<boolean> {
-    return isAnswered(this.http, request, idleTimeout);
+    return isAnswered(this.http, withClientHeader(request), idleTimeout);
   }
 
   /** Tells a transfer that its request is sent. */
@@ -186,6 +186,11 @@ export class ConnectionPool {
     this.clients.set(server, client);
     return client;
   }
+}
+
+function withClientHeader(request: HttpRequest): HttpRequest {
+  const headers = Object.assign({ [CLIENT_HEADER]: '1' }, request.headers);
+  return Object.assign({}, request, { headers });
 }
 
 /** A call up to this length gets the usual time; a longer one gets a millisecond more per `CHARS_PER_MS`. */

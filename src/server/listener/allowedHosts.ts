@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { domainToASCII } from 'node:url';
 import type { HttpCall } from '../../wire/http/httpCall.js';
-import type { Refusal } from '../../wire/http/message.js';
+import { CLIENT_HEADER, type Refusal } from '../../wire/http/message.js';
 import { type Access, tokenIn } from '../api/access.js';
 import { pageLevels } from '../api/http/pages.js';
 import { namesRecipient } from '../peers/recipient.js';
@@ -41,6 +41,7 @@ export class AllowedHosts {
 
   /** Whether the request cannot come from a web page, or a web page could gain nothing by it. */
   private isExempt({ path, request: { method, headers } }: HttpCall, isXmlRpc: boolean): boolean {
+    if (headers[CLIENT_HEADER] !== undefined) return true;
     // Browsers send Origin with every POST, and a page cannot remove User-Agent and Accept-Encoding.
     if (isXmlRpc && method === 'POST' && headers.origin === undefined) return true;
     if (namesRecipient(headers) && (headers['user-agent'] ?? headers['accept-encoding']) === undefined)

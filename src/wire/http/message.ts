@@ -4,6 +4,9 @@ import type { Socket } from 'node:net';
 /** The headers of a reply that needs none of its own. */
 export const NO_HEADERS: OutgoingHttpHeaders = {};
 
+/** Our clients send this header. A web page cannot, because browsers reserve the names that begin with `Sec-`. */
+export const CLIENT_HEADER = 'sec-surfstore-client';
+
 /** On every answer to GET and HEAD, so that a page of another site cannot embed it without CORS, such as by a script tag. */
 export const NO_EMBEDDING = {
   'Cross-Origin-Resource-Policy': 'same-origin',
