@@ -1,13 +1,13 @@
 import { expect } from 'chai';
+import type { Browser } from 'playwright-core';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
 import { launchBrowser, requireBrowser } from '../support/browser.js';
 
 describe('a browser, with a server that has no flags', function () {
   this.timeout(3 * LONG_TIMEOUT_MS);
-  let browser;
-  before(async function () {
+  let browser: Browser | undefined;
+  before(function () {
     requireBrowser(this);
-    browser = await launchBrowser(['--host-resolver-rules=MAP rebound.example 127.0.0.1']);
   });
   after(async () => {
     await browser?.close();
@@ -16,8 +16,9 @@ describe('a browser, with a server that has no flags', function () {
 
   it('shows the dashboard under a local name, and lets a page under a foreign name neither read nor write', async () => {
     const { cluster } = await Cluster.startWithLeader(1, { inProcess: true });
+    browser = await launchBrowser(['--host-resolver-rules=MAP rebound.example 127.0.0.1']);
     const page = await browser.newPage();
-    const statusesUnder = async (host) => {
+    const statusesUnder = async (host: string): Promise<number[]> => {
       // Any page of that origin stands for the one that was loaded before its name was rebound.
       await page.goto(`http://${host}:${cluster.port(0)}/livez`);
       return page.evaluate(`(async () => {

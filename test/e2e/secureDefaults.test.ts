@@ -20,26 +20,29 @@ import { connect } from '../../src/client/index.js';
 import { exchangeRaw } from '../support/xmlrpcServer.js';
 
 /** The exit code and all output of a command. */
-async function run(args, env = {}) {
+async function run(args: readonly string[], env: Record<string, string> = {}): Promise<string> {
   // The library for certificates defines global variables.
-  const program = (['setup', 'certs'].includes(args[0]) ? surfstore : callSurfstore)(args, { env });
+  const program = (['setup', 'certs'].includes(args[0] ?? '') ? surfstore : callSurfstore)(args, { env });
   return `${await program.closed} ${program.stdout}${program.stderr}`;
 }
 
 /** Why a server does not start, or `started`. */
-async function outcomeOf(args, whileRunning = async () => undefined) {
+async function outcomeOf(
+  args: readonly string[],
+  whileRunning = (): Promise<unknown> => Promise.resolve(),
+): Promise<string> {
   const server = new InProcessServer(args);
   const outcome = await server.ready.then(() => 'started', String);
   if (outcome === 'started') await whileRunning().finally(() => server.kill());
   return outcome;
 }
 
-async function statusOf(port, line, ...headers) {
+async function statusOf(port: number, line: string, ...headers: string[]) {
   const request = [`${line} HTTP/1.1`, ...headers, 'Content-Length: 0', 'Connection: close', '', ''];
   return (await exchangeRaw(port, request.join('\r\n'))).status;
 }
 
-async function setUp(size) {
+async function setUp(size: number) {
   const directory = join(temporaryFolder(), "Kim's cluster");
   const ports = await freePorts(size);
   expect(await run(['setup', directory, ...ports.map((port) => `localhost:${port}`)])).to.match(/^0 /);
@@ -80,7 +83,7 @@ describe('the defaults of a server', function () {
     const tokens = temporaryFile('tokens', `peer ${token}\nwrite *\n`);
     for (const flags of [[], ['--tokens', tokens]]) {
       const { cluster } = await Cluster.startWithLeader(1, { flags, inProcess: true });
-      const status = (line, ...headers) =>
+      const status = (line: string, ...headers: string[]) =>
         statusOf(cluster.port(0), line, 'Host: rebound.example', ...headers);
       for (const line of ['GET /values/k', 'PUT /values/k', 'GET /admin/backup', 'GET /ui/'])
         expect(await status(line), line).to.equal(421);
@@ -213,9 +216,9 @@ describe('surfstore setup', function () {
     expect(readdirSync(join(directory, 'servers-data'))).to.deep.equal(['server0']);
     expect(await run(['crash', '0'], env)).to.match(/^1 .*no method/);
 
-    const add = (...args) => callSurfstore(['token', 'add', directory, ...args]).output();
+    const add = (...args: string[]) => callSurfstore(['token', 'add', directory, ...args]).output();
     // `health` makes the server read its tokens.
-    const setWith = async (token, key = 'shop/a') => {
+    const setWith = async (token: string, key = 'shop/a') => {
       await run(['health'], env);
       return run(['kv', 'set', key, '1'], { ...env, SURFSTORE_TOKEN: token });
     };
@@ -242,7 +245,7 @@ describe('surfstore setup', function () {
     const watching = (async () => {
       for await (const change of client.keys.watch('shop/')) expect(change.name).to.equal('shop/a');
     })();
-    expect(await watching.catch((error) => error).finally(() => client.close())).to.include({
+    expect(await watching.catch((error: unknown) => error).finally(() => client.close())).to.include({
       code: 'denied',
     });
     expect(await run(['token', 'list', folder])).to.include('(expired)');
