@@ -84,7 +84,7 @@ const LIMITED_FORM = '"write:keys=app-a/,read:files=shared/ TOKEN NAME"';
 const GRANT_PART = /\b(?:keys|files)=/i;
 /** The expiry is part of the first word, so that a server which does not know it refuses the line instead of ignoring it. */
 const EXPIRY = /,expires=([^,]*)$/i;
-const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/;
+const PLAIN_WORDS = /^[a-z]+(?:[-_.@][a-z]+)+$/;
 const CERTIFICATE_MARK = /^cert:/i;
 const MAKE_ONE = '`openssl rand -hex 16` makes one';
 
@@ -197,11 +197,7 @@ function isRaised({ grants }: Line, everybody: Principal): boolean {
 }
 
 function isGuessable(token: string): boolean {
-  return (
-    token.length < TOKEN_CHARS_MIN ||
-    /^[a-z]+(?:[-_.@][a-z]+)+$/.test(token) ||
-    new Set(token).size < DISTINCT_CHARS_MIN
-  );
+  return PLAIN_WORDS.test(token) || new Set(token).size < DISTINCT_CHARS_MIN;
 }
 
 function digestOf(token: string): string {
@@ -217,8 +213,9 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   if (firstWord === '') return undefined;
   const permissions = firstWord.replace(EXPIRY, '');
   const end = EXPIRY.exec(firstWord)?.[1];
-  const expiresAt = end === undefined ? undefined : TIME.test(end) ? Date.parse(end) : NaN;
-  if (Number.isNaN(expiresAt)) throw wrong('write the expiry as in write,expires=2030-01-31T00:00:00Z');
+  const expiresAt = end === undefined ? undefined : Date.parse(end);
+  if (expiresAt !== undefined && new Date(expiresAt).toJSON() !== end?.replace(/Z$/, '.000Z'))
+    throw wrong('write the expiry as in write,expires=2030-01-31T00:00:00Z');
   const first = permissions.replace(CERTIFICATE_MARK, '');
   const isLimited = /^(?:read|write):/i.test(first) || GRANT_PART.test(first);
   const level = isLimited
@@ -266,6 +263,8 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   // An empty shell variable leaves the name in the token's place.
   if (token !== EVERYBODY && token.length < TOKEN_CHARS_MIN)
     throw wrong(`a token needs at least ${TOKEN_CHARS_MIN} characters: ${FORM}; ${MAKE_ONE}`);
+  if (rest.length === 0 && PLAIN_WORDS.test(token))
+    throw wrong(`the token is missing, or is made of plain words: ${FORM}; ${MAKE_ONE}`);
   const name = rest.join(' ').normalize();
   if (name.length > NAME_CHARS_MAX || /\p{Cc}/u.test(name))
     throw wrong(`a name has up to ${NAME_CHARS_MAX} visible characters: ${FORM}`);

@@ -71,6 +71,7 @@ async function add(
       throw new UsageError(`there is a token named ${name} already: remove it first, or choose another name`);
     return [...texts, line];
   });
+  if (expires !== undefined) warn(`the token expires at ${expires}`);
   print(token);
 }
 

@@ -6,6 +6,8 @@ import type { Prng } from '../../../lab/kit/prng.js';
  */
 const TREATMENTS = ['read', 'read', 'read', 'read', 'skip', 'skip', 'close', 'refuse'];
 
+/** Damage to either line leaves the other, so the request is never refused for its host name. */
+const HOST = 'Sec-Surfstore-Client: 1\r\nHost: localhost\r\n';
 const BODIES = [
   '',
   'abc',
@@ -74,7 +76,7 @@ function requestOf(random: Prng, number: number): string {
     random.between(1, 3) === 1
       ? random.pick(FRAMINGS)(body)
       : `Content-Length: ${body.length}\r\n\r\n${body}`;
-  const text = `${method} ${path} HTTP/1.${rarely('0', '1')}\r\n${rarely('', 'Host: localhost\r\n')}${headers}${rest}`;
+  const text = `${method} ${path} HTTP/1.${rarely('0', '1')}\r\n${rarely('', HOST)}${headers}${rest}`;
   const at = random.between(0, Math.min(text.length, 150));
   const damaged = text.slice(0, at) + random.pick(STRAY) + text.slice(at + random.between(0, 1));
   return rarely(damaged, text) + rarely(random.pick(STRAY));

@@ -107,10 +107,20 @@ describe('files of secrets', () => {
           .that.does.not.include('s3cret');
       });
 
+    it('refuses a name that an empty variable has left in the place of the token', () => {
+      writeFileSync(file, `${PEER}operate  backup-administrator`);
+      expect(() => watchedTokens(file)).to.throw(ConfigError, 'the token is missing');
+    });
+
+    it('refuses an expiry on a day that does not exist', () => {
+      writeFileSync(file, `${PEER}read,expires=2030-02-31T00:00:00Z 0b9e7a41c2d84f6e9d3b laptop`);
+      expect(() => watchedTokens(file)).to.throw(ConfigError, 'write the expiry as in');
+    });
+
     it('warns of a guessable token, of "peer *", and when all users can read it', () => {
       writeFileSync(file, PEER, { mode: 0o640 });
       expect(watchedTokens(file).current.warnings).to.deep.equal([]);
-      writeFileSync(file, 'peer *\nread some-secret-words');
+      writeFileSync(file, 'peer *\nread some-secret-words laptop');
       chmodSync(file, 0o644);
       const { warnings } = watchedTokens(file).current;
       expect(warnings).to.have.length(3);
@@ -121,9 +131,9 @@ describe('files of secrets', () => {
         .and.not.include('some-secret');
     });
 
-    it('names the lines whose token is a name or a repetition', () => {
+    it('names the lines whose token is plain words or a repetition', () => {
       const tokens = ['0f3a9c51e7d24b68a1c5', 'backup-administrator', 'a'.repeat(32)];
-      const text = tokens.map((token) => `peer ${token}`).join('\n');
+      const text = tokens.map((token, at) => `peer ${token} server${at}`).join('\n');
       expect(parseTokens(text, 'tokens').guessableLines).to.deep.equal([2, 3]);
     });
   });
