@@ -46,6 +46,8 @@ export interface Tokens {
   readonly lines: readonly TokenLine[];
   /** Equal for two files that admit the same callers. It could confirm a guess of all tokens, so only peers get it. */
   readonly digest: string;
+  /** False for a file that has only the line `peer *` and lines for certificates. */
+  readonly hasSecrets: boolean;
   /** The numbers of the lines whose token can be guessed. */
   readonly guessableLines: readonly number[];
   /** Warnings for the operator. They never contain a token. */
@@ -162,6 +164,7 @@ export function parseTokens(text: string, source: string): Tokens {
         .sort()
         .join(),
     ),
+    hasSecrets: secret.length > 0,
     guessableLines,
     warnings,
     holderOf: (token) => {

@@ -29,7 +29,7 @@ export function alertConditionsOf(
     hasOpenHooks: hasOpenHooks(setup),
     isOpenToWrites: isOpenToWrites(setup),
     acceptsPlainTokens:
-      tokens !== undefined && (tls === undefined || options.allowPlain) && isOnNetwork(setup),
+      tokens?.current.hasSecrets === true && (tls === undefined || options.allowPlain) && isOnNetwork(setup),
     guessableTokenLines: tokens?.current.guessableLines ?? [],
     certificateEndsAtMs: tls?.current.endsAt ?? null,
     checksums: state.results.sums,

@@ -25,7 +25,8 @@ export function openAccessControl(setup: ServerSetup, metrics: ServerMetrics): A
   const access = new Access(tokens, metrics.requestsByToken(), log);
   const warn = ({ warnings }: Tokens): void => warnings.forEach((warning) => log.warn(warning));
   warn(tokens.current);
-  if (tls === undefined) log.warn('tokens travel in plain text, so the network can read them: add --tls');
+  if (tls === undefined && tokens.current.hasSecrets)
+    log.warn('tokens travel in plain text, so the network can read them: add --tls');
   // Open streams and waiting calls of a token end when it expires.
   let checkedAt = Date.now();
   const expiries = setInterval(() => {

@@ -107,6 +107,11 @@ describe('files of secrets', () => {
           .that.does.not.include('s3cret');
       });
 
+    it('has no secrets to protect if its only line is "peer *"', () => {
+      const texts = ['peer *', PEER, 'peer *\nread 0b9e7a41c2d84f6e9d3b laptop'];
+      expect(texts.map((text) => parseTokens(text, 'tokens').hasSecrets)).to.deep.equal([false, true, true]);
+    });
+
     it('refuses a name that an empty variable has left in the place of the token', () => {
       writeFileSync(file, `${PEER}operate  backup-administrator`);
       expect(() => watchedTokens(file)).to.throw(ConfigError, 'the token is missing');
