@@ -83,8 +83,10 @@ def read_text(path: str) -> str:
         if b"\0" not in data:
             return data.decode("utf-8-sig")
     command = f"iconv -f UTF-16 -t UTF-8 {shlex.quote(path)} > {shlex.quote(path + '.utf8')}"
-    advice = f"if it is UTF-16, convert it with {command}, and otherwise name its encoding after -f, such as WINDOWS-1252"
-    raise ConfigError(f"{path} is not UTF-8: {advice}")
+    raise ConfigError(
+        f"{path} is not UTF-8: if it is UTF-16, convert it with {command}, "
+        "and otherwise name its encoding after -f, such as WINDOWS-1252"
+    )
 
 
 def _read_cluster_file(path: str) -> list[Address]:

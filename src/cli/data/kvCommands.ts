@@ -187,7 +187,10 @@ function printRecord(config: string, key: string, { timeout, at, revision, raw }
     if (encoding !== undefined && raw !== true)
       throw new CommandError('the value is bytes that are not UTF-8, which JSON cannot show: add --raw');
     if (revision === true) print(String(record.revision));
-    if (raw !== true) return print(JSON.stringify(value));
+    if (raw !== true) {
+      print(JSON.stringify(value));
+      return;
+    }
     await printBytes([Buffer.from(plainTextOf(value), encoding)]);
     if (process.stdout.isTTY) print('');
   });

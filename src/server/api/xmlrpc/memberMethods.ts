@@ -2,7 +2,7 @@ import { AddressError, parseAddress } from '../../../config/address.js';
 import { addressOf } from '../../../wire/net/connections.js';
 import type { MemberService } from '../../service/memberService.js';
 import { invalidParams, method, type Method, type Parameter } from './method.js';
-import { flag, serverId, text, wholeNumber } from './validate.js';
+import { flag, optional, serverId, text, wholeNumber } from './validate.js';
 import { struct } from './statusXml.js';
 
 const CHANGE_HELP =
@@ -27,11 +27,11 @@ export function memberMethods(service: MemberService): Method[] {
     method(
       'surfstore.members',
       'status',
-      [{ ...flag('checkBlocks'), isOptional: true }],
+      [optional(flag('checkBlocks'))],
       'struct',
       'The members of the cluster according to the log of this server, and the index of that configuration. With ' +
         'checkBlocks the server first looks for blocks that it should have and lacks.',
-      async ([checksBlocks = false]: readonly [boolean?], context) => {
+      async ([checksBlocks = false], context) => {
         const listing = await service.list(checksBlocks, context);
         const members = listing.members.map((member) => struct({ ...member }));
         return struct({ ...listing, leader: listing.leader ?? -1, members });

@@ -3,7 +3,7 @@ import type { ReplicatedLog } from '../../service/replicatedLog.js';
 import { raftMethod, raftMethods, withCrashedFault } from './assignmentMethods.js';
 import { method, type Method } from './method.js';
 import type { MethodsForPeers } from './surfstoreMethods.js';
-import { flag, serverId, text, textOrBytes } from './validate.js';
+import { flag, optional, serverId, text, textOrBytes } from './validate.js';
 import type { Replica } from '../../replica/replica.js';
 import type { DashboardCalls } from '../../peers/dashboardCalls.js';
 import type { PeerProbes } from '../../peers/peerProbes.js';
@@ -46,20 +46,12 @@ function reportMethods(
     method(
       'surfstore.sample',
       'monitor',
-      [
-        { ...flag('checkRestart'), isOptional: true },
-        { ...flag('withHistory'), isOptional: true },
-        { ...serverId('server'), isOptional: true },
-      ],
+      [optional(flag('checkRestart')), optional(flag('withHistory')), optional(serverId('server'))],
       'string',
       'The status of this server and its counters as JSON, for the dashboards of other servers. With checkRestart it ' +
         'first reads its files, and calls its peers and its block store. With withHistory it adds its measurements of ' +
         'the last minutes. With a server it fetches the sample of that member, or {failure}. Answers when crashed too.',
-      ([checksRestart = false, withHistory = false, server = members.self]: readonly [
-        boolean?,
-        boolean?,
-        number?,
-      ]) =>
+      ([checksRestart = false, withHistory = false, server = members.self]) =>
         server === members.self
           ? dashboard.sampleText(checksRestart, withHistory)
           : dashboardCalls.relayedSample(server, checksRestart),

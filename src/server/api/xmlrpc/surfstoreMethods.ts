@@ -6,7 +6,7 @@ import type { Members } from '../../peers/members.js';
 import * as assignment from './assignmentMethods.js';
 import { struct, statusStruct, traceStruct } from './statusXml.js';
 import { method, type Method, type Parameter } from './method.js';
-import { arrayOfServers, flag, serverOf, wholeNumber } from './validate.js';
+import { arrayOfServers, flag, optional, serverOf, wholeNumber } from './validate.js';
 
 /** The methods that only other servers call. */
 export interface MethodsForPeers {
@@ -82,7 +82,7 @@ function forgettingMethods(files: FileService): Method[] {
     method(
       'surfstore.forgetDeleted',
       'operate',
-      [wholeNumber('seconds'), flag('isDryRun'), { ...flag('ignoreRetention'), isOptional: true }],
+      [wholeNumber('seconds'), flag('isDryRun'), optional(flag('ignoreRetention'))],
       'int',
       'Removes from the map the files that were deleted at least this many seconds ago, and gives their number; a dry ' +
         'run only counts. Such a name starts again at version 1. Refused if it would discard versions within the ' +

@@ -17,6 +17,11 @@ export function flag(name: string): Parameter<boolean> {
   });
 }
 
+/** A parameter that a call may leave out, together with all later ones. */
+export function optional<T>(required: Parameter<T>): Parameter<T | undefined> {
+  return { ...required, isOptional: true };
+}
+
 export function wholeNumber(name: string): Parameter<number> {
   return parameter(name, 'int', (value) => {
     if (typeof value !== 'number') throw wrongType(name, 'int', value);
