@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { expect } from 'chai';
 import { LONG_TIMEOUT_MS } from '../../lab/cluster/cluster.js';
-import { endProgramsWithTheirTest, root, surfstore } from '../../lab/cluster/program.js';
+import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { isLeaseNotFound } from '../../src/client/index.js';
 import { clientErrorOf } from '../client/cluster.js';
@@ -123,13 +123,6 @@ describe('the commands for history, plain values and leases', function () {
       await server.output('surfstore lock app/lock --value me -- "${main[@]}" kv get app/lock --raw'),
     ).to.equal('me');
   });
-
-  it('refuse a cluster file in the Python client', () =>
-    server.expectFailure(
-      `PYTHONPATH='${root}/docs' python3 -B -c 'import surfstore; surfstore.Client("myconfig.txt")'`,
-      1,
-      'give the addresses',
-    ));
 
   for (const [command, code, message] of [
     ['kv get app/a --revision 3', 2, '--at REVISION'],

@@ -40,7 +40,9 @@ describe('a value, through each pair of interfaces', function () {
 
   const kv = async (words: string, input: Buffer | string = '') => {
     writeFileSync(join(cwd, 'in'), input);
-    await runScript(`surfstore kv ${words} <in >out`, { cwd, env: { SURFSTORE_CLUSTER: address } });
+    const env = { SURFSTORE_CLUSTER: address };
+    const { status, stderr } = await runScript(`surfstore kv ${words} <in >out`, { cwd, env });
+    if (status !== 0) throw new Error(stderr);
     return readFileSync(join(cwd, 'out'));
   };
   const http = async (path: string, method = 'GET', body: Buffer | string | null = null) =>
@@ -91,9 +93,14 @@ describe('a value, through each pair of interfaces', function () {
       for (const key of keys) {
         for (const [name, [, read]] of Object.entries(plain))
           expect(await read(key), `${key} by ${name}`).to.deep.equal(bytes);
-        for (const [name, [, read]] of Object.entries(typed))
-          expect(await read(key), `${key} by ${name}`).to.deep.equal(json);
-        expect(await client.keys.get(key)).to.equal(String(bytes));
+        for (const [name, [, read]] of Object.entries(typed)) {
+          const value = await read(key).catch(String);
+          if (kind === 'bytes' && name !== 'xmlrpc') expect(value, name).to.include('not UTF-8');
+          else expect(value, `${key} by ${name}`).to.deep.equal(json);
+        }
+        const text = await client.keys.get(key).catch(String);
+        if (kind === 'bytes') expect(text).to.include('not UTF-8');
+        else expect(text).to.equal(String(bytes));
         if (kind.startsWith('JSON')) expect(await client.keys.getJson(key)).to.deep.equal({ a: 1 });
         expect(String(await http(`/keys/${key}`))).to.include(
           Array.isArray(json) ? String(bytes) : '/values/KEY',

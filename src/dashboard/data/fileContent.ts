@@ -118,6 +118,6 @@ export function saveAs(name: string, content: Blob): void {
 /** Browsers offer their own, faster SHA-256 only to pages from `localhost` or HTTPS. */
 async function sha256(bytes: Uint8Array<ArrayBuffer>): Promise<string> {
   return bytesToHex(
-    isSecureContext ? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)) : digest(bytes),
+    'subtle' in crypto ? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)) : digest(bytes),
   );
 }
