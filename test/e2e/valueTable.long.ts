@@ -98,9 +98,7 @@ describe('a value, through each pair of interfaces', function () {
           if (kind === 'bytes' && name !== 'xmlrpc') expect(value, name).to.include('not UTF-8');
           else expect(value, `${key} by ${name}`).to.deep.equal(json);
         }
-        const text = await client.keys.get(key).catch(String);
-        if (kind === 'bytes') expect(text).to.include('not UTF-8');
-        else expect(text).to.equal(String(bytes));
+        expect(await client.keys.get(key)).to.equal(String(bytes));
         if (kind.startsWith('JSON')) expect(await client.keys.getJson(key)).to.deep.equal({ a: 1 });
         expect(String(await http(`/keys/${key}`))).to.include(
           Array.isArray(json) ? String(bytes) : '/values/KEY',
