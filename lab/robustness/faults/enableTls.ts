@@ -6,7 +6,7 @@ export const enableTls: Fault = {
   planNeeds: { secure: false },
   prepare: needsDisks,
   whyNot: ({ bed }) => (bed.access.isSecure ? 'the cluster has TLS already' : undefined),
-  async inject({ bed: { access }, operator, loads, say }) {
+  async inject({ bed: { access, members }, operator, loads, say }) {
     const tokens = newTokens();
     await access.secrets.certs();
     say('restarts with --tls, --allow-plain and --tokens');
@@ -18,6 +18,8 @@ export const enableTls: Fault = {
     await operator.disturbance;
     say('restarts without --allow-plain');
     access.tokenFile = linesOf(tokens);
+    // The cluster is not healthy while its servers have different tokens, so all of them get the file first.
+    for (const id of members) access.provision(id);
     access.isTlsOnly = true;
     await operator.roll();
   },
