@@ -94,7 +94,10 @@ export default tseslint.config(
   },
   {
     files: ['{src/dashboard,lab/playground}/**/*.{ts,tsx}'],
-    rules: onlyImports(['preact', '@preact/signals', 'uplot', 'diff', '@noble/hashes'], 'This code runs in the browser.'),
+    rules: onlyImports(
+      ['preact', '@preact/signals', 'uplot', 'diff', '@noble/hashes'],
+      'This code runs in the browser.',
+    ),
   },
   {
     files: ['src/**/*.{ts,tsx}'],
