@@ -179,11 +179,11 @@ describe('under systemd and in a container', function () {
         const check = run(`${healthcheck?.test} --wait 60s`);
         expect(await check.closed, check.stdout + check.stderr).to.equal(0);
       }
-      const stranger = run(
+      const withoutToken = run(
         `SURFSTORE_CA=${folder}/servers/tls/ca.crt surfstore kv set localhost:${ports[0]} key value`,
       );
-      expect(await stranger.closed).not.to.equal(0);
-      expect(stranger.stderr).to.contain('token');
+      expect(await withoutToken.closed).not.to.equal(0);
+      expect(withoutToken.stderr).to.contain('token');
     });
   });
 });
