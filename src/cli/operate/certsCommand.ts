@@ -8,7 +8,7 @@ import { CA_KEY_FILE, SERVERS_FOLDER } from '../../config/serverFolder.js';
 import { COMMON_NAME_FORM, isCommonName } from '../../config/tokensFile.js';
 import { codeOf } from '../../util/errors.js';
 import { readCluster } from '../shared/clusterArgument.js';
-import { CommandError, print, UsageError } from '../shared/command.js';
+import { asCommandError, CommandError, print, UsageError } from '../shared/command.js';
 
 interface CertsFlags {
   readonly caKey?: string;
@@ -61,7 +61,7 @@ export function certsCommand(program: Command): void {
           throw new CommandError(
             `another surfstore certs is changing ${folder}; try again when it has ended`,
           );
-        throw error instanceof Error && 'syscall' in error ? new CommandError(error.message) : error;
+        throw asCommandError(error);
       }),
     );
 }

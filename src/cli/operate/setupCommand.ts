@@ -8,7 +8,7 @@ import { CA_KEY_FILE, pathsIn, SERVERS_FOLDER } from '../../config/serverFolder.
 import { tlsPathsIn } from '../../config/tlsFiles.js';
 import { isLoopbackOnly } from '../../process/listenAddresses.js';
 import { shellWord } from '../../util/shellWord.js';
-import { CommandError, print, UsageError } from '../shared/command.js';
+import { asCommandError, print, UsageError } from '../shared/command.js';
 import { CERTIFICATE_DAYS } from './certsCommand.js';
 import { generateToken } from './tokenCommand.js';
 
@@ -33,7 +33,7 @@ export function setupCommand(program: Command): void {
       try {
         await writeFiles(directory, addresses);
       } catch (error) {
-        throw error instanceof Error && 'syscall' in error ? new CommandError(error.message) : error;
+        throw asCommandError(error);
       } finally {
         process.umask(umask);
       }

@@ -15,7 +15,15 @@ import { findServerFolder } from '../../config/serverFolder.js';
 import { parseTokens, type TokenLine, watchedTokens } from '../../config/tokensFile.js';
 import { utf8Text } from '../../util/utf8.js';
 import { parseInterval } from '../shared/age.js';
-import { addOutputFlags, CommandError, print, terminalText, UsageError, warn } from '../shared/command.js';
+import {
+  addOutputFlags,
+  asCommandError,
+  CommandError,
+  print,
+  terminalText,
+  UsageError,
+  warn,
+} from '../shared/command.js';
 import { table } from '../shared/table.js';
 
 const FOLDER_HELP = 'the folder that setup has written';
@@ -128,7 +136,7 @@ async function editTokens(
       renameSync(next, path);
     });
   } catch (error) {
-    throw error instanceof Error && 'syscall' in error ? new CommandError(error.message) : error;
+    throw asCommandError(error);
   }
   warn(`copy ${given} to each machine; a server uses its new file within 5 s`);
 }

@@ -192,3 +192,8 @@ export function stopText(signal: NodeJS.Signals): string {
 export function terminalText(text: string, isTerminal: boolean = process.stdout.isTTY): string {
   return isTerminal ? escapedName(text).replaceAll(TERMINAL_CONTROLS, escaped) : escapedName(text);
 }
+
+/** Turns the error of a system call into a failure of the command. Any other error is returned as it is. */
+export function asCommandError(error: unknown): unknown {
+  return error instanceof Error && 'syscall' in error ? new CommandError(error.message) : error;
+}
