@@ -28,13 +28,13 @@
  * @module surfstore
  */
 // The reference lists the exports in this order.
-export { SurfStoreClient, type NamedUpdate } from './released/surfStoreClient.js';
+export { SurfStoreClient, type NamedUpdate } from './calls/surfStoreClient.js';
 export {
   KeyValueClient,
   type KeyValueClientOptions,
   type DeleteOptions,
   type PutOptions,
-} from './released/keyValueClient.js';
+} from './calls/keyValueClient.js';
 export type {
   Collection,
   Change,
@@ -61,7 +61,7 @@ export type { ServerInfo } from './cluster/leaderFinder.js';
 export type { Lease } from './api/lease.js';
 export type { LockOptions, Lock, FairLock } from './api/lock.js';
 export type { Disposal } from './api/withMembers.js';
-export { MetadataClient, type MetadataClientOptions } from './released/metadataClient.js';
+export { MetadataClient, type MetadataClientOptions } from './calls/metadataClient.js';
 export type { ChangeQuery, HistoryQuery, TransactionOptions } from './api/queries.js';
 export type { OperationOptions, MemberChangeOptions } from './cluster/operation.js';
 export type {

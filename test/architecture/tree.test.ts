@@ -88,7 +88,7 @@ describe('the source tree', () => {
   });
 
   it('has layers in src/client', () => {
-    const upward = upwardImports(modules, [['cluster'], ['api'], ['released'], ['index']], 'src/client/');
+    const upward = upwardImports(modules, [['cluster'], ['api'], ['calls'], ['index']], 'src/client/');
     expect(upward.filter((line) => line.includes('-> src/client/'))).to.deep.equal([]);
   });
 

@@ -10,7 +10,7 @@ import {
 } from '../../client/index.js';
 import { kindOf } from '../../client/cluster/errors.js';
 import { MemberSurvey } from '../../client/cluster/memberSurvey.js';
-import { memberIn } from '../../client/released/memberChanges.js';
+import { memberIn } from '../../client/calls/memberChanges.js';
 import { parseAddress } from '../../config/address.js';
 import { areSameServers, clusterSizeMax, serverOf } from '../../config/clusterFile.js';
 import { isPlaceholder } from '../../config/placeholder.js';

@@ -6,7 +6,7 @@ import {
   type ServerStatus,
   type SurfStoreClient,
 } from '../../client/index.js';
-import { memberIn } from '../../client/released/memberChanges.js';
+import { memberIn } from '../../client/calls/memberChanges.js';
 import { SLOW_LEARNER_FIX } from '../../driver/peerProblems.js';
 import { LOST_MS, serverNames } from '../../health/clusterSummary.js';
 import { CommandError, warn } from '../shared/command.js';
