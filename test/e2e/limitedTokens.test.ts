@@ -40,7 +40,7 @@ describe('commands with a token that is limited to a prefix', function () {
   endProgramsWithTheirTest();
 
   it('download with a read-only token, also as the first client of a cluster', async () => {
-    const { stdout, stderr } = await runScriptInProcess('surfstore sync . --tree; cat app-b/secret', {
+    const { stdout, stderr } = await runScriptInProcess('surfstore sync . --prefix app-b/; cat secret', {
       ...as(reader),
       cwd: temporaryFolder(),
     });

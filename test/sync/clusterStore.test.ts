@@ -103,7 +103,7 @@ describe('a store whose map is too large for the client', () => {
 describe('a store of our servers whose map is too large for the client', () => {
   afterEach(closeServers);
 
-  /** The result of `readMap` below feature level 2, when `/feed` has this answer. */
+  /** The result of `readMap` when `/feed` has this answer. */
   async function readWith(status: number, text: string): Promise<unknown> {
     const service = await Service.leading();
     const server = createServer((request, response) => {
@@ -128,10 +128,8 @@ describe('a store of our servers whose map is too large for the client', () => {
     expect(await readWith(200, JSON.stringify(page))).to.deep.equal(['a']);
   });
 
-  it('says what to do if the cluster cannot list in pages', async () => {
-    expect(await readWith(404, 'Not found.')).to.match(
-      /limit of this client.*upgrade the cluster to feature level 2/,
-    );
+  it('names the limit if a proxy refuses the pages', async () => {
+    expect(await readWith(404, 'Not found.')).to.match(/limit of this client/);
   });
 });
 

@@ -343,7 +343,7 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
     job.hasSynced = true;
     job.rules = result.isIncremental && rules;
     if (result.isIncremental !== true) watch?.watcher.watchFiles(watch.incremental.linked);
-    // A new store asks the servers what they support. That costs more than one change, and reveals a higher level.
+    // A new store asks the servers what they support. That costs more than one change.
     isReusable = store.hasFeed;
     return result;
   } finally {

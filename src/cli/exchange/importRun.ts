@@ -169,7 +169,7 @@ export class ImportRun {
 
 const TO_UNDO = '; to undo, run: ';
 
-/** Undefined if the cluster does not answer, or if its feature level has no history. */
+/** Undefined if the cluster does not answer. */
 export function readHistory({ client }: RevertStore): Promise<HistoryStatus | undefined> {
   return client.getHistory().catch(() => undefined);
 }

@@ -7,7 +7,7 @@ import type {
 import { keyOf } from '../../protocol/blocks.js';
 import { ConnectionPool } from '../../client/cluster/pool.js';
 import { readKind } from '../../client/cluster/errorText.js';
-import type { ServerAddress } from '../../config/clusterFile.js';
+import type { ServerInfo } from '../../client/index.js';
 import { HttpError } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';
 import { questionTo, reasonIn } from '../../wire/http/idleTimeoutRequest.js';
@@ -80,24 +80,24 @@ export class BlockCalls {
   /** @param limits the idle timeouts, which tests override */
   constructor(private readonly limits = { shortMs: SHORT_MS, longMs: LONG_MS }) {}
 
-  usage(server: ServerAddress): Promise<ServerUsage> {
+  usage(server: ServerInfo): Promise<ServerUsage> {
     return this.json(server, 'GET', '/blocks');
   }
 
-  replacedVersions(server: ServerAddress, after: number): Promise<ReplacedVersions> {
+  replacedVersions(server: ServerInfo, after: number): Promise<ReplacedVersions> {
     return this.json(server, 'GET', `/blocks/history?after=${after}`);
   }
 
-  step(server: ServerAddress, step: CollectionStep): Promise<CollectionState> {
+  step(server: ServerInfo, step: CollectionStep): Promise<CollectionState> {
     return this.json(server, 'POST', '/blocks/collection', step);
   }
 
-  sweep(server: ServerAddress, sweep: SweepStep): Promise<ServerSweep> {
+  sweep(server: ServerInfo, sweep: SweepStep): Promise<ServerSweep> {
     return this.json(server, 'POST', '/blocks/collection', { step: 'sweep', ...sweep }, this.limits.longMs);
   }
 
   /** The hashes whose blocks are in this server's own store. */
-  async storedOn(server: ServerAddress, hashes: readonly string[]): Promise<string[]> {
+  async storedOn(server: ServerInfo, hashes: readonly string[]): Promise<string[]> {
     const stored: string[] = [];
     for (let from = 0; from < hashes.length; from += HASHES_MAX) {
       const part = { hashes: hashes.slice(from, from + HASHES_MAX) };
@@ -113,7 +113,7 @@ export class BlockCalls {
   }
 
   /** The verified block from this server's own store, or undefined if the block is missing or corrupt. */
-  async readOn(server: ServerAddress, hash: string): Promise<Buffer | undefined> {
+  async readOn(server: ServerInfo, hash: string): Promise<Buffer | undefined> {
     const response = await this.request(
       server,
       'GET',
@@ -128,7 +128,7 @@ export class BlockCalls {
   }
 
   /** Stores a block in this server's own store. */
-  async store(server: ServerAddress, hash: string, block: Buffer): Promise<void> {
+  async store(server: ServerInfo, hash: string, block: Buffer): Promise<void> {
     const response = await this.request(server, 'PUT', `/blocks/${hash}?local=1`, block, this.limits.longMs);
     if (response.status !== 201 && response.status !== 204) throw refusal(server, response);
   }
@@ -138,7 +138,7 @@ export class BlockCalls {
   }
 
   private async json<T>(
-    server: ServerAddress,
+    server: ServerInfo,
     method: 'GET' | 'POST',
     path: string,
     body?: object,
@@ -151,7 +151,7 @@ export class BlockCalls {
   }
 
   private async request(
-    server: ServerAddress,
+    server: ServerInfo,
     method: 'GET' | 'POST' | 'PUT',
     path: string,
     body: Buffer | undefined,
@@ -178,6 +178,6 @@ export class BlockCalls {
   }
 }
 
-function refusal({ id }: ServerAddress, response: HttpResponse): BlockCallError {
+function refusal({ id }: ServerInfo, response: HttpResponse): BlockCallError {
   return new BlockCallError(`server ${id}: ${reasonIn(response)}`);
 }

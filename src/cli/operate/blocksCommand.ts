@@ -1,9 +1,8 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { ServerAddress } from '../../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../../protocol/blocks.js';
-import { hasFeature } from '../../protocol/levels.js';
 import { GRACE_MS, sharedPrefixWarning } from '../../protocol/blockCollection.js';
-import { MetadataClient, SurfStoreClient } from '../../client/index.js';
+import { MetadataClient, type ServerInfo, SurfStoreClient } from '../../client/index.js';
 import { hashListToXml } from '../../protocol/hashListXml.js';
 import { CompactSet } from '../../util/compactSet.js';
 import { counted } from '../../util/format.js';
@@ -213,26 +212,23 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
   if (from !== undefined && !repair)
     throw new UsageError('--from needs --repair: it stores what the folder holds');
   const run = async ({ cluster, connection, client }: Session<SurfStoreClient>): Promise<void> => {
-    const { id } = await client.findLeader();
-    const { clusterLevel = 0, files: filesExpected } = await client.status(id);
-    const leader = cluster.servers.find((server) => server.id === id);
+    const leader = await client.findLeader();
+    const { files: filesExpected } = await client.status(leader.id);
     const metadata = new MetadataClient(connection);
     await withCalls(async (calls) => {
-      const hasHistory = leader !== undefined && hasFeature(clusterLevel, 'history');
-      const isRetained = hasHistory && (await metadata.getHistory()).files_for_ms > 0;
+      const isRetained = (await metadata.getHistory()).files_for_ms > 0;
       const options = { repair, from, blockSize: size, seen: new CompactSet() };
       const verifyAll = (pages: AsyncIterable<Version[]>, expected = 0): Promise<Verification> =>
         withProgress('verifying', 'blocks', (progress) =>
           verifyBlocks(calls, cluster.servers, pages, { ...options, progress, filesExpected: expected }),
         );
       async function* needed(): AsyncIterable<Version[]> {
-        if (hasFeature(clusterLevel, 'revisions')) yield* currentVersions(metadata);
-        else yield Array.from(await client.getFileInfoMap(), ([name, { hashList }]) => ({ name, hashList }));
+        yield* currentVersions(metadata);
         if (isRetained) yield* oldVersions(calls, leader);
       }
       const verified = await verifyAll(needed(), filesExpected);
       // Without a retention time, the next collection discards the old versions, so their damage is only a warning.
-      const hasOthers = hasHistory && !isRetained && verified.silent.length === 0;
+      const hasOthers = !isRetained && verified.silent.length === 0;
       const others = hasOthers ? await verifyAll(oldVersions(calls, leader)) : undefined;
       const old = others?.blocks === 0 ? undefined : others;
       const damage = old === undefined || isIntact(old, repair) ? undefined : old;
@@ -266,7 +262,7 @@ async function* currentVersions(client: MetadataClient): AsyncIterable<Version[]
   }
 }
 
-async function* oldVersions(calls: BlockCalls, server: ServerAddress): AsyncIterable<Version[]> {
+async function* oldVersions(calls: BlockCalls, server: ServerInfo): AsyncIterable<Version[]> {
   for (let after: number | null = 0; after !== null;) {
     const { versions, next } = await calls.replacedVersions(server, after);
     yield versions.map(({ hashlist, ...version }) => ({ ...version, hashList: hashListToXml(hashlist) }));

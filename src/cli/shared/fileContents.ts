@@ -15,7 +15,7 @@ import { getFile } from './fileListing.js';
 /**
  * Reads and writes the content of single files, in the same format and through the same store as the sync client. The
  * timeout applies to each request, so a large file may take longer. Unlike the library's `Files`, this class also works
- * with other implementations of the assignment, and does not raise the feature level.
+ * with other implementations of the assignment.
  */
 export class FileContents {
   /** The block store, with the timeout. */

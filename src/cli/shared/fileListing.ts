@@ -1,7 +1,6 @@
-// Reads files for `files` and `get`: by revision where the cluster can, and otherwise from the whole map.
+// Reads files for `files` and `get`: by revision, or from the whole map of another implementation of the assignment.
 import {
   ClientError,
-  isUnsupported,
   MetadataClient,
   type FileInfo,
   type Moment,
@@ -10,7 +9,6 @@ import {
   type SurfStoreClient,
 } from '../../client/index.js';
 import { listRecords } from '../../protocol/pagedReads.js';
-import { hasFeature } from '../../protocol/levels.js';
 import { hashListToXml } from '../../protocol/hashListXml.js';
 import type { ParsedValue } from '../../wire/xmlrpc/index.js';
 import { FIND_MS } from './clusterArgument.js';
@@ -48,10 +46,7 @@ export async function getFile(
   return files.get(name);
 }
 
-/**
- * Below level 2 the whole map is preferred: other implementations of the assignment have nothing else, and a call by
- * revision would raise the level of an in-memory cluster. That is accepted only if the map cannot be read.
- */
+/** Other implementations of the assignment have no status, and only the whole map. */
 async function readFiles(
   session: Session<SurfStoreClient>,
   deadlineMs: number,
@@ -59,18 +54,11 @@ async function readFiles(
   byRevision: (client: MetadataClient) => Promise<Files>,
 ): Promise<Files> {
   const { connection, client } = session;
-  const { clusterLevel = 0, programLevel = 0 } =
+  const status =
     (await anyStatus(session, deadlineMs)) ??
-    (await client.status((await client.findLeader()).id).catch(() => NO_LEVELS));
-  const metadata = new MetadataClient(connection);
-  if (at !== undefined || hasFeature(clusterLevel, 'revisions')) return byRevision(metadata);
-  return client.getFileInfoMap().catch((error: unknown) => {
-    if (!hasFeature(programLevel, 'revisions') || !(error instanceof ClientError) || error.code !== 'refused')
-      throw error;
-    return byRevision(metadata).catch((other: unknown) =>
-      Promise.reject(isUnsupported(other) ? error : (other as Error)),
-    );
-  });
+    (await client.status((await client.findLeader()).id).catch(() => undefined));
+  if (status === undefined && at === undefined) return client.getFileInfoMap();
+  return byRevision(new MetadataClient(connection));
 }
 
 /** The first status of a server that knows a leader. The leader itself may be out of reach. */
@@ -85,8 +73,6 @@ export function anyStatus(
   });
   return Promise.any(statuses).catch(() => undefined);
 }
-
-const NO_LEVELS = { clusterLevel: 0, programLevel: 0 };
 
 function filesIn(records: Iterable<RecordOf<'files'>>): Files {
   const files: Files = new Map();

@@ -34,7 +34,7 @@ export class Connection {
   /** The XML-RPC methods. They are all that other implementations of the assignment offer. */
   readonly rpc: Caller<RpcCall, ParsedValue>;
   readonly keys: Caller<KeyValueMessage | RecordCall, MessageAnswer>;
-  /** The routes that use revisions. Their first use raises the feature level of a cluster in memory. */
+  /** The routes that use revisions. */
   readonly records: Caller<RecordCall, MessageAnswer>;
   readonly operations: Operations;
   readonly pool: ConnectionPool;

@@ -5,7 +5,6 @@ import { hashListOf } from '../../protocol/hashLists.js';
 import { Batches } from '../../util/batches.js';
 import { codeOf } from '../../util/errors.js';
 import { CLUSTER_KEY } from '../../protocol/records.js';
-import { hasFeature, LEVEL_OF } from '../../protocol/levels.js';
 import { parseServerAddress, parseServerAddresses } from '../../client/cluster/addresses.js';
 import type { Connection } from '../../client/cluster/connection.js';
 import type { Deadline } from '../../client/cluster/deadline.js';
@@ -63,7 +62,7 @@ type ListedUpdate = NamedUpdate & { readonly hashList: readonly string[] };
  * that gets a deadline reports its progress to it, and leaves it to the caller to abort the signal.
  */
 export class ClusterStore implements Store {
-  /** Whether the cluster is known to have a change feed. */
+  /** Whether the last listing came from the change feed. */
   hasFeed = false;
   private readonly ended = new AbortController();
   private readonly stopListening: () => void;
@@ -113,31 +112,16 @@ export class ClusterStore implements Store {
     }
   }
 
-  /**
-   * Asking for the change feed raises the feature level of an in-memory cluster, which a test of the assignment does not
-   * expect of a client. So below that level the feed is asked for only with a prefix, or if the map is too large.
-   */
   private async list(): Promise<RemoteMap> {
-    const isOurs = await this.supportsRequestIds();
-    const prefersFeed = isOurs && (this.hasFeed || (this.options.cache?.prefix ?? '') !== '');
-    let map = prefersFeed ? await this.readFeed() : undefined;
-    if (map !== undefined) return map;
-    try {
-      return await this.readWhole();
-    } catch (error) {
-      if (!isOurs || !isTooLarge(error)) throw error;
-      map = prefersFeed ? undefined : await this.readFeed();
-      if (map !== undefined) return map;
-      const advice = `or upgrade the cluster to feature level ${LEVEL_OF.revisions}, which lists files in pages`;
-      throw new ClientError('refused', `${error.message}; ${advice}`, 'notDone', error);
-    }
+    const map = (await this.supportsRequestIds()) ? await this.readFeed() : undefined;
+    return map ?? this.readWhole();
   }
 
   private async readWhole(): Promise<RemoteMap> {
     return remoteMapOf(await this.reportingWaits(() => this.client.getFileInfoMap(this.limits)));
   }
 
-  /** Undefined if the cluster has no change feed, or a proxy refuses its path. */
+  /** Undefined if the cluster refuses the change feed, or a proxy refuses its path. */
   private async readFeed(): Promise<RemoteMap | undefined> {
     const { cache } = this.options;
     if (cache === undefined) return undefined;
@@ -267,8 +251,7 @@ export class ClusterStore implements Store {
     return connection.rotation().until(
       async ({ id }, { denials }) => {
         try {
-          const { clusterLevel = 0 } = await this.client.status(id, { deadlineMs: this.statusMs, signal });
-          this.hasFeed = hasFeature(clusterLevel, 'revisions');
+          await this.client.status(id, { deadlineMs: this.statusMs, signal });
           return true;
         } catch (error) {
           if (error instanceof TypeError) return false;
