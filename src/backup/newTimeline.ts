@@ -11,7 +11,6 @@ import { generateId } from '../server/storage/dataDirectory.js';
 import type { Command } from '../server/stateMachine/commandTable.js';
 import { encodeCommand } from '../server/stateMachine/entry/encode.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
-import { persist, stage } from '../server/storage/promised.js';
 
 /**
  * A new timeline raises the garbage collection epoch by a random amount in this range. Clients may hold any epoch that
@@ -96,9 +95,10 @@ export async function writeFirstSnapshot(
   identity: Identity,
 ): Promise<void> {
   const { last } = snapshot;
-  if (storage.stageStream === undefined) await stage(storage, { ...snapshot, chunks: [...snapshot.chunks] });
+  if (storage.stageStream === undefined)
+    await promisify(storage.stage.bind(storage))({ ...snapshot, chunks: [...snapshot.chunks] });
   else await promisify(storage.stageStream.bind(storage))(snapshot);
-  await persist(storage, {
+  await promisify(storage.persist.bind(storage))({
     number: 1,
     hardState: { term: last.term, votedFor: null },
     identity,

@@ -13,7 +13,6 @@ import { homesOf } from '../protocol/placement.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
 import { storeBackupRecord } from '../server/replica/backupRecord.js';
 import { generateId, openDirectory } from '../server/storage/dataDirectory.js';
-import { close } from '../server/storage/promised.js';
 import { hasRecordedChanges } from './backupAt.js';
 import type { Backup } from './backupFile.js';
 import { BackupError } from '../protocol/backupFormat.js';
@@ -151,6 +150,6 @@ async function writeLog(
   try {
     await writeFirstSnapshot(storage, snapshot, identity);
   } finally {
-    await close(storage);
+    await new Promise((resolve) => storage.close(resolve));
   }
 }

@@ -1,3 +1,4 @@
+import { promisify } from 'node:util';
 import { Admission } from './admission/admission.js';
 import { Members } from './peers/members.js';
 import { PEER_HEADER } from './peers/peerClient.js';
@@ -124,9 +125,7 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
   try {
     // A restarted server's cluster may still have a leader, so it must not vote for another candidate at once.
     const presumeLeader = !stored.isEmpty;
-    await new Promise<void>((resolve, reject) =>
-      replica.node.start(presumeLeader, (error) => (error === null ? resolve() : reject(error))),
-    );
+    await promisify(replica.node.start.bind(replica.node))(presumeLeader);
     if (!options.join) void peers.guard.start(() => replica.node.status.core.standing === 'founder');
     await listener.listen(server.host, server.port, options.bind, options.grpcPort);
   } catch (error) {

@@ -14,7 +14,7 @@ import { encodeAppend, encodeRaiseEpoch, encodeUpdateFile } from '../../lab/sim/
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { readOwner } from '../../src/server/storage/directory.js';
 import { isLockName } from '../../src/server/storage/fileNames.js';
-import { close, load } from '../../src/server/storage/promised.js';
+import { close, load } from '../server/storage/batchWriter.js';
 import type { StoredState } from '../../src/driver/storage.js';
 import { rejection } from '../server/blocks/suite.js';
 import { applyTo, cleanUp, newFolder, SavedServer, sealed, serversAt } from './savedServer.js';

@@ -1,11 +1,11 @@
 import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { type Command, Option } from 'commander';
 import { describeTimeline, writeFirstSnapshot } from '../../backup/newTimeline.js';
 import { recoveryOf } from '../../backup/recovery.js';
 import { serverOf } from '../../config/clusterFile.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
-import { close, load } from '../../server/storage/promised.js';
 import type { StoredState } from '../../driver/storage.js';
 import { openDirectory } from '../../server/storage/dataDirectory.js';
 import { explained, firstRevisionOption } from './backupCommand.js';
@@ -58,7 +58,7 @@ async function run(
   const { storage, isEmpty } = await openDirectory(cluster, server, dataDir, clusterName);
   try {
     if (isEmpty) throw nothing;
-    const stored = await load(storage);
+    const stored = await promisify(storage.load.bind(storage))();
     print(withCluster(description(stored)));
     if (!acceptLoss) {
       print('Nothing was changed; to recover, run it again with --accept-loss.');
@@ -70,7 +70,7 @@ async function run(
     print(describeTimeline(recovery.firstRevision, recovery.level));
     print(withCluster(whatToDo(server.id, members.length)));
   } finally {
-    await close(storage);
+    await new Promise((resolve) => storage.close(resolve));
     restoreOwnership(dataDir);
   }
 }

@@ -1,3 +1,4 @@
+import { promisify } from 'node:util';
 import { constants, crc32, deflateRaw } from 'node:zlib';
 import type { ServerRequest } from './message.js';
 
@@ -98,9 +99,7 @@ function compressedOf(piece: Uint8Array): Promise<Buffer> {
   const known = compressed.get(piece);
   if (known !== undefined) return known;
   const options = { level: constants.Z_BEST_SPEED, finishFlush: constants.Z_SYNC_FLUSH };
-  const made = new Promise<Buffer>((resolve, reject) => {
-    deflateRaw(piece, options, (error, result) => (error === null ? resolve(result) : reject(error)));
-  });
+  const made = promisify(deflateRaw)(piece, options);
   compressed.set(piece, made);
   return made;
 }

@@ -1,3 +1,4 @@
+import { promisify } from 'node:util';
 import type { StorageBatch } from '../../../src/raft/output.js';
 import type { EntryId, Snapshot } from '../../../src/raft/types.js';
 import type { Storage, StoredState } from '../../../src/driver/storage.js';
@@ -64,21 +65,15 @@ export class BatchWriter {
 }
 
 export function persist(storage: Storage, batch: StorageBatch): Promise<void> {
-  return new Promise((resolve, reject) => {
-    storage.persist(batch, (error) => (error === null ? resolve() : reject(error)));
-  });
+  return promisify(storage.persist.bind(storage))(batch);
 }
 
-export function stage(storage: Storage, snapshot: Snapshot): Promise<void> {
-  return new Promise((resolve, reject) => {
-    storage.stage(snapshot, (error) => (error === null ? resolve() : reject(error)));
-  });
+export async function stage(storage: Storage, snapshot: Snapshot): Promise<void> {
+  await promisify(storage.stage.bind(storage))(snapshot);
 }
 
-export function load(storage: Storage): Promise<StoredState> {
-  return new Promise((resolve, reject) => {
-    storage.load((error, stored) => (error === null ? resolve(withPlainChunks(stored)) : reject(error)));
-  });
+export async function load(storage: Storage): Promise<StoredState> {
+  return withPlainChunks(await promisify(storage.load.bind(storage))());
 }
 
 /** With the chunks of its snapshot in an array, to be compared. */

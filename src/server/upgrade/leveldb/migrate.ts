@@ -1,5 +1,6 @@
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { newIdentity } from '../../../raft/membership/bootstrap.js';
 import { MIGRATED } from '../../../raft/membership/clusterCheck.js';
 import type { Entry, Identity } from '../../../raft/types.js';
@@ -9,7 +10,6 @@ import { DirectoryLock } from '../../storage/directoryLock.js';
 import { PRIVATE_DIRECTORY, syncDirectory } from '../../storage/fileSystem.js';
 import { idOf } from '../../storage/logMeta.js';
 import { WriteAheadLog } from '../../storage/writeAheadLog.js';
-import { close, persist, stage } from '../../storage/promised.js';
 import { Corruption, storageErrorOf, unusable } from '../../storage/storage.js';
 import { codeOf } from '../../../util/errors.js';
 import { LevelDatabase, meaningOf } from './levelDatabase.js';
@@ -101,7 +101,10 @@ async function write(database: LevelDatabase, to: string, claimant: DirectoryOwn
   const storage = await WriteAheadLog.open(to, { server, servers });
   try {
     if (snapshot !== null)
-      await stage(storage, { last: snapshot.last, chunks: database.chunksOf(snapshot, withSingles) });
+      await promisify(storage.stage.bind(storage))({
+        last: snapshot.last,
+        chunks: database.chunksOf(snapshot, withSingles),
+      });
     const first = {
       ...nothingNew,
       hardState,
@@ -109,15 +112,15 @@ async function write(database: LevelDatabase, to: string, claimant: DirectoryOwn
       snapshot: snapshot?.last ?? null,
       compactTo: before.index === 0 ? null : before,
     };
-    await persist(storage, { ...first, last: before });
+    await promisify(storage.persist.bind(storage))({ ...first, last: before });
     for await (const entries of database.entries())
-      await persist(storage, {
+      await promisify(storage.persist.bind(storage))({
         ...nothingNew,
         appended: entries.map(translated),
         last: idOf(entries.at(-1) ?? before),
       });
   } finally {
-    await close(storage);
+    await new Promise((resolve) => storage.close(resolve));
   }
 }
 
