@@ -1,4 +1,5 @@
-// Parses YAML within limits, which the package `yaml` does not have.
+// Parses YAML within limits, which the package `yaml` does not have. Its `parseDocument` collects all errors and open
+// brackets, so a few MiB of them take gigabytes.
 import {
   Composer,
   type CST,
