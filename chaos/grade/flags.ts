@@ -1,4 +1,5 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
+import { millisecondsOf } from '../../src/cli/shared/duration.js';
 import {
   assignmentNames,
   consistencyLevels,
@@ -153,12 +154,10 @@ function wire(text: string): Wire {
 }
 
 const BUDGET_MS_MIN = 5_000;
-const UNITS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000 };
 
 /** Milliseconds. */
 function time(text: string): number {
-  const [, number = '', unit = ''] = /^(\d{1,6})([sm])$/.exec(text) ?? [];
-  const ms = Number(number) * (UNITS[unit] ?? NaN);
+  const ms = Math.round(millisecondsOf(text));
   if (ms >= BUDGET_MS_MIN) return ms;
   throw new InvalidArgumentError('Give a time of at least 5 s, as in 4m or 90s.');
 }

@@ -1,7 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 import { expect } from 'chai';
-import { parseAge, parseInterval } from '../../src/cli/shared/age.js';
-import { parseDuration } from '../../src/cli/shared/command.js';
+import { parseAge, parseDuration, parseInterval } from '../../src/cli/shared/duration.js';
 
 describe('command line: an age', () => {
   it('has units from seconds to years, whose months and years are never too short', () => {
@@ -18,7 +17,7 @@ describe('command line: an age', () => {
   });
 
   it('is refused without a known unit', () => {
-    for (const text of ['6', '6M', '1y6m', '6constructor'])
+    for (const text of ['6', '6M', '6ms', '1y6m', '6constructor'])
       expect(() => parseAge(text)).to.throw('the units are');
   });
 });
@@ -34,6 +33,11 @@ describe('command line: a duration', () => {
     ['0.25m', 15_000],
     ['0ms', 0],
     ['007s', 7_000],
+    ['1m', 60_000],
+    ['1m30s', 90_000],
+    ['90min', 5_400_000],
+    ['5 seconds', 5_000],
+    ['1w', 604_800_000],
   ] as const) {
     it(`${text} is ${ms} ms`, () => {
       expect(parseDuration(text)).to.equal(ms);
@@ -49,12 +53,10 @@ describe('command line: a duration', () => {
     '',
     ' ',
     's',
-    '5 s',
     ' 5s',
     '5s ',
     '-1s',
     '+1s',
-    '1w',
     '5S',
     '1e3',
     '.5s',
@@ -62,7 +64,8 @@ describe('command line: a duration', () => {
     '1,5s',
     '0x10',
     'Infinity',
-    '1m30s',
+    '1y6m',
+    '1m30',
     '5s\n',
   ]) {
     it(`${JSON.stringify(text)} is refused with an example`, () => {

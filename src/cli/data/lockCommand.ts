@@ -9,7 +9,6 @@ import { exitCodeOf, onStopSignal } from '../../process/signals.js';
 import { messageOf } from '../../util/errors.js';
 import {
   CommandError,
-  parseDuration,
   parseTimeToLive,
   type Session,
   warn,
@@ -17,6 +16,7 @@ import {
   writeCommand,
   UsageError,
 } from '../shared/command.js';
+import { parseDuration } from '../shared/duration.js';
 import { LockedCommand } from './lock/lockedCommand.js';
 
 /** After a stop signal, the release of the lock may take this much longer. */

@@ -35,7 +35,8 @@ import type { SyncOptions, SyncResult } from '../../sync/syncOptions.js';
 import { RELEASE, type Release } from '../../sync/folder/uncoveredPaths.js';
 import { SyncSchedule, WATCH_TIMES, watchStore } from '../../sync/watch/watch.js';
 import { CLUSTER_HELP, notACluster, readCluster } from '../shared/clusterArgument.js';
-import { EXIT, CommandError, parseDuration, NOTE_HELP, parseNote, UsageError } from '../shared/command.js';
+import { EXIT, CommandError, NOTE_HELP, parseNote, UsageError } from '../shared/command.js';
+import { parseDuration } from '../shared/duration.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
 
 /** Exit codes of a sync, besides those of all commands. The contract lists these names; `brake` is a safety check. */

@@ -18,14 +18,13 @@ import {
   type VerifyOptions,
   type Version,
 } from './verifyBlocks.js';
-import { parseAge } from '../shared/age.js';
+import { parseAge, parseDuration } from '../shared/duration.js';
 import { CLUSTER_HELP, findMembers, FIND_MS } from '../shared/clusterArgument.js';
 import {
   addOutputFlags,
   clientCommand,
   CommandError,
   EXIT,
-  parseDuration,
   print,
   type Session,
   withClientOf,

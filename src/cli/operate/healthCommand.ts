@@ -18,15 +18,8 @@ import {
   labelled,
   type FoundMembers,
 } from '../shared/clusterArgument.js';
-import {
-  addOutputFlags,
-  EXIT,
-  parseDuration,
-  print,
-  terminalText,
-  type ExitCode,
-  UsageError,
-} from '../shared/command.js';
+import { addOutputFlags, EXIT, print, terminalText, type ExitCode, UsageError } from '../shared/command.js';
+import { parseDuration } from '../shared/duration.js';
 import { askListed, nonMembersAmong, splitAmong } from '../shared/listedClusters.js';
 import { SampleRelay } from './sampleRelay.js';
 import { withCluster } from '../shared/advice.js';

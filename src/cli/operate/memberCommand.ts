@@ -19,15 +19,8 @@ import { serverNames } from '../../health/clusterSummary.js';
 import { evenVotersWarning } from '../../health/notes.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { currentMembers, findCluster, readCluster, type FoundMembers } from '../shared/clusterArgument.js';
-import {
-  addOutputFlags,
-  clientCommand,
-  CommandError,
-  parseDuration,
-  print,
-  warn,
-  UsageError,
-} from '../shared/command.js';
+import { addOutputFlags, clientCommand, CommandError, print, warn, UsageError } from '../shared/command.js';
+import { parseDuration } from '../shared/duration.js';
 import { askListed, splitAmong } from '../shared/listedClusters.js';
 import { clusterFileOf, membersTable } from './memberOutput.js';
 import { ProgressLines, STEP_MS, waitForBlocks, waitForVoters } from './memberWaits.js';

@@ -23,15 +23,8 @@ import {
   FIND_MS,
   type FoundMembers,
 } from '../shared/clusterArgument.js';
-import {
-  addOutputFlags,
-  parseDuration,
-  print,
-  warn,
-  CommandError,
-  EXIT,
-  terminalText,
-} from '../shared/command.js';
+import { addOutputFlags, print, warn, CommandError, EXIT, terminalText } from '../shared/command.js';
+import { parseDuration } from '../shared/duration.js';
 import { levelNotes } from './levelNotes.js';
 import { coloured, table } from '../shared/table.js';
 import { startAdvice, withCluster } from '../shared/advice.js';

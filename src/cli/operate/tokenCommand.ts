@@ -14,7 +14,7 @@ import { withFolderLock } from '../../certs/folderLock.js';
 import { findServerFolder } from '../../config/serverFolder.js';
 import { parseTokens, type TokenLine, watchedTokens } from '../../config/tokensFile.js';
 import { utf8Text } from '../../util/utf8.js';
-import { parseInterval } from '../shared/age.js';
+import { parseInterval } from '../shared/duration.js';
 import {
   addOutputFlags,
   asCommandError,

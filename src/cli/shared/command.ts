@@ -9,6 +9,7 @@ import { TTL_MS_MAX, TTL_MS_MIN } from '../../protocol/records.js';
 import { CLUSTER_HELP, findCluster, findMembers } from './clusterArgument.js';
 import { withCluster } from './advice.js';
 import { hasDefaultTimeout } from './defaultTimeout.js';
+import { parseDuration } from './duration.js';
 
 /** The exit codes of commands. */
 export const EXIT = { ok: 0, failure: 1, usage: 2, noLeader: 3 } as const;
@@ -159,15 +160,6 @@ export async function printBytes(blocks: Iterable<Uint8Array> | AsyncIterable<Ui
 export function parseCount(text: string): number {
   if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Write a whole number, at least 1.');
   return Number(text);
-}
-
-const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
-/** A duration such as `500ms`, `5s`, `2m`, `12h` or `1d`, in milliseconds; a bare number counts seconds. */
-export function parseDuration(text: string): number {
-  const found = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text);
-  if (found === null) throw new InvalidArgumentError('Write a duration such as 500ms, 5s or 2m.');
-  return Number(found[1]) * (unitsMs[found[2] ?? 's'] ?? 1_000);
 }
 
 /** A key's time to live, in whole milliseconds. */

@@ -2,7 +2,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Moment, NameSpace } from '../../client/index.js';
 import { NOUNS } from '../../protocol/records.js';
-import { parseInterval } from './age.js';
+import { parseInterval } from './duration.js';
 import { CommandError } from './command.js';
 
 export const MOMENT_HELP =

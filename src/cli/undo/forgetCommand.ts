@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { SurfStoreClient, MetadataClient } from '../../client/index.js';
 import { counted } from '../../util/format.js';
-import { parseAge } from '../shared/age.js';
+import { parseAge } from '../shared/duration.js';
 import { clientCommand, print, withClientOf, warn } from '../shared/command.js';
 
 interface ForgetFlags {

@@ -7,7 +7,7 @@ import {
   SurfStoreClient,
 } from '../../client/index.js';
 import { HISTORY_BYTES, HISTORY_BYTES_MAX } from '../../protocol/history.js';
-import { parseAge, refuseBareMinutes } from '../shared/age.js';
+import { parseAge, refuseBareMinutes } from '../shared/duration.js';
 import { findMembers, FIND_MS } from '../shared/clusterArgument.js';
 import { addOutputFlags, clientCommand, print, warn, UsageError } from '../shared/command.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
