@@ -14,7 +14,7 @@ from ._blocks import BLOCK_BYTES
 from ._bridge import CLEAN_UP_SECONDS
 from ._cancel import Event, on_cancel
 from ._errors import ClosedError, RefusedError
-from ._source import TRUNCATED, Use, claim, encode, forget, refuse_empty
+from ._source import TRUNCATED, claim, encode, refuse_empty, release
 
 #: A source that never waits returns control to the loop after this many parts.
 _PARTS_PER_STEP = 1_000
@@ -59,7 +59,7 @@ class AsyncSource:
         #: The thread's requests for the next block. None ends the reader.
         self._steps: asyncio.Queue[Future[bytes] | None] = asyncio.Queue()
         self._stopped = Event()
-        self._use: Use | None = None
+        self._is_claimed = self._is_touched = False
         self._start: int | None = None
         self._has_ended = False
         self._length = 0
@@ -75,21 +75,23 @@ class AsyncSource:
         self._stopped.set()
         if kind is GeneratorExit:
             return
-        if self._use is None or self._start is None:
+        if self._start is None:
             self._reader.cancel()
-            await asyncio.wait([self._reader], timeout=CLEAN_UP_SECONDS)
-            return
-        # A canceled read of a file would continue in its thread, and move the position after the rewinding.
-        self._steps.put_nowait(None)
+        else:
+            # A canceled read would continue in its thread, and move the position after the rewinding.
+            self._steps.put_nowait(None)
         await asyncio.wait([self._reader], timeout=CLEAN_UP_SECONDS)
-        if self._reader.cancel():
-            return
-        if kind is not None:
-            with contextlib.suppress(Exception):
-                await _result_of(self._content.seek(self._start))
-        self._use.position = await self._position()
-        if kind is not None and self._use.position == self._start:
-            forget(self._content)
+        if self._is_claimed and (kind is None or not self._is_touched or await self._rewind()):
+            release(self._content)
+
+    async def _rewind(self) -> bool:
+        """Gives up if a read has stalled."""
+        if self._start is None or self._reader.cancel():
+            return False
+        with contextlib.suppress(Exception):
+            await _result_of(self._content.seek(self._start))
+            return await self._position() == self._start
+        return False
 
     def _parts(self) -> Iterator[bytes]:
         size = self._size_on_disk()
@@ -133,9 +135,11 @@ class AsyncSource:
 
     async def _read_block(self) -> bytes:
         """Collects small parts, because each step between the thread and the loop is slow."""
-        if self._use is None:
+        if not self._is_claimed:
+            claim(self._content)
+            self._is_claimed = True
             self._start = await self._position()
-            self._use = claim(self._content, self._start)
+            self._is_touched = True
             self._iterator = None if self._is_file else self._content.__aiter__()
         block = bytearray()
         for _ in range(_PARTS_PER_STEP):
@@ -153,7 +157,7 @@ class AsyncSource:
         self._length += len(block)
         if self._is_file and self._has_ended and self._length == 0:
             # aiohttp has one object for all empty bodies.
-            forget(self._content)
+            release(self._content)
         return bytes(block)
 
     def _size_on_disk(self) -> int:

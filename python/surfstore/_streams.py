@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import http.client
-import inspect
 import io
 import os
 import select
@@ -56,23 +55,11 @@ def end_of(stream: Any) -> int | None:
     if isinstance(file, (io.BytesIO, io.BufferedReader, io.BufferedRandom, io.FileIO)):
         with ignoring(OSError, AttributeError):
             position = file.tell()
-            if not is_compressed(file):
+            if not any(_module_of(each) in ("bz2", "gzip", "lzma") for each in _layers_of(file)):
                 end = file.seek(0, os.SEEK_END)
                 file.seek(position)
                 return end
     return None
-
-
-def is_compressed(stream: Any) -> bool:
-    return any(_module_of(each) in ("bz2", "gzip", "lzma") for each in _layers_of(stream))
-
-
-def is_one_shot(stream: Any) -> bool:
-    """True only if the program certainly cannot rewind the stream."""
-    inner = _layers_of(stream)[-1]
-    if isinstance(inner, io.FileIO) or _module_of(inner) == "socket":
-        return not inner.seekable()
-    return inspect.isgenerator(inner) or isinstance(inner, http.client.HTTPResponse)
 
 
 def is_at_start(stream: Any) -> bool:
@@ -94,9 +81,10 @@ def is_cut_off(stream: Any) -> bool:
 
 def would_block(stream: Any) -> bool:
     """After an empty read. A non-blocking text file returns the same for a pause as for its end."""
-    if isinstance(stream, io.TextIOWrapper) and is_one_shot(stream):
+    if isinstance(stream, io.TextIOWrapper):
         with ignoring(OSError, AttributeError, ValueError):
-            return not os.get_blocking(stream.fileno()) and stream.buffer.read(1) != b""
+            is_blocking = stream.seekable() or os.get_blocking(stream.fileno())
+            return not is_blocking and stream.buffer.read(1) != b""
     return False
 
 

@@ -145,18 +145,23 @@ def test_every_kind_of_source_is_stored_whole_or_not_at_all():
             fails((OSError, EOFError, ValueError), source)
 
 
-def test_a_source_that_the_program_has_rewound_is_accepted():
+def test_only_a_seekable_file_or_a_list_is_accepted_after_a_failed_write():
+    class Rows:
+        def __iter__(self):
+            yield LARGE
+
     for fail in (conflict, outage):
-        reader, file, parts = Reader(LARGE), io.BytesIO(LARGE), [LARGE]
-        lines = map(bytes, reader.file)
-        for source, inner in ((reader, reader.file), (lines, reader.file), (file, file)):
-            inner.seek(0)
-            fail(source)
-            inner.seek(0)
+        reader, rows, file, parts = Reader(LARGE), Rows(), io.BytesIO(LARGE), [LARGE]
+        for source in (rows, rows, reader):
             stores(source, LARGE)
-        fail(parts)
-        parts[0] = b"changed"
-        stores(parts, b"changed")
+        for source in (reader, rows):
+            reader.file.seek(0)
+            fail(source)
+            reader.file.seek(0)
+            assert "give each write a new source" in fails(ValueError, source, size=0)
+        for source in (file, parts):
+            fail(source)
+            stores(source, LARGE)
 
 
 def test_a_source_is_stored_from_its_middle():
@@ -195,9 +200,6 @@ def test_a_file_that_cannot_return_to_its_start_is_refused():
         for source in (gzip.GzipFile(fileobj=members), text):
             conflict(source)
             fails(ValueError, source)
-        text.seek(0)
-        next(text)
-        stores(text, b"row\n")
 
 
 def test_an_incomplete_response_is_refused_through_wrappers():
@@ -234,17 +236,6 @@ def test_a_stored_file_that_is_empty_is_copied():
 def test_a_source_that_may_be_incomplete_is_refused():
     assert "after 4 bytes" in fails(ValueError, generator(b"text"), size=300_000)
     stores(generator(b"text"), b"text", size=1)
-
-    class Rows:
-        def __iter__(self):
-            yield data
-
-    rows, data = Rows(), LARGE
-    outage(rows)
-    data = LARGE[1:]
-    fails(ValueError, rows)
-    data = LARGE
-    stores(rows, LARGE)
     skipping = map(bytes.fromhex, ["no", "21"])
     fails(ValueError, skipping)
     fails(ValueError, skipping)

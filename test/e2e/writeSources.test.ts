@@ -216,6 +216,19 @@ describe('the sources of files.write', () => {
     }
   });
 
+  it('refuses whatever a failed write has read from, also with a size of 0', async () => {
+    for (const source of [{ [Symbol.asyncIterator]: () => generate(small) }, generate(small)]) {
+      await client.files.write('f', 'old');
+      const conflict = await client.files
+        .write('f', source, { ifRevision: 0 })
+        .catch((error: unknown) => error);
+      expect(conflict).to.be.an('error').and.not.instanceOf(TypeError);
+      const refusal = await client.files.write('f', source, { size: 0 }).catch((error: unknown) => error);
+      expect(refusal).to.be.instanceOf(TypeError);
+      await expectFile('old');
+    }
+  });
+
   it('refuses an exhausted iterator or descriptor inside a new stream', async () => {
     const exhausted = generate(small);
     await buffer(exhausted);

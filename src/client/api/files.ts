@@ -36,7 +36,7 @@ export class Files extends Collection<FileRecord> {
    * Replaces a file atomically, and returns its new revision. If the stream or the upload fails, the old version stays.
    * A stream of more than 3 GiB needs the option `size`, its length in bytes or a little less.
    *
-   * Pass a new stream or generator to each call, even when you retry a write. A paused stream is stored from its current
+   * Pass a new stream or iterable to each call, even when you retry a write. A paused stream is stored from its current
    * position. The `stdout` of a child process ends normally even if the process fails, so wrap the stream in a generator
    * that yields the output and then throws if the exit code is not 0.
    *
@@ -60,7 +60,7 @@ export class Files extends Collection<FileRecord> {
       await this.entry(name, limits);
       const commit = (hashlist: readonly string[], epoch: number | undefined): Promise<number> =>
         writeStep(this.client, { file: name, hashlist }, conditions, epoch);
-      return await this.client.connection.operations.run(
+      const revision = await this.client.connection.operations.run(
         'read',
         { ...limits, deadlineMs: Infinity },
         (operation) =>
@@ -70,6 +70,8 @@ export class Files extends Collection<FileRecord> {
             commit,
           ),
       );
+      source.release();
+      return revision;
     } finally {
       source.close();
     }

@@ -10,8 +10,8 @@ import { described } from '../cluster/values.js';
 
 type Chunks = AsyncIterator<unknown> | Iterator<unknown>;
 
-/** The streams and iterators that a write is reading, or has left before their end. */
-const unfinished = new WeakSet<object>();
+/** The sources that a write is reading, or that a failed write has read from. None of them can be rewound. */
+const touched = new WeakSet<object>();
 
 /**
  * A Node.js stream emits its data and its errors whether or not anyone listens, so the constructor attaches to it. Other
@@ -75,27 +75,34 @@ export class Source {
     yield Buffer.from(held);
   }
 
+  /** Lets other writes use the source, once its content is stored. */
+  release(): void {
+    touched.delete(this.identity);
+  }
+
   /** Ends a source that has been opened. */
   close(): void {
     const { content, identity, iterator } = this;
     if (isNodeStream(content) && !this.hasEnded) content.destroy();
     new Promise((resolve) => resolve(iterator?.return?.())).catch(() => undefined);
-    if (this.hasEnded) unfinished.delete(identity);
+    // The next iterator of an iterable may continue where this one has stopped.
+    if (touched.has(identity)) touched.add(content as object);
   }
 
   private open(): Chunks {
     const { content } = this;
+    if (touched.has(content as object)) throw alreadyRead();
     if (isWebStream(content)) return this.claim(content, () => readerOf(content));
     const iterator = (content as AsyncIterable<unknown>)[Symbol.asyncIterator]();
     return this.claim(iterator, () => iterator);
   }
 
   private claim(identity: object, open: () => Chunks): Chunks {
-    if (unfinished.has(identity)) throw alreadyRead();
+    if (touched.has(identity)) throw alreadyRead();
     this.mayBeEmpty = isWholeStream(identity);
     this.iterator = open();
     this.identity = identity;
-    unfinished.add(identity);
+    touched.add(identity);
     return this.iterator;
   }
 }
