@@ -7,8 +7,6 @@ import { readInputFile } from './inputFile.js';
 /** The points and weights. An instructor's file may change any of them; the rest stays as in the assignment. */
 export interface Rubric {
   readonly assignment: Assignment;
-  /** Selects the defaults. A file that names no version has version 1. */
-  readonly version: 1 | 2;
   /** Points of each part. */
   readonly points: Readonly<Record<string, number>>;
   /** By assertion: its share of the points of its part. With 0 it is only a remark. */
@@ -18,18 +16,15 @@ export interface Rubric {
   readonly capMode: 'limit' | 'scale';
 }
 
-export function defaultRubric(assignment: Assignment, version: Rubric['version'] = 2): Rubric {
+const VERSION = 2;
+
+export function defaultRubric(assignment: Assignment): Rubric {
   const { parts, assertions, caps } = assignment;
-  const overrides = version === 1 ? assignment.version1 : undefined;
   return {
     assignment,
-    version,
     points: Object.fromEntries(parts.map(({ id, points }) => [id, points])),
-    weights: {
-      ...Object.fromEntries(assertions.map(({ id, weight }) => [id, weight])),
-      ...overrides?.weights,
-    },
-    caps: overrides?.caps ?? caps,
+    weights: Object.fromEntries(assertions.map(({ id, weight }) => [id, weight])),
+    caps,
     capMode: 'limit',
   };
 }
@@ -61,15 +56,19 @@ export function parseRubric(text: string, file: string, assignment: Assignment):
     if (!['version', 'points', 'weights', 'caps', 'capMode'].includes(name))
       fail(`there is no ${shown(name)} in a rubric: it has version, points, weights, caps and capMode`);
   const { version = 1, capMode = 'limit' } = top;
-  if (version !== 1 && version !== 2) return fail(`version must be 1 or 2, not ${valueText(version)}`);
+  // A file without a version was written for other defaults, and would silently give other scores.
+  if (version === 1)
+    fail(
+      'a rubric needs the line "version: 2"; add it, and check the default weights and caps with --print-rubric',
+    );
+  if (version !== VERSION) fail(`version must be ${VERSION}, not ${valueText(version)}`);
   if (capMode !== 'limit' && capMode !== 'scale')
     return fail(`capMode must be limit or scale, not ${valueText(capMode)}`);
-  const usual = defaultRubric(assignment, version);
+  const usual = defaultRubric(assignment);
   const points = numbersOf(top['points'] ?? {}, 'points', Object.keys(usual.points), fail);
   const weights = numbersOf(top['weights'] ?? {}, 'weights', Object.keys(usual.weights), fail);
   return {
     assignment,
-    version,
     points: { ...usual.points, ...points },
     weights: { ...usual.weights, ...weights },
     caps: top['caps'] === undefined ? usual.caps : capsOf(top['caps'], assignment, fail),
@@ -78,7 +77,7 @@ export function parseRubric(text: string, file: string, assignment: Assignment):
 }
 
 /** A warning for each default cap that the rubric's own list of caps leaves out. */
-export function omittedCapsText({ assignment, version, caps, capMode }: Rubric): string {
+export function omittedCapsText({ assignment, caps }: Rubric): string {
   const warningOf = (usual: Cap): string => {
     const kept = caps.filter(({ part }) => part === usual.part).flatMap(assertionIdsOf);
     const omitted = assertionIdsOf(usual).filter((id) => !kept.includes(id));
@@ -88,11 +87,7 @@ export function omittedCapsText({ assignment, version, caps, capMode }: Rubric):
       `To keep that cap, add to caps: ${stringify(usual, { collectionStyle: 'flow', lineWidth: 0 })}`
     );
   };
-  const isScaledInVain = capMode === 'scale' && version === 1 && assignment.version1?.caps === caps;
-  const versionWarning = isScaledInVain
-    ? 'Warning: without the line "version: 2", the rubric does not cap a server that loses data, so capMode does not scale it.\n'
-    : '';
-  return versionWarning + defaultRubric(assignment, version).caps.map(warningOf).join('');
+  return assignment.caps.map(warningOf).join('');
 }
 
 function assertionIdsOf(cap: Cap): readonly string[] {
@@ -100,13 +95,12 @@ function assertionIdsOf(cap: Cap): readonly string[] {
 }
 
 /** The rubric as a file that an instructor can start from. */
-export function rubricText({ version, points, weights, caps, capMode }: Rubric): string {
+export function rubricText({ points, weights, caps, capMode }: Rubric): string {
   const head =
     '# What each assertion is worth: its weight, relative to the other weights of its part.\n' +
     '# A weight of 0 makes it a remark. Omitted values keep their defaults. docs/reference/grader.md describes each assertion.\n' +
     '# A list of caps replaces all default caps. With capMode: scale, a cap scales its part instead of limiting it.\n';
-  // Earlier releases, as in a kit that was handed out, refuse the key.
-  return head + stringify({ version, points, weights, caps, ...(capMode === 'scale' && { capMode }) });
+  return head + stringify({ version: VERSION, points, weights, caps, capMode });
 }
 
 type Fail = (why: string) => never;

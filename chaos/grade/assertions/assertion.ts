@@ -43,8 +43,6 @@ export interface Assignment {
   /** All of them, in the order in which they are shown. */
   readonly assertions: readonly Assertion[];
   readonly caps: readonly Cap[];
-  /** The defaults that differ for a rubric file without `version: 2`. */
-  readonly version1?: { readonly weights: Readonly<Record<string, number>>; readonly caps: readonly Cap[] };
   /** The level that its text asks for. */
   readonly consistency: Consistency;
   /** The Python code that precedes an assertion's own. */

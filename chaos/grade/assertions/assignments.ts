@@ -24,13 +24,6 @@ const surfstoreAssignment: Assignment = {
       share: 0.25,
     },
   ],
-  version1: {
-    weights: { 'even-update-waits': 0, 'one-of-one-updates': 0 },
-    caps: [
-      { unless: 'third-elects', part: 'election', atMost: 1.5 },
-      { unless: 'first-update', part: 'replication', atMost: 0 },
-    ],
-  },
   consistency: 'linearizable',
   // Defines `s`, the servers in the assignment's config file, and `leader()`.
   preamble:

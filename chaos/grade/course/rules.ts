@@ -4,8 +4,8 @@ import { defaultRubric, type Rubric } from '../rubric.js';
 /** The content of `course.json`: what a folder of results was graded with. */
 interface CourseRules {
   readonly command: string;
-  /** Release 0.5 wrote no version, and releases up to 0.8 no `capMode`. */
-  readonly rubric: Pick<Rubric, 'points' | 'weights' | 'caps'> & Partial<Pick<Rubric, 'version' | 'capMode'>>;
+  /** Releases up to 0.8 wrote no `capMode`. */
+  readonly rubric: Pick<Rubric, 'points' | 'weights' | 'caps'> & Partial<Pick<Rubric, 'capMode'>>;
 }
 
 /**
@@ -33,14 +33,15 @@ function flagsIn(command: string): string {
 }
 
 function isSameRubric(
-  { version = 1, capMode = 'limit', points, weights, caps }: CourseRules['rubric'],
+  { capMode = 'limit', points, weights, caps }: CourseRules['rubric'],
   rubric: Rubric,
 ): boolean {
-  const defaults = defaultRubric(rubric.assignment, version).weights;
+  const defaults = defaultRubric(rubric.assignment).weights;
   return (
-    isDeepStrictEqual(
-      [version, capMode, points, caps],
-      [rubric.version, rubric.capMode, rubric.points, rubric.caps],
-    ) && Object.entries(rubric.weights).every(([id, weight]) => weight === (weights[id] ?? defaults[id]))
+    isDeepStrictEqual([capMode, points, caps], [rubric.capMode, rubric.points, rubric.caps]) &&
+    // An assertion that the stored results lack has counted nothing in them.
+    Object.entries(rubric.weights).every(([id, weight]) =>
+      id in weights ? weight === weights[id] : weight === 0 || weight === defaults[id],
+    )
   );
 }

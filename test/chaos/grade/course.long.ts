@@ -91,7 +91,11 @@ describe('grade: a course with untidy submissions', function () {
   });
 
   it('resumes on the results of another release with a warning, but not after a change of the rubric', async () => {
-    const home = folderWith({ 'subs/one/server.py': server, 'subs/one/run.sh': script, 'rubric.yml': '{}' });
+    const home = folderWith({
+      'subs/one/server.py': server,
+      'subs/one/run.sh': script,
+      'rubric.yml': 'version: 2',
+    });
     const flags = ['--no-confine', '--rubric', '~/rubric.yml'];
     const { read, stdout: fresh } = await gradeCourse(home, ...flags);
     expect(fresh).not.to.contain('another release');
@@ -99,7 +103,6 @@ describe('grade: a course with untidy submissions', function () {
     const weights = { starts: rubric.weights['starts'], 'since-removed': 1 };
     const older = {
       ...rubric,
-      version: undefined,
       weights,
       assignment: { name: 'messages', preamble: 'other' },
     };
@@ -111,7 +114,7 @@ describe('grade: a course with untidy submissions', function () {
       expect(status, `${time} time: ${stderr}`).to.equal(0);
       expect(stdout).to.contain('(graded before)').and.contain('1 of 1 result came from another release');
     }
-    writeFileSync(join(home, 'rubric.yml'), 'weights: { starts: 7 }');
+    writeFileSync(join(home, 'rubric.yml'), 'version: 2\nweights: { starts: 7 }');
     expect(await gradeCourse(home, ...flags)).to.include({ status: 2 });
   });
 

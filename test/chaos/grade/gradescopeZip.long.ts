@@ -122,7 +122,10 @@ describe('grade: the autograder for Gradescope', function () {
   after(stopEverything);
 
   it('grades a submission with the flags that the zip file was built with', () => {
-    const rubric = join(folderWith({ 'my.yaml': 'points: { election: 40, replication: 60 }\n' }), 'my.yaml');
+    const rubric = join(
+      folderWith({ 'my.yaml': 'version: 2\npoints: { election: 40, replication: 60 }\n' }),
+      'my.yaml',
+    );
     const source = unpackedZip(...start, '--only', 'starts,first-update', '--rubric', rubric);
     const { score, tests } = grade(source, { 'server.py': 'import no_such_module\n' });
     expect(score).to.equal(0);

@@ -23,7 +23,9 @@ describe('grade: a rubric file from any editor', () => {
 
   for (const [way, save] of Object.entries(ways))
     it(`is read as ${way}`, () => {
-      const { points } = rubricOf(save('# Übung 3\npoints:\n  election: 40\n  replication: 60\n'));
+      const { points } = rubricOf(
+        save('# Übung 3\nversion: 2\npoints:\n  election: 40\n  replication: 60\n'),
+      );
       expect(points).to.deep.equal({ election: 40, replication: 60 });
     });
 
@@ -35,7 +37,7 @@ describe('grade: a rubric file from any editor', () => {
     ['PK\u0003\u0004\0\0', 'is not UTF-8'],
   ] as const)
     it(`is refused with: ${complaint}`, () => {
-      expect(() => rubricOf(text)).to.throw(UsageError, complaint);
+      expect(() => rubricOf(`version: 2\n${text}`)).to.throw(UsageError, complaint);
     });
 });
 

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
+import { areSameRules } from '../../../chaos/grade/course/rules.js';
 import {
   defaultRubric,
   omittedCapsText,
@@ -18,43 +19,54 @@ import { readLink } from '../../../lab/playground/model/permalink.js';
 const { surfstore } = assignments;
 const { assertions } = surfstore;
 const usual = defaultRubric(surfstore);
-const parsed = (text: string): Rubric => parseRubric(text, 'r.yaml', surfstore);
+const parsedFile = (text: string): Rubric => parseRubric(text, 'r.yaml', surfstore);
+const parsed = (lines: string): Rubric => parsedFile(`version: 2\n${lines}`);
 
 describe('grade: the rubric', () => {
   it('is read back as it is printed', () => {
-    expect(parsed(rubricText(usual))).to.deep.equal(usual);
+    expect(parsedFile(rubricText(usual))).to.deep.equal(usual);
   });
 
   it('keeps the defaults that a file leaves out', () => {
-    const rubric = parsed('version: 2\npoints: {election: 60}\nweights: {little-log: 0}\n');
+    const rubric = parsed('points: {election: 60}\nweights: {little-log: 0}\n');
     expect(rubric.points).to.deep.equal({ election: 60, replication: 7.5 });
     expect(rubric.weights['little-log']).to.equal(0);
     expect(rubric.weights['stable']).to.equal(usual.weights['stable']);
     expect(rubric.caps).to.deep.equal(usual.caps);
-    expect(parsed('version: 2')).to.deep.equal(usual);
+    expect(parsed('')).to.deep.equal(usual);
     expect(parsed('caps: []').caps).to.deep.equal([]);
   });
 
-  it('keeps the weights and caps of version 1 for a file without a version', () => {
-    const rubric = parsed('');
-    expect(rubric.caps).to.deep.equal([
+  it('is refused unless it has version 2', () => {
+    for (const text of ['', 'version: 1', 'points: {election: 60}'])
+      expect(() => parsedFile(text)).to.throw(UsageError, 'a rubric needs the line "version: 2"; add it');
+    expect(() => parsedFile('version: 3')).to.throw(UsageError, 'version must be 2, not 3');
+  });
+
+  it('resumes a course that was graded with version 1 only if it has the same weights and caps', () => {
+    const command = 'grade --submissions subs';
+    const caps = [
       { unless: 'third-elects', part: 'election', atMost: 1.5 },
       { unless: 'first-update', part: 'replication', atMost: 0 },
-    ]);
-    expect(Object.values(rubric.weights).reduce((sum, weight) => sum + weight)).to.equal(21.5);
-    expect(omittedCapsText(rubric)).to.equal('');
-    expect(parsed(rubricText(rubric))).to.deep.equal(rubric);
+    ];
+    const weights = { ...usual.weights, 'even-update-waits': 0, 'one-of-one-updates': undefined };
+    const stored = JSON.stringify({ command, rubric: { version: 1, points: usual.points, weights, caps } });
+    const same = parsed(
+      `weights: { even-update-waits: 0, one-of-one-updates: 0 }\ncaps: ${JSON.stringify(caps)}`,
+    );
+    expect(areSameRules(stored, command, same)).to.equal(true);
+    expect(areSameRules(stored, command, usual)).to.equal(false);
   });
 
   it('suggests caps that can be pasted into the file', () => {
-    const caps = omittedCapsText(parsed('version: 2\ncaps: []')).match(/\{.*\}/g) ?? [];
-    expect(parsed(`version: 2\ncaps: [${caps.join()}]`)).to.deep.equal(usual);
+    const caps = omittedCapsText(parsed('caps: []')).match(/\{.*\}/g) ?? [];
+    expect(parsed(`caps: [${caps.join()}]`)).to.deep.equal(usual);
   });
 
   it('warns of each default cap that its list of caps leaves out', () => {
-    const rubric = parsed('caps: [{unless: first-update, part: replication, atMost: 1}]');
+    const rubric = parsed(`caps: ${JSON.stringify(usual.caps.slice(1))}`);
     expect(omittedCapsText(rubric)).to.match(
-      /^Warning: .*\{ unless: third-elects, part: election, atMost: 1.5 \}\n$/,
+      /^Warning: .*\{ unless: third-elects, part: election, share: 0.2 \}\n$/,
     );
     expect(omittedCapsText(usual)).to.equal('');
   });
@@ -63,7 +75,7 @@ describe('grade: the rubric', () => {
     const example = /## The rubric[^]*?```yaml\n([^]*?)```/.exec(
       readFileSync(join(root, 'docs/course/grading.md'), 'utf8'),
     );
-    const rubric = parsed(example?.[1] ?? '');
+    const rubric = parsedFile(example?.[1] ?? '');
     expect([rubric.points['election'], rubric.caps]).to.deep.equal([40, usual.caps]);
   });
 
@@ -75,7 +87,6 @@ describe('grade: the rubric', () => {
     ['grades: {}', 'there is no "grades" in a rubric'],
     ['caps: [{unless: stable, part: nothing, atMost: 1}]', 'caps[0].part must be election or replication'],
     ['caps: [{unless: none, part: election, atMost: 1}]', 'caps[0].unless must be the id of an assertion'],
-    ['version: 3', 'version must be 1 or 2, not 3'],
     ['caps: [{ifFails: [none], part: election, share: 1}]', 'caps[0].ifFails must be the id of an assertion'],
     ['caps: [{ifFails: stable, part: election, share: 25}]', 'caps[0].share must be between 0 and 1'],
     ['caps: [{unless: stable, part: election, share: 1, atMost: 1}]', 'both atMost and share'],
@@ -150,18 +161,17 @@ describe('grade: the score', () => {
     ...['survives-leader', 'keeps-all', 'nothing-lost'],
     ...['update-waits', 'map-waits', 'refusal-waits', 'no-early-answers', 'even-update-waits'],
   ])
-    it(`is at most a quarter for replication when ${id} fails, except in version 1`, () => {
+    it(`is at most a quarter for replication when ${id} fails`, () => {
       const pointsBy = (rubric: Rubric): number[] =>
         cardWith({ [id]: 'fail' }, 'pass', rubric)
           .score()
           .parts.map(({ points }) => points);
       expect(pointsBy(usual)).to.deep.equal([7.5, 1.87]);
-      expect(pointsBy(parsed('version: 2\npoints: {replication: 60}'))).to.deep.equal([7.5, 15]);
-      expect(pointsBy(parsed(''))[1]).to.be.above(7);
+      expect(pointsBy(parsed('points: {replication: 60}'))).to.deep.equal([7.5, 15]);
     });
 
   it('ranks servers under the same cap if the rubric scales, and applies only the strictest cap', () => {
-    const scaling = parsed('version: 2\ncapMode: scale');
+    const scaling = parsed('capMode: scale');
     const replicationBy = (rubric: Rubric, ...failed: string[]): number | undefined =>
       cardWith(Object.fromEntries(failed.map((id) => [id, 'fail'])), 'pass', rubric).score().parts[1]?.points;
     const failures = [
@@ -172,9 +182,8 @@ describe('grade: the score', () => {
     expect(failures.map((ids) => replicationBy(usual, ...ids))).to.deep.equal([1.87, 1.87, 1.87]);
     expect(failures.map((ids) => replicationBy(scaling, ...ids))).to.deep.equal([1.79, 1.72, 1.57]);
     expect(replicationBy(scaling, 'linearizable')).to.equal(replicationBy(usual, 'linearizable'));
-    expect(omittedCapsText(parsed('capMode: scale'))).to.contain('version: 2');
     expect(omittedCapsText(scaling)).to.equal('');
-    expect(parsed(rubricText(scaling))).to.deep.equal(scaling);
+    expect(parsedFile(rubricText(scaling))).to.deep.equal(scaling);
     expect(() => parsed('capMode: true')).to.throw(UsageError, 'capMode must be limit or scale, not true');
   });
 
@@ -192,7 +201,7 @@ describe('grade: the score', () => {
         rows.reduce((all, row) => all + Math.round(row[key] * 100), 0) / 100;
       expect([sum('points'), sum('pointsMax'), pointsMax]).to.deep.equal([points, 100, 100]);
       const short = rows.filter((row) => row.status === 'pass' && row.points !== row.pointsMax);
-      if (failed === 'third-elects') expect(points).to.equal(61.5);
+      if (failed === 'third-elects') expect(points).to.equal(68);
       else expect(short).to.deep.equal([]);
     });
 
