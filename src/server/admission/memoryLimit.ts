@@ -98,7 +98,10 @@ export class MemoryLimit {
   private peakBytes = 0;
   /** The result of {@link awaitsRelease} at the last check. */
   private wasAwaitingRelease = false;
-  private localReport: MemoryReport = { dataBytesMax: Number.MAX_SAFE_INTEGER };
+  private localReport: MemoryReport = {
+    dataBytesMax: Number.MAX_SAFE_INTEGER,
+    measuredBytesMax: Number.MAX_SAFE_INTEGER,
+  };
 
   constructor(private readonly parts: MemoryLimitParts) {
     this.account = new MemoryAccount(parts);
@@ -135,7 +138,7 @@ export class MemoryLimit {
     return this.findFull() !== undefined;
   }
 
-  /** @param report undefined if the peer runs a release that sends none */
+  /** @param report undefined if the peer has sent no valid one */
   heard(server: number, report: MemoryReport | undefined): void {
     if (report === undefined || !this.parts.isVoter(server)) this.reports.delete(server);
     else this.reports.set(server, { ...report, server, atMs: this.parts.nowMs() });
@@ -168,7 +171,7 @@ export class MemoryLimit {
     this.peakBytes = Math.max(this.peakBytes, dataBytes);
     // A heap that replies have filled stops the history from growing, but discards none of it.
     const keptBytes = Math.min(
-      this.localReport.measuredBytesMax ?? Infinity,
+      this.localReport.measuredBytesMax,
       dataBytes + Math.floor(GROWTH_SHARE * heap.bytesMax),
     );
     const measuredBytesMax = Math.max(
@@ -354,9 +357,6 @@ export class MemoryLimit {
   }
 }
 
-function correctedLimit(
-  { dataBytesMax, measuredBytesMax = dataBytesMax }: MemoryReport,
-  extraBytes: number,
-): number {
+function correctedLimit({ dataBytesMax, measuredBytesMax }: MemoryReport, extraBytes: number): number {
   return Math.min(dataBytesMax + extraBytes, measuredBytesMax);
 }

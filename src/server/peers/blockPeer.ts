@@ -172,7 +172,7 @@ export class HttpBlockPeer implements BlockPeer {
   }
 }
 
-/** Reads a list from a peer's response. The list may be absent if the peer runs another version. */
+/** Undefined if the response lacks the list, as that of another program at the peer's address does. */
 function listIn(response: HttpResponse, name: string): unknown[] | undefined {
   const list = membersOf(response)[name];
   return Array.isArray(list) ? list : undefined;

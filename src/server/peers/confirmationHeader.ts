@@ -1,5 +1,4 @@
-// A follower's confirmation of its own read travels in a header of `surfstore.readIndex`. Releases up to 0.8 would
-// refuse another parameter, but ignore the header, and confirm the read by a round.
+// A follower's confirmation of its own read travels in a header of `surfstore.readIndex`.
 import type { ReadConfirmation } from '../../raft/output.js';
 import { HttpCall } from '../../wire/http/httpCall.js';
 

@@ -1,9 +1,4 @@
-import {
-  type XmlRpcClient,
-  XmlRpcFault,
-  XmlRpcTransportError,
-  type ParsedValue,
-} from '../../wire/xmlrpc/index.js';
+import { type XmlRpcClient, XmlRpcTransportError, type ParsedValue } from '../../wire/xmlrpc/index.js';
 import type { ServerSample, ShownLog } from '../../protocol/sample.js';
 import { messageOf } from '../../util/errors.js';
 import { unknownAddressText, type PeerClients } from './peerClient.js';
@@ -49,14 +44,7 @@ export class DashboardCalls {
   }
 
   async sampleOf(server: number, withHistory = false): Promise<ServerSample> {
-    try {
-      return readSample(await this.call(server, 'sample', withHistory ? [false, true] : []), server);
-    } catch (error) {
-      // Earlier versions record no history, and refuse the parameter.
-      if (withHistory && error instanceof NoAnswerError && error.cause instanceof XmlRpcFault)
-        return this.sampleOf(server);
-      throw error;
-    }
+    return readSample(await this.call(server, 'sample', withHistory ? [false, true] : []), server);
   }
 
   /** A peer's sample as JSON, or `{failure}`, for a client that cannot reach the peer. */

@@ -147,8 +147,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
         return { failure: 'another server has its address' };
       return { index: Number(answer.get('index')), hasAllBlocks: answer.get('hasAllBlocks') === true };
     } catch (error) {
-      const isOlder = error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.METHOD_NOT_FOUND;
-      return { failure: isOlder ? 'it runs an older version' : reasonOf(error, BLOCK_REPORT_MS) };
+      return { failure: reasonOf(error, BLOCK_REPORT_MS) };
     }
   }
 

@@ -198,8 +198,8 @@ export interface PeerReport {
 export interface MemoryReport {
   /** The size up to which state and history together fit. */
   readonly dataBytesMax: number;
-  /** The same by measurements alone, without the estimate. Release 0.7 does not send it. */
-  readonly measuredBytesMax?: number;
+  /** The same by measurements alone, without the estimate. */
+  readonly measuredBytesMax: number;
   /** Present while the heap is full: `pinned` if a snapshot or backup contributes to that. */
   readonly full?: 'data' | 'pinned';
 }
@@ -215,13 +215,14 @@ function report(fields: Fields): Pick<Address, 'report'> {
     report: {
       ...(isCount(slowWriteMs) && { slowWriteMs }),
       ...(isCount(timeMs) && { timeMs }),
-      ...(isCount(dataBytesMax) && {
-        memory: {
-          dataBytesMax,
-          ...(isCount(measuredBytesMax) && { measuredBytesMax }),
-          ...((full === 'data' || full === 'pinned') && { full }),
-        },
-      }),
+      ...(isCount(dataBytesMax) &&
+        isCount(measuredBytesMax) && {
+          memory: {
+            dataBytesMax,
+            measuredBytesMax,
+            ...((full === 'data' || full === 'pinned') && { full }),
+          },
+        }),
       checksum: isCount(index) && isId(crc) ? { index, crc } : undefined,
       elections: (Array.isArray(elections) ? elections : []).flatMap((election) => {
         const { term, agoMs, isHandedOver } = membersOf(election);

@@ -13,7 +13,7 @@ import { headersFor, MISDIRECTED, type Recipient } from './recipient.js';
 /** Identifies a connection as a peer's to a server that is at its connection limit. It grants no permission. */
 export const PEER_HEADER = 'surfstore-peer';
 export const peerHeaders = { [PEER_HEADER]: '1' };
-/** How many milliseconds a forwarded write may wait for memory. Releases up to 0.8 neither send nor obey it. */
+/** How many milliseconds a forwarded write may wait for memory. */
 export const WAIT_HEADER = 'surfstore-wait-ms';
 
 export function waitHeaders(waitMsMax: number): Readonly<Record<string, string>> {

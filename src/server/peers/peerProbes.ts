@@ -127,17 +127,24 @@ export class PeerProbes {
     let hasSameTokens = true;
     try {
       readSample(await client.call('surfstore.sample', [], { timeoutMs: PROBE_MS }), id);
-      if (digest !== undefined)
-        hasSameTokens =
-          (await client.call('surfstore.hasTokens', [digest], { timeoutMs: PROBE_MS })) === true;
+      if (digest !== undefined) hasSameTokens = await mayHaveTokens(client, digest);
       return undefined;
     } catch (error) {
-      const isOlder = error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.METHOD_NOT_FOUND;
-      return isOlder ? undefined : reasonOf(error, PROBE_MS);
+      return reasonOf(error, PROBE_MS);
     } finally {
       client.close();
       this.differingTokens[hasSameTokens ? 'delete' : 'add'](id);
       if (!hasSameTokens) this.probeAgain();
     }
+  }
+}
+
+/** A server of the previous release lacks the method, and so counts as having the same tokens. */
+async function mayHaveTokens(client: XmlRpcClient, digest: string): Promise<boolean> {
+  try {
+    return (await client.call('surfstore.hasTokens', [digest], { timeoutMs: PROBE_MS })) === true;
+  } catch (error) {
+    if (error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.METHOD_NOT_FOUND) return true;
+    throw error;
   }
 }

@@ -14,10 +14,7 @@ interface Reporter {
   heard(peer: NodeId, report: PeerReport): void;
 }
 
-/**
- * Piggybacks reports on Raft messages, so that they cost no calls. The core never reads them, and older versions drop
- * the unknown field.
- */
+/** Piggybacks reports on Raft messages, so that they cost no calls. The core never reads them. */
 export class PeerReports {
   private readonly dueAt = new Map<NodeId, number>();
   private lastUrgent: unknown;

@@ -15,12 +15,12 @@ interface ReachabilityReport {
   /** The peer lists that it has found to be equivalent to its own, each as `SERVER_ID PEER_LIST_HASH`. */
   readonly sameLists: readonly string[];
   /**
-   * For each server id, digests of the addresses that it knows; none if that id is not a member. This field and the
-   * next are omitted by releases up to 0.3.
+   * For each server id, digests of the addresses that it knows; none if that id is not a member. A server with a
+   * cluster name omits this field.
    */
   readonly addresses?: readonly (readonly string[])[];
   /** Whether an operator has changed the members. */
-  readonly isReconfigured?: boolean;
+  readonly isReconfigured: boolean;
   /** For `AddressSelector`. */
   readonly claim?: ServerClaim | undefined;
 }
@@ -223,7 +223,7 @@ export class PeerResolver {
   /** Undefined if the servers reached so far are not enough to decide. */
   private isSameCluster(report: ReachabilityReport): boolean | undefined {
     const { view, members } = this;
-    const isReconfigured = this.isReconfigured || report.isReconfigured === true;
+    const isReconfigured = this.isReconfigured || report.isReconfigured;
     // Clusters of different sizes never match: a quorum of three servers and a quorum of five need not overlap.
     if (!isReconfigured && report.reached.length !== view.reached.length) return false;
     const shared = idsIn(view).filter((id) => idsIn(report).includes(id));

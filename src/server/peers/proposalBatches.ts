@@ -1,7 +1,6 @@
 import type { PendingCall } from '../../driver/pendingRequests.js';
 import { SLICE_CHARS } from '../../util/slices/sliced.js';
 import {
-  FAULT_CODES,
   XmlRpcFault,
   XmlRpcTransportError,
   type ParsedValue,
@@ -133,8 +132,7 @@ function settle({ resolve, reject }: Proposal, outcome: ParsedValue | undefined)
   else resolve((Array.isArray(outcome) ? outcome[0] : null) ?? null);
 }
 
-/** Whether the leader runs release 0.6 or an earlier one, or accepts only shorter requests. It has proposed nothing. */
+/** Whether the leader accepts only shorter requests. It has proposed nothing. */
 function refusesBatch(error: unknown): boolean {
-  if (error instanceof XmlRpcFault) return error.faultCode === FAULT_CODES.METHOD_NOT_FOUND;
   return error instanceof XmlRpcTransportError && BODY_REFUSALS.includes(error.status);
 }

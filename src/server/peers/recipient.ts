@@ -4,7 +4,7 @@ import type { NodeId } from '../../raft/types.js';
 import type { Refusal, ServerRequest } from '../../wire/http/message.js';
 import type { Members } from './members.js';
 
-/** `ID` or `ID CLUSTER`. Releases up to 0.4 neither send nor check it. */
+/** `ID` or `ID CLUSTER`. Clients do not send it. */
 const RECIPIENT_HEADER = 'surfstore-recipient';
 
 /** 421 Misdirected Request (RFC 9110, section 15.5.20). The request had no effect. */

@@ -42,7 +42,7 @@ export class ClaimCalls {
     },
   ) {}
 
-  /** Undefined if no server of this version answers. */
+  /** Undefined if no server answers. */
   async ask(address: PeerAddress): Promise<ServerClaim | undefined> {
     const client = this.clientOf(address);
     try {

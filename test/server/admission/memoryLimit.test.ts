@@ -195,9 +195,9 @@ describe('the memory limit', () => {
 
     it('for the voter with the least memory, but not for a learner', async () => {
       others.isVoter = (server) => server === 1;
-      limit.heard(2, { dataBytesMax: 0 });
+      limit.heard(2, { dataBytesMax: 0, measuredBytesMax: 0 });
       expect(await overwrite(21)).to.equal(20);
-      limit.heard(1, { dataBytesMax: 10 * MIB });
+      limit.heard(1, { dataBytesMax: 10 * MIB, measuredBytesMax: 10 * MIB });
       expect(await overwrite(0)).to.equal(6);
     });
 
@@ -335,7 +335,7 @@ describe('the memory limit', () => {
     });
 
     it("obeys a voter's report while that voter answers", () => {
-      limit.heard(2, { dataBytesMax: 0, full: 'data' });
+      limit.heard(2, { dataBytesMax: 0, measuredBytesMax: 0, full: 'data' });
       nowMs += 3_000;
       limit.expireReports();
       expect(refusalOf(put('new'))).to.include('the heap of server 2');

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { shownLog } from '../../../src/server/dashboard/logTails.js';
 import type { NoAnswerError } from '../../../src/server/peers/dashboardCalls.js';
 import { DashboardCalls } from '../../../src/server/peers/dashboardCalls.js';
-import { XmlRpcFault, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
+import { type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { closePeerClients, peerAt } from '../../support/peerClients.js';
 import { closeListeners, freePort, listenerOf, listen } from '../listener/listeners.js';
 import { Service } from '../api/service.js';
@@ -39,16 +39,15 @@ describe('dashboard: asking another server', () => {
     expect(await caller.sampleOf(1)).to.deep.equal(sample);
   });
 
-  it('asks for its history, and does without it if an earlier version refuses that', async () => {
+  it('asks for its history', async () => {
     const sample = serverSample(1);
     const asked: unknown[] = [];
     const caller = await serverThat((_method, params) => {
       asked.push(params);
-      if (params.length > 1) throw new XmlRpcFault(-32602, 'too many parameters');
       return JSON.stringify(sample);
     });
     expect(await caller.sampleOf(1, true)).to.deep.equal(sample);
-    expect(asked).to.deep.equal([[false, true], []]);
+    expect(asked).to.deep.equal([[false, true]]);
   });
 
   it('gives the end of its log, and takes nothing else for one', async () => {

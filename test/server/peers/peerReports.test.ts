@@ -76,7 +76,7 @@ describe('reports in Raft messages', () => {
   });
 
   it('tell of a full heap with the next message, without waiting for a heartbeat', () => {
-    let memory: MemoryReport = { dataBytesMax: 2 ** 33 };
+    let memory: MemoryReport = { dataBytesMax: 2 ** 33, measuredBytesMax: 2 ** 34 };
     const reports = new PeerReports({
       buildReport: () => ({ elections: [], memory }),
       urgent: () => memory.full,
@@ -95,9 +95,12 @@ describe('reports in Raft messages', () => {
         () => undefined,
       );
     sendVote();
-    memory = { dataBytesMax: 0, full: 'pinned' };
+    memory = { dataBytesMax: 0, measuredBytesMax: 0, full: 'pinned' };
     sendVote();
-    expect(sent).to.deep.equal([{ dataBytesMax: 2 ** 33 }, { dataBytesMax: 0, full: 'pinned' }]);
+    expect(sent).to.deep.equal([
+      { dataBytesMax: 2 ** 33, measuredBytesMax: 2 ** 34 },
+      { dataBytesMax: 0, measuredBytesMax: 0, full: 'pinned' },
+    ]);
   });
 
   it('count at both ends, unless the request is refused', () => {

@@ -79,18 +79,12 @@ describe('peers: commands that would wait for a connection to the leader', () =>
       expect(requests.slice(1).map((each) => each.split(',').length)).to.deep.equal(sizes);
     });
 
-  it('are sent one by one to a leader of an older release', async () => {
-    const propose = await occupied(() => Promise.reject(new XmlRpcFault(-32601, 'there is no such method')));
-    expect(await outcomesOf(['a', 'b'].map(propose))).to.deep.equal(['alone', 'alone']);
-    expect(requests.slice(2)).to.deep.equal(['surfstore.propose a', 'surfstore.propose b']);
-    await outcomesOf(['c', 'd', 'e'].map(propose));
-    expect(requests.slice(4)).to.deep.equal(['c', 'd', 'e'].map((each) => `surfstore.propose ${each}`));
-  });
-
   it('are sent one by one to a leader that accepts only shorter requests', async () => {
     const propose = await occupied(echo, 10_000);
     const commands = ['a', 'b'].map((each) => each.repeat(6_000));
     expect(await outcomesOf(commands.map(propose))).to.deep.equal(['alone', 'alone']);
+    await outcomesOf(['c', 'd', 'e'].map(propose));
+    expect(requests.slice(-3)).to.deep.equal(['c', 'd', 'e'].map((each) => `surfstore.propose ${each}`));
   });
 
   it('are left out if they are canceled before they are sent', async () => {
