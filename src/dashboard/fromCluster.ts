@@ -105,7 +105,7 @@ function referenceOf(told: readonly ShownLog[]): ShownLog | undefined {
  * log.
  */
 function heldBy(id: number, { matches, base, term }: ShownLog, main: readonly Entry[]): number {
-  const match = matches?.find((other) => other.id === id)?.index;
+  const match = matches.find((other) => other.id === id)?.index;
   if (match === undefined) return main.length;
   return match === 0 ? main.filter((entry) => entry.term < term).length : Math.max(0, match - base.index);
 }

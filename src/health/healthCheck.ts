@@ -83,8 +83,8 @@ export class HealthCheck {
 function withRoom(view: ServerView): ServerView {
   const { sample } = view;
   if (sample === null) return view;
-  const memory = sample.memory && { memory: { ...sample.memory, isFull: false } };
-  return { ...view, sample: { ...sample, stateBytesMax: Infinity, ...memory } };
+  const memory = { ...sample.memory, isFull: false };
+  return { ...view, sample: { ...sample, stateBytesMax: Infinity, memory } };
 }
 
 /** The status to report if the only cluster that answers has another size; otherwise undefined. */
@@ -93,7 +93,7 @@ function healthOfOtherCluster(answers: readonly SampleAnswer[]): HealthStatus | 
     'failure' in answer && answer.isOfOtherCluster === true ? answer : [],
   );
   const samples = answers.flatMap((answer) => ('sample' in answer ? answer.sample : []));
-  const areWaiting = samples.every((one) => one.isJoining === true || one.whyNoBootstrap !== undefined);
+  const areWaiting = samples.every((one) => one.isJoining || one.whyNoBootstrap !== undefined);
   if (other === undefined || !areWaiting) return undefined;
   return {
     level: 'unknown',

@@ -37,11 +37,9 @@ export function healthOfCluster({ servers, elections, leaderlessMs }: Evidence):
   const mayNotStart =
     summary.next !== null && cluster.gone.some((view) => hasEnded(view) && !isFull(view.sample));
   const next = mayNotStart ? `${summary.next}; if a server does not start, its log says why` : summary.next;
-  const memory = cluster.up.flatMap(({ id, memory: serverMemory }) =>
-    serverMemory === undefined ? [] : { id, ...serverMemory },
-  );
+  const memory = cluster.up.map((sample) => ({ id: sample.id, ...sample.memory }));
   const warnings = warningsOf(cluster, elections);
-  const backup = latestReport(cluster.up.map(({ concerns }) => concerns?.backup));
+  const backup = latestReport(cluster.up.map(({ concerns }) => concerns.backup));
   return {
     ...summary,
     next,
@@ -164,7 +162,7 @@ function afterLoss(cluster: ClusterSummary): string | undefined {
     voters.filter(
       (id) => membersIn(cluster, 'vacant').includes(id) || up.some((one) => one.id === id && applies(one)),
     );
-  const fresh = idsOf(({ isLearner, isJoining }) => isLearner || isJoining === true);
+  const fresh = idsOf(({ isLearner, isJoining }) => isLearner || isJoining);
   if (voters.length - fresh.length >= majority) return undefined;
   const learners = idsOf(({ isLearner }) => isLearner).length;
   if (fresh.length === voters.length && learners === 0)
@@ -222,7 +220,7 @@ function repairs(cluster: ClusterSummary): string[] {
   if (cut.length > 0) steps.push(`heal ${serverNames(cut)}`);
   for (const { id, disk } of up.filter(isLow))
     steps.push(`make room in ${disk?.directory ?? ''} for server ${id}`);
-  for (const { id } of up.filter(({ memory }) => memory?.isFull === true))
+  for (const { id } of up.filter(({ memory }) => memory.isFull))
     steps.push(`delete keys or files, or give server ${id} a larger heap`);
   const namesOf = (applies: (sample: Sample) => boolean): string[] => {
     const ids = up.filter(applies).map(({ id }) => id);
@@ -232,9 +230,9 @@ function repairs(cluster: ClusterSummary): string[] {
     steps.push(`to have server ${id} promoted, ${SLOW_LEARNER_FIX}`);
   for (const names of namesOf((sample) => isDiskless(cluster, sample)))
     steps.push(`restart ${names} with --data-dir`);
-  for (const names of namesOf(({ concerns }) => (concerns?.restartProblems ?? []).length > 0))
+  for (const names of namesOf(({ concerns }) => concerns.restartProblems.length > 0))
     steps.push(`correct the files of ${names}`);
-  for (const names of namesOf(({ concerns }) => (concerns?.blockStoreProblem ?? null) !== null))
+  for (const names of namesOf(({ concerns }) => concerns.blockStoreProblem !== null))
     steps.push(`repair the block store of ${names}`);
   for (const names of namesOf((sample) => failsToCall(cluster, sample)))
     steps.push(

@@ -73,7 +73,7 @@ function notesOfMembership(sample: Sample, cluster: ClusterSummary): string[] {
   if (ignored.length > 0)
     notes.push(`server ${id} ignores ${ignored.join(', ')}: fault injection has cut the link`);
   for (const { reason } of estranged) notes.push(`server ${id}: ${reason}`);
-  if (isJoining === true) notes.push(`server ${id} waits for its cluster (--join)`);
+  if (isJoining) notes.push(`server ${id} waits for its cluster (--join)`);
   if (whyNoBootstrap !== undefined) notes.push(`server ${id}: ${whyNoBootstrap}`);
   if (isLearner && slowWriteMs !== undefined) notes.push(`server ${id}: ${slowDiskText(slowWriteMs)}`);
   if (isDiskless(cluster, sample))
@@ -82,7 +82,7 @@ function notesOfMembership(sample: Sample, cluster: ClusterSummary): string[] {
     );
   else if (!cluster.voters.includes(id)) return notes;
   else if (isLearner) notes.push(`server ${id} has a new directory and is not a voter yet`);
-  else if (concerns?.isFetchingBlocks === true)
+  else if (concerns.isFetchingBlocks)
     notes.push(`server ${id} has not finished fetching the blocks that it lacks`);
   return notes;
 }
@@ -116,8 +116,8 @@ function notesOfFollower({ id, lag, sample, failure }: ServerView, leader: Sampl
   if (failure !== null || sample?.lifecycle !== 'running' || id === leader.id) return [];
   if (sample.role === 'leader' && sample.term < leader.term)
     return [`server ${id} still considers itself the leader of term ${sample.term}; it reaches no majority`];
-  const { fencedPeers, clusterLevel = 0 } = leader.concerns ?? {};
-  if (fencedPeers?.includes(id) === true)
+  const { fencedPeers, clusterLevel } = leader.concerns;
+  if (fencedPeers.includes(id))
     return [
       `server ${id} runs an older version, and is fenced at feature level ${clusterLevel}: start the newer version there`,
     ];
@@ -141,7 +141,7 @@ function notesOfResources(sample: Sample): string[] {
     notes.push(`server ${id} stalls: its event-loop lag was ${Math.round(eventLoopMs)} ms`);
   if (stateBytes >= stateBytesMax * NEARLY_FULL)
     notes.push(`server ${id} is nearly full: files and keys take ${percent(stateBytes, stateBytesMax)}`);
-  if (memory?.isFull === true)
+  if (memory.isFull)
     notes.push(
       `server ${id} has a full heap, so writes that add data are refused: ${toMiB(memory.heapBytes)} of ${toMiB(memory.heapBytesMax)} MiB are in use`,
     );
@@ -154,7 +154,7 @@ function notesOfResources(sample: Sample): string[] {
 /** Names the servers that differ from the most others: a token that was removed may still be valid there. */
 function notesOfTokens(up: readonly Sample[]): Note[] {
   const reports = (one: Sample, other: Sample): boolean =>
-    one.concerns?.differingTokenPeers?.includes(other.id) === true;
+    one.concerns.differingTokenPeers?.includes(other.id) === true;
   const differences = up.map((one) => ({
     id: one.id,
     others: up.filter((other) => reports(one, other) || reports(other, one)).map(({ id }) => id),
@@ -173,7 +173,7 @@ function notesOfRestart(
   { id, concerns, failedCalls = [], checkFailure }: Sample,
   up: readonly Sample[],
 ): string[] {
-  const { restartProblems = [], blockStoreProblem = null } = concerns ?? {};
+  const { restartProblems, blockStoreProblem } = concerns;
   return [
     ...restartProblems.map((problem) => `server ${id} cannot be restarted safely: ${problem}`),
     ...(blockStoreProblem === null ? [] : [`server ${id} cannot use its block store: ${blockStoreProblem}`]),
@@ -191,7 +191,7 @@ function notesOfRestart(
 function notesOfResults(up: readonly Sample[]): Note[] {
   const byIndex = new Map<number, Map<string, number[]>>();
   for (const { id, concerns } of up)
-    for (const { index, crc } of concerns?.checksums ?? []) {
+    for (const { index, crc } of concerns.checksums) {
       const byCrc = byIndex.get(index) ?? new Map<string, number[]>();
       byIndex.set(index, byCrc.set(crc, [...(byCrc.get(crc) ?? []), id]));
     }
@@ -230,44 +230,44 @@ export function warningsOf(
       `a certificate of ${names} expires ${daysText(Math.min(...all.map(certificateDays)))}: renew it`,
   );
   warn(
-    ({ concerns }) => concerns?.hasOpenHooks === true,
+    ({ concerns }) => concerns.hasOpenHooks,
     (names) => `anybody on the network can crash ${names}: use --no-chaos-hooks or --tokens`,
   );
   warn(
-    ({ concerns }) => concerns?.isOpenToWrites === true,
+    ({ concerns }) => concerns.isOpenToWrites,
     (names) => `anybody on the network can write to ${names}: use --tokens, without a * above level read`,
   );
   warn(
-    ({ concerns }) => concerns?.acceptsPlainTokens === true,
+    ({ concerns }) => concerns.acceptsPlainTokens,
     (names) =>
       `tokens may cross the network in plain text to ${names}: use --tls without --allow-plain, then rotate them`,
   );
   warn(
-    (sample) => guessableLines(sample).length > 0,
+    ({ concerns }) => concerns.guessableTokenLines.length > 0,
     (names, all) =>
-      `a token of ${names} can be guessed: replace it in line ${[...new Set(all.flatMap(guessableLines))].join(', ')} of the tokens file`,
+      `a token of ${names} can be guessed: replace it in line ${[...new Set(all.flatMap(({ concerns }) => concerns.guessableTokenLines))].join(', ')} of the tokens file`,
   );
   warn(
-    ({ concerns }) => concerns?.isFetchingBlocks === false && concerns.blocksMissing > 0,
+    ({ concerns }) => !concerns.isFetchingBlocks && concerns.blocksMissing > 0,
     (names) => `blocks that files need are missing on ${names}: run surfstore blocks verify`,
   );
   warn(
-    ({ memory }) => memory !== undefined && memory.heapBytesNeeded > memory.heapBytesMax,
+    ({ memory }) => memory.heapBytesNeeded > memory.heapBytesMax,
     (names, all) =>
-      largerHeapText(names, toMiB(Math.max(...all.map(({ memory }) => memory?.heapBytesNeeded ?? 0)))),
+      largerHeapText(names, toMiB(Math.max(...all.map(({ memory }) => memory.heapBytesNeeded)))),
   );
-  for (const budget of new Set(up.flatMap(({ concerns }) => concerns?.exhaustedBudgets ?? [])))
+  for (const budget of new Set(up.flatMap(({ concerns }) => concerns.exhaustedBudgets)))
     warn(
-      ({ concerns }) => concerns?.exhaustedBudgets?.includes(budget) === true,
+      ({ concerns }) => concerns.exhaustedBudgets.includes(budget),
       (names) => exhaustedBudgetText(names, budget),
     );
   for (const of of ['files', 'keys'] as const) {
     const advice = adviseOnBudget(of, up);
-    if (of === 'files' && up.some(({ concerns }) => concerns?.isRetentionUnmet === true))
+    if (of === 'files' && up.some(({ concerns }) => concerns.isRetentionUnmet))
       warnings.push(
         `the history of files is full, and discards versions before their retention time: ${advice}`,
       );
-    else if (up.some(({ concerns }) => concerns?.retentionAtRisk?.includes(of) === true))
+    else if (up.some(({ concerns }) => concerns.retentionAtRisk.includes(of)))
       warnings.push(
         `at the recent rate of changes, the history of ${of} does not cover its retention time: ${advice}, or make room if a disk is nearly full`,
       );
@@ -275,25 +275,24 @@ export function warningsOf(
   // A server's own list of elections goes back only to its start, so use the count shared between peers too.
   const unplanned = Math.max(
     recentUnplanned(elections, Math.max(...up.map(({ atMs }) => atMs))),
-    ...up.map(({ concerns }) => concerns?.recentLeadersLost ?? 0),
+    ...up.map(({ concerns }) => concerns.recentLeadersLost),
   );
   if (up.length > 0 && unplanned > ELECTIONS_MAX)
     warnings.push(
       `${unplanned} elections without a leadership transfer within ${RECENT_MINUTES} minutes: surfstore status --trace ${(leader ?? up[0])?.id ?? 0} says why`,
     );
-  const sharing = new Set(up.flatMap(({ concerns }) => concerns?.otherClusters ?? []));
+  const sharing = new Set(up.flatMap(({ concerns }) => concerns.otherClusters ?? []));
   if (sharing.size > 0) warnings.push(sharedPrefixWarning([...sharing]));
   const versions = [...new Set(up.map(({ version }) => version))];
   if (versions.length > 1) warnings.push(`the servers run different versions: ${versions.join(', ')}`);
-  return [...warnings, ...backupWarnings(latestReport(up.map(({ concerns }) => concerns?.backup)))];
+  return [...warnings, ...backupWarnings(latestReport(up.map(({ concerns }) => concerns.backup)))];
 }
 
 /** Advises only a budget that fits into the heap of every server, beside a full store. */
 function adviseOnBudget(of: 'files' | 'keys', up: readonly Sample[]): string {
-  const spareMiB = Math.floor(Math.min(...up.map(({ memory }) => memory?.spareBytes ?? Infinity)) / 2 ** 20);
+  const spareMiB = Math.floor(Math.min(...up.map(({ memory }) => memory.spareBytes)) / 2 ** 20);
   if (spareMiB < 1) return 'give the servers a larger heap, which has no room for more history';
-  const advice = `raise its budget with surfstore history keep --${of} SIZE`;
-  return spareMiB === Infinity ? advice : `${advice} (the heap has room for ${spareMiB} MiB more)`;
+  return `raise its budget with surfstore history keep --${of} SIZE (the heap has room for ${spareMiB} MiB more)`;
 }
 
 /** Undefined for an odd number. */
@@ -315,12 +314,8 @@ function recentUnplanned(elections: readonly ClusterElection[], nowMs: number): 
   ).length;
 }
 
-function guessableLines({ concerns }: Sample): readonly number[] {
-  return concerns?.guessableTokenLines ?? [];
-}
-
 function certificateDays({ concerns, atMs }: Sample): number {
-  return ((concerns?.certificateEndsAtMs ?? Infinity) - atMs) / DAY_MS;
+  return ((concerns.certificateEndsAtMs ?? Infinity) - atMs) / DAY_MS;
 }
 
 function daysText(days: number): string {

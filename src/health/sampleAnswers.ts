@@ -26,7 +26,7 @@ export function reasonOf(error: unknown, timeoutMs = ANSWER_MS): string {
 
 const numbers = ['id', 'atMs', 'term', 'lastIndex', 'commitIndex', 'lastApplied', 'uptimeSeconds'] as const;
 const lists = ['unreachableFrom', 'estranged', 'peers', 'elections'] as const;
-const objects = ['waiting', 'readings'] as const;
+const objects = ['waiting', 'readings', 'memory', 'concerns'] as const;
 
 /**
  * @param server the expected server id; undefined accepts any

@@ -21,7 +21,7 @@ export function isBinaryName(name: string): boolean {
 }
 
 /**
- * Release 0.1 accepted any lone surrogate in a key. A name that {@link nameOfBytes} cannot have made from bytes keeps
+ * A stored key may hold any lone surrogate. A name that {@link nameOfBytes} cannot have made from bytes keeps
  * its surrogates, so that it collides with no other name.
  */
 export function bytesOfName(name: string): ByteString {

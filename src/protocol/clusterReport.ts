@@ -1,17 +1,16 @@
 import type { NodeId } from '../raft/types.js';
 import type { ParsedValue } from '../wire/xmlrpc/index.js';
 
-/** What the status of a server says about its cluster. Unlike a `ServerClaim`, earlier releases provide it too. */
+/** What the status of a server says about its cluster. */
 export interface ClusterReport {
   readonly id: NodeId;
   /** The cluster id; empty for a new data directory, and for a cluster in memory. */
   readonly cluster: string;
-  /** Undefined for releases up to 0.3. */
-  readonly members: readonly NodeId[] | undefined;
+  readonly members: readonly NodeId[];
   /** Whether the members are those of a configuration, and not those of the server's cluster file. */
   readonly isConfigured: boolean;
   /** Whether the server has a data directory that holds at most the beginning of a bootstrap. */
-  readonly isNew?: boolean;
+  readonly isNew: boolean;
   readonly knowsLeader: boolean;
   readonly isRetired: boolean;
   readonly files: number;
@@ -26,14 +25,12 @@ export function clusterReportIn(status: ParsedValue): ClusterReport | undefined 
   const id = status.get('id');
   const cluster = status.get('cluster');
   const members = status.get('members');
-  if (typeof id !== 'number' || typeof cluster !== 'string') return undefined;
+  if (typeof id !== 'number' || typeof cluster !== 'string' || !Array.isArray(members)) return undefined;
   const isConfigured = Number(status.get('configurationIndex')) > 0;
   return {
     id,
     cluster,
-    members: Array.isArray(members)
-      ? members.flatMap((member) => (member instanceof Map ? Number(member.get('id')) : []))
-      : undefined,
+    members: members.flatMap((member) => (member instanceof Map ? Number(member.get('id')) : [])),
     isConfigured,
     isNew:
       cluster === '' &&

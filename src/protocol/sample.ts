@@ -97,34 +97,33 @@ export interface AlertConditions {
   readonly certificateEndsAtMs: number | null;
   /** Checksums of the results of all entries up to `index`, the newest last. */
   readonly checksums: readonly ResultChecksum[];
-  // Earlier versions omit the remaining fields.
   /** The peers that have reported other checksums. */
-  readonly differingPeers?: readonly number[];
+  readonly differingPeers: readonly number[];
   /** Reasons why a restart would fail, or would use other files than the running server does. */
-  readonly restartProblems?: readonly string[];
+  readonly restartProblems: readonly string[];
   /** Why blocks cannot be stored or read; null when they can. */
-  readonly blockStoreProblem?: string | null;
-  /** The other clusters that have recently marked the same prefix of the object store. */
+  readonly blockStoreProblem: string | null;
+  /** The other clusters that have recently marked the same prefix of the object store; absent without one. */
   readonly otherClusters?: readonly string[];
   /** Whether other machines may write without a token. */
-  readonly isOpenToWrites?: boolean;
+  readonly isOpenToWrites: boolean;
   /** Whether other machines may send tokens without TLS. */
-  readonly acceptsPlainTokens?: boolean;
-  /** The peers whose tokens differ from this server's. Absent on a server that does not compare them. */
+  readonly acceptsPlainTokens: boolean;
+  /** The peers whose tokens differ from this server's. Absent on a server of the previous release. */
   readonly differingTokenPeers?: readonly number[];
   /** The lines of the token file that hold a guessable token. */
-  readonly guessableTokenLines?: readonly number[];
+  readonly guessableTokenLines: readonly number[];
   /** The number of recent leader changes that were not leadership transfers. */
-  readonly recentLeadersLost?: number;
-  readonly clusterLevel?: number;
+  readonly recentLeadersLost: number;
+  readonly clusterLevel: number;
   /** On the leader: the peers whose version is below the cluster's feature level. */
-  readonly fencedPeers?: readonly number[];
+  readonly fencedPeers: readonly number[];
   /** Whether the budget of the history has discarded versions of files before their retention time. */
-  readonly isRetentionUnmet?: boolean;
+  readonly isRetentionUnmet: boolean;
   /** The histories whose budget, memory or disk space does not cover their retention time, or will not at the recent rate of changes. */
-  readonly retentionAtRisk?: readonly ('files' | 'keys')[];
+  readonly retentionAtRisk: readonly ('files' | 'keys')[];
   /** The names of the budgets that have recently kept a call waiting for long, refused one, or ended one. */
-  readonly exhaustedBudgets?: readonly string[];
+  readonly exhaustedBudgets: readonly string[];
   /** Absent if no continuous backup has reported to this server, or if that was retired. */
   readonly backup?: BackupReport;
 }
@@ -170,9 +169,9 @@ export interface MemorySample {
 /** The status of one server at one moment, as reported by that server. */
 export interface ServerSample {
   readonly id: number;
-  /** The number of members that it knows; absent in servers of earlier versions. */
-  readonly clusterSize?: number;
-  /** Absent if the cluster has no configuration, and in servers of earlier versions. */
+  /** The number of members that it knows. */
+  readonly clusterSize: number;
+  /** Absent if the cluster has no configuration. */
   readonly configuration?: ConfigurationSample | undefined;
   readonly version: string;
   /** In milliseconds since 1970, by the clock of this server. */
@@ -198,35 +197,33 @@ export interface ServerSample {
   readonly estranged: readonly { readonly id: number; readonly reason: string }[];
   /** Whether it is a learner: its data directory is new to the cluster, so it does not count towards a quorum yet. */
   readonly isLearner: boolean;
-  /** Whether it runs with `--join` and has not found its cluster yet; absent in servers of earlier versions. */
-  readonly isJoining?: boolean;
+  /** Whether it runs with `--join` and has not found its cluster yet. */
+  readonly isJoining: boolean;
   /** Why it takes no part in a bootstrap, although it runs without `--join`. */
   readonly whyNoBootstrap?: string | undefined;
   /** The duration of its last disk write, if that is too slow for a promotion. */
   readonly slowWriteMs?: number | undefined;
-  /** The members that it reaches, but not at their address in the configuration; absent in earlier versions. */
-  readonly unusedAddresses?: readonly UnusedAddress[];
+  /** The members that it reaches, but not at their address in the configuration. */
+  readonly unusedAddresses: readonly UnusedAddress[];
   /** On the leader only. */
   readonly peers: readonly PeerSample[];
   readonly files: number;
   readonly keys: number;
   readonly stateBytes: number;
   readonly stateBytesMax: number;
-  /** Absent in servers of earlier versions. */
-  readonly memory?: MemorySample | undefined;
+  readonly memory: MemorySample;
   /** Null when the server has no data directory. */
   readonly disk: DiskSample | null;
   /** Whether the fault injection methods (crash, restore, partition) are enabled. */
   readonly chaosHooks: boolean;
   /** The maximum event loop delay in the last few seconds; null until it has been measured. */
   readonly eventLoopMs: number | null;
-  /** Absent in servers of earlier versions. */
-  readonly concerns?: AlertConditions | undefined;
+  readonly concerns: AlertConditions;
   /** Only after a restart check: the servers that it could not call. */
   readonly failedCalls?: readonly FailedCall[] | undefined;
   /** Set by the caller of a restart check that gave no result. */
   readonly checkFailure?: string;
-  /** Only on request, and absent in servers of earlier versions. The oldest first. */
+  /** Only on request. The oldest first. */
   readonly history?: readonly Measurement[] | undefined;
   readonly readings: Readings;
   /** The newest last. */
@@ -314,7 +311,7 @@ export interface HealthStatus {
   readonly warnings: readonly string[];
   /** The age of the last complete moment of the continuous backup; absent if the cluster has none. */
   readonly backupAgeMs?: number;
-  /** The memory account of each running server; absent if none reports one. */
+  /** The memory account of each running server; absent if none is running. */
   readonly memory?: readonly (MemorySample & { readonly id: number })[];
 }
 
@@ -391,8 +388,8 @@ export interface ShownLog {
   readonly isLearner: boolean;
   /** The servers whose messages it drops because of `makeUnreachableFrom`. */
   readonly unreachableFrom: readonly number[];
-  /** A leader's match index of each other server; absent in servers of earlier versions. */
-  readonly matches?: readonly { readonly id: number; readonly index: number }[];
+  /** A leader's match index of each other server. */
+  readonly matches: readonly { readonly id: number; readonly index: number }[];
   /** The entry before the first of `entries`. */
   readonly base: { readonly index: number; readonly term: number };
   readonly entries: readonly ShownEntry[];

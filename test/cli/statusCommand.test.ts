@@ -33,6 +33,14 @@ const healthy: ServerStatus = {
   uptimeSeconds: 1,
   version: '1.2.3',
   peers: [],
+  programLevel: 6,
+  clusterLevel: 6,
+  levelHeldBackBy: [],
+  levelRisesInSeconds: -1,
+  resultSums: [],
+  memoryMiB: 50,
+  heapMiB: 1024,
+  heapNeededMiB: 500,
 };
 
 /** A view of servers with these statuses; undefined stands for one that does not answer. */
@@ -184,10 +192,7 @@ describe('command line: the view of a cluster', () => {
           id: 1,
           peers: [],
           learners: [],
-          programLevel: 6,
-          clusterLevel: 6,
           levelHeldBackBy: [],
-          levelRisesInSeconds: -1,
           resultSums: [],
           estranged: [new Map(Object.entries(refused))],
         }),

@@ -32,6 +32,9 @@ const status: ReadonlyMap<string, ParsedValue> = new Map<string, ParsedValue>([
   ['levelHeldBackBy', [2]],
   ['levelRisesInSeconds', -1],
   ['resultSums', []],
+  ['memoryMiB', 50],
+  ['heapMiB', 1024],
+  ['heapNeededMiB', 500],
   [
     'peers',
     [
@@ -120,6 +123,9 @@ describe('client: the reading of answers', () => {
       levelHeldBackBy: [2],
       levelRisesInSeconds: -1,
       resultSums: [],
+      memoryMiB: 50,
+      heapMiB: 1024,
+      heapNeededMiB: 500,
       peers: [{ id: 0, address: 'localhost:9000', matchIndex: 4, nextIndex: 5, lastContactMs: -1 }],
     });
   });

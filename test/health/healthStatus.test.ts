@@ -6,7 +6,7 @@ import type {
   ServerView,
   HealthStatus,
 } from '../../src/protocol/sample.js';
-import { crashed, fiveServers, gone, viewOf } from '../server/dashboard/samples.js';
+import { crashed, emptyHeap, fiveServers, gone, noConcerns, viewOf } from '../server/dashboard/samples.js';
 
 function verdict(servers: readonly ServerView[], leaderlessMs: number | null = null): HealthStatus {
   return healthOfCluster({ servers, elections: [], leaderlessMs });
@@ -21,8 +21,7 @@ const DAY_MS = 86_400_000;
 const NOW_MS = 1_000_000;
 
 function concerned(id: number, concerns: Partial<AlertConditions>): ServerView {
-  const none = { isFetchingBlocks: false, blocksMissing: 0, hasOpenHooks: false, certificateEndsAtMs: null };
-  return viewOf(id, { concerns: { ...none, checksums: [], ...concerns } });
+  return viewOf(id, { concerns: { ...noConcerns, ...concerns } });
 }
 
 /** Server 2, which leads, and last heard from server 0 this long ago. */
@@ -39,6 +38,7 @@ describe('the health status', () => {
       next: null,
       notes: [],
       warnings: [],
+      memory: [0, 1, 2, 3, 4].map((id) => ({ id, ...emptyHeap })),
     });
   });
 
@@ -225,6 +225,7 @@ describe('the health status', () => {
         next: 'make room in /data/4 for server 4',
         notes: ['server 4 has a full disk, and will exit when a write fails: 0 MiB left in /data/4'],
         warnings: [],
+        memory: [0, 1, 2, 3, 4].map((id) => ({ id, ...emptyHeap })),
       });
     });
 
@@ -270,7 +271,7 @@ describe('the health status', () => {
 
     it('gives the reason why the leader ignores a server of an older version', () => {
       const { sample } = leaderThatHeard(null);
-      const concerns = concerned(2, { fencedPeers: [0], clusterLevel: 1 }).sample?.concerns;
+      const concerns = { ...noConcerns, fencedPeers: [0], clusterLevel: 1 };
       expect(verdict(fiveServers({ 2: viewOf(2, { ...sample, concerns }) })).notes).to.deep.equal([
         'server 0 runs an older version, and is fenced at feature level 1: start the newer version there',
       ]);
@@ -305,13 +306,10 @@ describe('the health status', () => {
       const MIB = 2 ** 20;
       const warningsWith = (spareMiB: number, neededMiB: number): readonly string[] => {
         const memory = {
-          ...{ bytes: 0, stateBytes: 0, historyBytes: 0, bufferBytes: 0, pinnedBytes: 0, heapBytes: 0 },
-          ...{
-            heapBytesMax: 750 * MIB,
-            heapBytesNeeded: neededMiB * MIB,
-            spareBytes: spareMiB * MIB,
-            isFull: false,
-          },
+          ...emptyHeap,
+          heapBytesMax: 750 * MIB,
+          heapBytesNeeded: neededMiB * MIB,
+          spareBytes: spareMiB * MIB,
         };
         const servers = { 0: concerned(0, { isRetentionUnmet: true }), 1: viewOf(1, { memory }) };
         return verdict(fiveServers(servers)).warnings;

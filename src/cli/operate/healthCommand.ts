@@ -204,10 +204,9 @@ function interpretReply(
 ): SampleAnswer {
   const asked = { id: server.id, address: addressOf(server) };
   try {
-    const { id, clusterSize = servers.length, configuration, isJoining } = readSample(reply, undefined);
+    const { id, clusterSize, configuration, isJoining } = readSample(reply, undefined);
     // After a change of the members, and for a server that is about to join, cluster files may differ in length.
-    const maySizeDiffer =
-      (configuration?.isReconfigured ?? isJoining) === true || newest?.isReconfigured === true;
+    const maySizeDiffer = (configuration?.isReconfigured ?? isJoining) || newest?.isReconfigured === true;
     if (clusterSize !== servers.length && !maySizeDiffer) {
       const failure = `it belongs to a cluster of ${clusterSize} servers, but the cluster file lists ${servers.length}`;
       return { ...asked, failure, isOfOtherCluster: true };

@@ -95,7 +95,7 @@ function requireNew({ id, isNew, members }: ClusterReport, servers: readonly Ser
     throw new UsageError(
       `server ${id} has no empty data directory; init is for servers with --data-dir and --join`,
     );
-  if (members?.join() !== servers.map((server) => server.id).join())
+  if (members.join() !== servers.map((server) => server.id).join())
     throw new UsageError(
       `the cluster file of server ${id} lists other servers: use the same file everywhere`,
     );

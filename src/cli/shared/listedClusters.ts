@@ -78,7 +78,7 @@ export function nonMembersAmong(
 /** A cluster in memory has no id, so only another size shows that it is another cluster. */
 function mayBelongTogether(a: ClusterReport, b: ClusterReport): boolean {
   if (a.cluster !== '' && b.cluster !== '') return a.cluster === b.cluster;
-  return a.members === undefined || b.members === undefined || a.members.length === b.members.length;
+  return a.members.length === b.members.length;
 }
 
 function summaryOf(reports: readonly ClusterReport[]): string {

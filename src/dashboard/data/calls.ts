@@ -28,10 +28,7 @@ export async function postJson<Result>(path: string, body: object, note?: string
   return (await (await call(path, { method: 'POST', headers, body: JSON.stringify(body) })).json()) as Result;
 }
 
-/**
- * A linearizable read, which gives the revision that a write can be conditional on. An in-memory cluster enables
- * revisions at the first such read, so the page makes it only when the user wants to change something.
- */
+/** A linearizable read, which gives the revision that a write can be conditional on. */
 export async function readRecord(of: NameSpace, name: string, at?: number): Promise<NamedRecord> {
   const [record] = (await postJson<Records>('../records', { [of]: [name], at }))[of];
   if (record === undefined) throw new Error('the server has sent no record');

@@ -3,7 +3,7 @@ import type { FileList, FileMetadata } from '../stateMachine/fileMetadata.js';
 /** Bounds the memory. After more changes than this, it is as cheap to read the whole map. */
 const NAMES_MAX = 100_000;
 
-/** Records which files were written. Unlike the change feed, this works at every feature level. */
+/** Records which files were written. */
 export class ChangedFiles {
   /** Undefined while any file may have changed. */
   private names: Set<string> | undefined;

@@ -45,7 +45,7 @@ interface DashboardOptions {
   /** Undefined when the server has no data directory. */
   readonly disk?: (() => DiskSample) | undefined;
   readonly chaosHooks: boolean;
-  readonly concerns?: () => AlertConditions;
+  readonly concerns: () => AlertConditions;
   /** Brings `concerns` up to date, and probes the peers. */
   readonly checkRestart?: () => Promise<readonly FailedCall[]>;
   /** @default the node's own hooks */

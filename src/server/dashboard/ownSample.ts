@@ -24,7 +24,7 @@ interface OwnSampleOptions {
   /** Undefined when the server has no data directory. */
   readonly disk?: (() => DiskSample) | undefined;
   readonly chaosHooks: boolean;
-  readonly concerns?: () => AlertConditions;
+  readonly concerns: () => AlertConditions;
 }
 
 /** Takes samples of this server. Nothing is measured until the first sample is requested. */
@@ -80,11 +80,11 @@ export class OwnSample {
       keys,
       stateBytes,
       stateBytesMax,
-      memory: source.memory?.sample,
+      memory: source.memory.sample,
       disk: disk?.() ?? null,
       chaosHooks,
       eventLoopMs: this.eventLoop.look(),
-      concerns: concerns?.(),
+      concerns: concerns(),
       readings,
       elections: elections.list(),
     };

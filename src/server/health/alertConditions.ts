@@ -18,7 +18,7 @@ export function alertConditionsOf(
   blocks: Pick<ReplicaBlocks, 'concerns'>,
   restart: RestartCheck,
   marks?: { readonly others: readonly string[] },
-): AlertConditions {
+): Omit<AlertConditions, 'exhaustedBudgets' | 'differingTokenPeers'> {
   const { tokens, tls, options } = setup;
   const { state, levels, elections, checksums, diskLimit } = replica;
   const backup = replica.status.backup?.report;

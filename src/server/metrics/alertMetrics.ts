@@ -19,37 +19,37 @@ const gauges: readonly (readonly [
   [
     'server_restart_problems',
     'How many of the cluster file, the tokens file, the TLS files and the data directory would fail the next start',
-    ({ restartProblems = [] }) => restartProblems.length,
+    ({ restartProblems }) => restartProblems.length,
   ],
   [
     'block_store_failing',
     'Whether the last check of the block store of this server failed',
-    ({ blockStoreProblem = null }) => Number(blockStoreProblem !== null),
+    ({ blockStoreProblem }) => Number(blockStoreProblem !== null),
   ],
   [
     'server_recent_leaders_lost',
     'Leaders that the cluster lost without a leadership transfer in the last 10 minutes, also before this server started',
-    ({ recentLeadersLost = 0 }) => recentLeadersLost,
+    ({ recentLeadersLost }) => recentLeadersLost,
   ],
   [
     'server_results_differing_peers',
     'Peers that have reported another checksum than this server for the same entries',
-    ({ differingPeers = [] }) => differingPeers.length,
+    ({ differingPeers }) => differingPeers.length,
   ],
   [
     'history_retention_unmet',
     'Whether the budget of the history has discarded versions of files before their retention time',
-    ({ isRetentionUnmet = false }) => Number(isRetentionUnmet),
+    ({ isRetentionUnmet }) => Number(isRetentionUnmet),
   ],
   [
     'history_retention_at_risk',
     'Histories whose budget, memory or disk space does not cover their retention time at the recent rate of changes',
-    ({ retentionAtRisk = [] }) => retentionAtRisk.length,
+    ({ retentionAtRisk }) => retentionAtRisk.length,
   ],
   [
     'server_budgets_exhausted',
     'Budgets of memory that have kept a call waiting for long, refused one or ended one in the last 30 seconds',
-    ({ exhaustedBudgets = [] }) => exhaustedBudgets.length,
+    ({ exhaustedBudgets }) => exhaustedBudgets.length,
   ],
   [
     'backup_age_seconds',

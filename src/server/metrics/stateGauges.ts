@@ -12,7 +12,7 @@ type Gauges<Source extends unknown[]> = readonly (readonly [
 const gauges: Gauges<[state: ServiceState]> = [
   [
     'revision',
-    'Revision of the applied state; 0 below feature level 2',
+    'Revision of the applied state',
     ({ revisions }) => (revisions.isEnabled ? revisions.current : 0),
   ],
   ['keys_expiring', 'Keys that have a time to live', ({ keys }) => keys.expiring.size],

@@ -58,7 +58,7 @@ export class BootstrapGuard {
       const report = await ask(peer);
       if (report?.id !== peer)
         return `server ${peer} does not answer server ${members.self}; check its address, token and certificate`;
-      return report.isNew === true ? undefined : `server ${peer} has no empty data directory`;
+      return report.isNew ? undefined : `server ${peer} has no empty data directory`;
     });
     return (await Promise.all(reasons)).find((reason) => reason !== undefined);
   }
@@ -93,7 +93,7 @@ export class BootstrapGuard {
   }
 
   private mayBeMemberOf(report: ClusterReport | undefined): boolean {
-    return report !== undefined && report.members?.includes(this.parts.members.self) !== false;
+    return report?.members.includes(this.parts.members.self) === true;
   }
 
   private async askAll(): Promise<void> {

@@ -220,7 +220,6 @@ export function buildReplica(
     status: {
       ...statusSource(setup, stored, { node, levels }, misconfigured, peers),
       slowDisks,
-      memory,
       silentMs: reports.silentMs,
     },
     onChange: (follow) => void followers.push(follow),
@@ -281,6 +280,7 @@ function statusSource(
     deniedCalls: probes.denied,
     whyNoBootstrap: () => guard.reason,
     backup: new BackupRecord(options.dataDir),
+    memory,
     tickMs: options.tickMs,
     bodyBytesMax: options.bodyBytesMax,
     version: programVersion,

@@ -44,7 +44,7 @@ export interface StatusSource {
   readonly whyNoBootstrap?: () => string | undefined;
   readonly slowDisks?: SlowDisks;
   readonly backup?: BackupRecord;
-  readonly memory?: Pick<
+  readonly memory: Pick<
     MemoryLimit,
     'sample' | 'isFull' | 'historyBytesMax' | 'hasCompacted' | 'watchBackup'
   >;

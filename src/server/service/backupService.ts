@@ -79,7 +79,7 @@ export class BackupService {
         reader.return?.();
         unwatch?.();
       };
-      const unwatch = this.replica.status?.memory?.watchBackup(() => {
+      const unwatch = this.replica.status?.memory.watchBackup(() => {
         release();
         cutOff();
       });

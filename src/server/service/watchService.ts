@@ -36,7 +36,7 @@ export class WatchService {
       state,
       systemClock,
       () => status.counts().stateBytesMax,
-      () => status.memory?.historyBytesMax ?? Infinity,
+      () => status.memory.historyBytesMax,
     );
     const onLargeRead = (bytes: number): void => this.retained.noteRead(bytes);
     this.watchers = new WatchHub(state, systemClock, systemDefer, onLargeRead, budget.open());

@@ -86,7 +86,7 @@ function restrictionOf(
   const change: Restriction['change'] = (line) => {
     // A file that was deleted or moved in the store has lost its line, or is about to.
     const isLineGone = line.mode === undefined || (!isInStore && !precedesUpload(line));
-    // Older clients drop the line of a file that the store lacks, so it cannot serve as the base of a merge.
+    // A record without permissions marks this folder as the sender, which drops the line if the upload never happens.
     if (isPrivateFile && isLineGone) return [{ mode }, { stored: {}, seen: {}, sent: mode }];
     // Permissions that have also changed in the store are left to the usual merge.
     if (!isRestricted || line.mode !== known?.stored.mode) return undefined;

@@ -73,7 +73,7 @@ export class MapCache {
     try {
       return await this.catchUp(source);
     } catch (error) {
-      // The servers of another release may not even recognize the cursor.
+      // The cursor may be too old, from another cluster, or malformed.
       const isRefusal = error instanceof ClientError && error.code === 'refused' && !isUnsupported(error);
       if (!hadCursor || !isRefusal) throw error;
       this.clear();

@@ -51,6 +51,7 @@ function shown(id: number, terms: readonly number[], changes: Partial<ShownLog> 
     commitIndex: 0,
     isLearner: false,
     unreachableFrom: [],
+    matches: [],
     base: { index: 0, term: 0 },
     entries: entries(terms),
     ...changes,

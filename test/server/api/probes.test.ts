@@ -5,7 +5,7 @@ import { Members } from '../../../src/server/peers/members.js';
 import type { Entry } from '../../../src/raft/types.js';
 import type { StatusSource } from '../../../src/server/replica/statusSource.js';
 import { entriesOf } from '../../support/coreHarness.js';
-import { atLevelZero, eventually, servers as ours, Service } from './service.js';
+import { atLevelZero, eventually, servers as ours, Service, unlimitedMemory } from './service.js';
 
 function pagesOf(
   service: Pick<StatusSource, 'node'>,
@@ -18,6 +18,7 @@ function pagesOf(
     node: service.node,
     misconfiguredPeers: new Set(),
     tickMs: 10,
+    memory: unlimitedMemory,
     version: '1.2.3',
     counts: () => ({ files: 0, keys: 0, sessions: 0, stateBytes: 0, stateBytesMax: 1 }),
     levels: atLevelZero,

@@ -44,6 +44,7 @@ import { ManualTicker } from '../../support/manualParts.js';
 import { ticketOf } from '../../support/tickets.js';
 import { xmlText } from '../../support/xmlrpcArbitraries.js';
 import { createBudgets } from '../../../src/server/admission/budgets.js';
+import { emptyHeap } from '../dashboard/samples.js';
 
 export const servers: readonly LeaderAddress[] = [
   { id: 0, host: 'localhost', port: 9000 },
@@ -59,6 +60,14 @@ export const atLevelZero: Replica['status']['levels'] = () => ({
   levelRisesInSeconds: -1,
   resultSums: [],
 });
+
+export const unlimitedMemory: Replica['status']['memory'] = {
+  sample: emptyHeap,
+  isFull: false,
+  historyBytesMax: Infinity,
+  hasCompacted: false,
+  watchBackup: () => () => undefined,
+};
 
 /** Peers that agree with everything, refuse everything, or answer nothing at all. */
 export class PuppetPeers implements Transport {
@@ -153,6 +162,7 @@ export function replicaOf(
       }),
       levels: atLevelZero,
       uptimeSeconds: () => 7,
+      memory: unlimitedMemory,
       bodyBytesMax: 65_536,
     },
   };

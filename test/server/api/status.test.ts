@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { statusStruct } from '../../../src/server/api/xmlrpc/statusXml.js';
 import { Members } from '../../../src/server/peers/members.js';
 import { serializeValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
-import { atLevelZero, eventually, Service, servers } from './service.js';
+import { atLevelZero, eventually, Service, servers, unlimitedMemory } from './service.js';
 
 type Struct = ReadonlyMap<string, XmlRpcValue>;
 
@@ -50,6 +50,9 @@ const memberNames = [
   'sessions',
   'stateBytes',
   'stateBytesMax',
+  'memoryMiB',
+  'heapMiB',
+  'heapNeededMiB',
   'bodyBytesMax',
   'programLevel',
   'clusterLevel',
@@ -211,6 +214,7 @@ describe('api: the status of a server', () => {
       node: service.node,
       misconfiguredPeers: new Set(),
       tickMs: 10,
+      memory: unlimitedMemory,
       version: '',
       counts: () => ({ files: 0, keys: 0, sessions: 0, stateBytes: 0, stateBytesMax: 1 }),
       levels: atLevelZero,

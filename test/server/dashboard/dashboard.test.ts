@@ -14,8 +14,8 @@ import type { FileBlocks, FolderPage, StoredRecord } from '../../../src/server/s
 import { ElectionLog } from '../../../src/health/electionLog.js';
 import type { ChaosScenario, ClusterLogs, ClusterSample } from '../../../src/protocol/sample.js';
 import { closeListeners, listenerOf, listen } from '../listener/listeners.js';
-import { atLevelZero, Service } from '../api/service.js';
-import { serverSample } from './samples.js';
+import { atLevelZero, Service, unlimitedMemory } from '../api/service.js';
+import { noConcerns, serverSample } from './samples.js';
 
 const PAGE = new URL('../../../dist/web/ui/', import.meta.url);
 /** It stands for the chaos monkey: it lists one scenario, and ends at once when it is to run. */
@@ -42,6 +42,7 @@ describe('dashboard: what is served under /ui/', () => {
         node: service.node,
         misconfiguredPeers: new Set(),
         tickMs: 10,
+        memory: unlimitedMemory,
         version: '1.2.3',
         counts: () => ({ files: 0, keys: 0, sessions: 0, stateBytes: 0, stateBytesMax: 1 }),
         levels: atLevelZero,
@@ -57,6 +58,7 @@ describe('dashboard: what is served under /ui/', () => {
       elections: new ElectionLog(),
       leaderlessCalls: () => 3,
       chaosHooks,
+      concerns: () => noConcerns,
       monkey: MONKEY,
       peers: new DashboardCalls(new Map()),
       failed: (error) => {

@@ -1,11 +1,50 @@
-import type { ServerSample, ServerView } from '../../../src/protocol/sample.js';
+import type {
+  AlertConditions,
+  MemorySample,
+  ServerSample,
+  ServerView,
+} from '../../../src/protocol/sample.js';
 
 type Told = NonNullable<ServerView['sample']>;
+
+export const noConcerns: AlertConditions = {
+  isFetchingBlocks: false,
+  blocksMissing: 0,
+  hasOpenHooks: false,
+  certificateEndsAtMs: null,
+  checksums: [],
+  differingPeers: [],
+  restartProblems: [],
+  blockStoreProblem: null,
+  isOpenToWrites: false,
+  acceptsPlainTokens: false,
+  guessableTokenLines: [],
+  recentLeadersLost: 0,
+  clusterLevel: 6,
+  fencedPeers: [],
+  isRetentionUnmet: false,
+  retentionAtRisk: [],
+  exhaustedBudgets: [],
+};
+
+export const emptyHeap: MemorySample = {
+  bytes: 0,
+  stateBytes: 0,
+  historyBytes: 0,
+  bufferBytes: 0,
+  pinnedBytes: 0,
+  heapBytes: 0,
+  heapBytesMax: 2 ** 30,
+  heapBytesNeeded: 0,
+  spareBytes: 2 ** 30,
+  isFull: false,
+};
 
 /** A follower in term 7 that has everything, with whatever is said otherwise. */
 export function serverSample(id: number, changes: Partial<ServerSample> = {}): ServerSample {
   return {
     id,
+    clusterSize: 5,
     version: '1.0.0',
     atMs: 1_000_000,
     uptimeSeconds: 60,
@@ -25,14 +64,18 @@ export function serverSample(id: number, changes: Partial<ServerSample> = {}): S
     unreachableFrom: [],
     estranged: [],
     isLearner: false,
+    isJoining: false,
+    unusedAddresses: [],
     peers: [],
     files: 0,
     keys: 0,
     stateBytes: 0,
     stateBytesMax: 1_000_000,
+    memory: emptyHeap,
     disk: null,
     chaosHooks: true,
     eventLoopMs: 0,
+    concerns: noConcerns,
     readings: {
       boundsMs: [1, 10, 100],
       writes: { answered: 0, buckets: [0, 0, 0, 0] },

@@ -103,7 +103,7 @@ function alarms({ cluster }: EtcdParts, context: EtcdContext, { action, alarm }:
 
 export function hasNoSpaceAlarm(source: StatusSource): boolean {
   const { stateBytes, stateBytesMax } = source.counts();
-  if (source.memory?.isFull === true) return true;
+  if (source.memory.isFull) return true;
   return stateBytesMax - stateBytes < Math.min(FREE_BYTES_MIN, FREE_SHARE_MIN * stateBytesMax);
 }
 

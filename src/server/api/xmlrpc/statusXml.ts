@@ -60,7 +60,6 @@ export function statusStruct(source: StatusSource): XmlRpcValue {
 
 /** In MiB, because a heap in bytes exceeds the 32 bits that every XML-RPC client can read. */
 function memoryMembers({ memory }: StatusSource): Readonly<Record<string, number>> {
-  if (memory === undefined) return {};
   const { bytes, heapBytesMax, heapBytesNeeded } = memory.sample;
   return { memoryMiB: toMiB(bytes), heapMiB: toMiB(heapBytesMax), heapNeededMiB: toMiB(heapBytesNeeded) };
 }
