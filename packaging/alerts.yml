@@ -32,28 +32,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot serve clients. Its /readyz says why.'
 
-      # The servers compare their checksums themselves. The second half is for older versions, whose differences show
-      # only when two servers are scraped at the same index.
       - alert: SurfStoreResultsDiffer
-        expr: >-
-          max by (job) (max_over_time(surfstore_server_results_differing_peers[10m])) > 0
-          or on (job) max_over_time((
-            count by (job, index) (count_values by (job, index) ("crc",
-              surfstore_server_results_crc * on (job, instance) group_left (index)
-              count_values by (job, instance) ("index", surfstore_server_results_index > 0)
-            )) > 1
-          )[10m:15s])
+        expr: max by (job) (max_over_time(surfstore_server_results_differing_peers[10m])) > 0
         labels: { severity: critical }
         annotations:
           summary: Servers of {{ $labels.job }} computed different results. surfstore health names them.
 
-      # The counter, which is all that older versions have, misses what happens while its server is down.
       - alert: SurfStoreLeadersLost
-        expr: >-
-          (
-            max by (job) (surfstore_server_recent_leaders_lost)
-            or max by (job) (round(increase(surfstore_server_leaders_lost_total[10m])))
-          ) > 3
+        expr: max by (job) (surfstore_server_recent_leaders_lost) > 3
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.job }} lost more than 3 leaders in 10 minutes. surfstore status --trace ID says why.'

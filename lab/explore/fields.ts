@@ -144,7 +144,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
       {
         as: (value: unknown, { membership }) => (membership.identity?.standing === 'founder' ? value : null),
       },
-      'hasLegacyPeer',
+      'hasPeerInMemory',
       'seen',
     ),
   },
@@ -177,7 +177,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
       'sentRound',
       'replication',
     ),
-    ...all('kept', 'isVoter', 'isUnnamed', 'directory', 'knowsConfigurations', 'isCaughtUp'),
+    ...all('kept', 'isVoter', 'isUnnamed', 'directory', 'isCaughtUp'),
     catchUpRound: { atRest: (round: object | null) => round && { ...round, ticksLeft: ELECTION_TICKS } },
     // Sequence numbers grow for ever, and are only compared with that of the append in flight: see `AwaitedRequest`.
     sequence: 'ignored',
@@ -286,7 +286,7 @@ export function silenceFollowers(core: RaftCore): void {
 
 /** Makes the core bootstrap its cluster as if it had met a release without configurations. */
 export function meetLegacyPeer(core: RaftCore): void {
-  (partsOf(core).membership as unknown as { readonly bootstrap: Bootstrap }).bootstrap.hasLegacyPeer = true;
+  (partsOf(core).membership as unknown as { readonly bootstrap: Bootstrap }).bootstrap.hasPeerInMemory = true;
 }
 
 /** The checks look at these servers from now on. */

@@ -54,9 +54,9 @@ export const scenarios = {
     about: 'a rolling upgrade from the last release, and a downgrade',
     run: { workloads: ['files', 'revisions', 'etcd', 'sync'], faults: ['upgrade'], rounds: 2 },
   },
-  'feature-level': {
-    about: 'upgrades with lost disks, until the feature level rises and fences out the release of --from',
-    run: { workloads: ['files', 'appends'], faults: ['feature-level'] },
+  'mixed-releases': {
+    about: 'upgrades from the last release and downgrades, with lost disks while the releases are mixed',
+    run: { workloads: ['files', 'appends'], faults: ['mixed-releases'] },
   },
   etcd: {
     about: "etcd's Go client under failures of servers and links",
@@ -77,11 +77,6 @@ export const scenarios = {
   authors: {
     about: 'every server knows who sent each change, after retries, restarts and snapshots',
     run: { workloads: ['authors'], faults: ['kill', 'snapshot', 'partition', 'transfer'], secure: true },
-  },
-  'authors-upgrade': {
-    about: 'the same from the moment at which an upgrade from the last release raises the feature level',
-    run: { workloads: ['authors'], faults: ['upgrade', 'kill'], secure: true, flags: ['--level-after', '0'] },
-    isLong: true,
   },
   follow: {
     about:

@@ -301,10 +301,10 @@ function withLevels(plan: Plan, random: Prng): Plan {
     faults.push(change(target, plan.chaosMs, random.chance(0.6)));
   }
   const afterMs = random.pick([0, 500, 3_000]);
-  const releases = random.pick([[0], [1], [2], [2], [0, 1], [0, 1, 2]]);
+  const oldLevels = random.pick([[0], [1], [2], [3], [0, 1], [0, 2, 3, 4, 5]]);
   const levels = {
     older,
-    olderLevels: Array.from({ length: plan.servers }, () => random.pick(releases)),
+    olderLevels: Array.from({ length: plan.servers }, () => random.pick(oldLevels)),
     afterMs,
   };
   return { ...plan, levels, faults: [...plan.faults, ...faults] };

@@ -139,11 +139,9 @@ export class Liveness {
     this.awaitsMembers = servers.some(({ isLost, isNewcomer }) => isLost || isNewcomer);
     this.configurationsKey = keyOf(current);
     this.formMajorities(current);
-    // An older version may be unable to read a configuration, or the level that follows.
     const isConfigured = current.some(({ index }) => index > 0);
     const counting = servers.filter(
-      (server) =>
-        server.isMember && !(isConfigured && (server.isOlder || configurations.isDisplaced(server))),
+      (server) => server.isMember && !(isConfigured && configurations.isDisplaced(server)),
     );
     grades.forEach((grade, g) => {
       const since = this.since[g] ?? [];

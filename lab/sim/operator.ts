@@ -9,8 +9,6 @@ const RETRY_MS = 400;
 
 /** Adds, moves and removes the servers of a simulated cluster, and starts and stops their processes accordingly. */
 export class Operator implements MemberCommands {
-  /** The servers that a command has moved or removed, or has tried to. The feature level need not wait for them. */
-  readonly excused = new Set<NodeId>();
   /** The servers that stay stopped: they are not members, or their processes have not been set up yet. */
   private readonly stopped = new Set<NodeId>();
   private hasChangedMembers = false;
@@ -123,7 +121,6 @@ export class Operator implements MemberCommands {
   private request(change: RequestedChange): () => void {
     let isOver = false;
     this.hasChangedMembers = true;
-    if (change.kind !== 'add') this.excused.add(change.id);
     const attempt = (): void => {
       if (isOver) return;
       this.context.after(RETRY_MS, attempt);
@@ -134,7 +131,7 @@ export class Operator implements MemberCommands {
         try {
           if (change.kind === 'remove' && change.id === leader?.id) node.handOver();
           else
-            process.gate
+            node
               .changeMembers(change, node.status.core.configuration.index)
               .promise.then(() => (isOver = true), ignoreRefusal);
         } catch (error) {

@@ -115,7 +115,7 @@ export interface Plan {
   /** How many appends may be in flight to each follower. They overtake each other like any other messages. @default 1 */
   readonly appendWindow?: number;
   /**
-   * The servers that begin with an older version, the feature level of each server's older version (0 by default), and
+   * The servers that begin with an older version, the feature level at which each of those serves (0 by default), and
    * `--level-after`. @default no feature levels
    */
   readonly levels?: {

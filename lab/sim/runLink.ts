@@ -1,3 +1,4 @@
+import { LEVEL_MIN } from '../../src/protocol/levels.js';
 import { APPEND_WINDOW_MAX } from '../../src/raft/config.js';
 import { bugs } from './bugs.js';
 import {
@@ -139,7 +140,7 @@ const hasPlanParts = objectWith({
   levels: optional(
     objectWith({
       older: listOf(integer(0, SERVERS_MAX - 1)),
-      olderLevels: optional(listOf(integer(0, 2))),
+      olderLevels: optional(listOf(integer(0, LEVEL_MIN - 1))),
       afterMs: ms,
     }),
   ),

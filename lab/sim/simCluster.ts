@@ -10,7 +10,7 @@ import { healAll, isEstablished, type FaultContext, type FaultTimes } from './fa
 import { Operator } from './operator.js';
 import type { Plan } from './plan.js';
 import { Prng } from '../kit/prng.js';
-import { LevelReports } from './versions.js';
+import { checkLevelOfCommands } from './versions.js';
 import { Repetition } from './repetition.js';
 import { REMOVED_NAMES_MAX, tinyLimits } from './revisions/limits.js';
 import { Safety, SafetyViolation } from './safety.js';
@@ -98,7 +98,6 @@ export class SimCluster implements FaultContext {
   private readonly random: Prng;
   private readonly settings: SimServerSettings;
   private readonly repetition = new Repetition();
-  private readonly levelReports: LevelReports;
   private readonly ends = new Set<() => void>();
   /** Cancels the faults' pending events. */
   private readonly awaited = new Set<() => void>();
@@ -116,12 +115,10 @@ export class SimCluster implements FaultContext {
   ) {
     this.random = new Prng(plan.seed);
     const { initialServers = plan.servers } = plan;
-    this.levelReports = new LevelReports(initialServers, this.operator.excused);
     this.network = new SimNetwork(time, this.random.fork(1), plan.network, {
       sent: (message, place) => {
         this.safety.sent(message, place);
         this.checkRepetition(message);
-        this.levelReports.sent(message);
         this.onSent(message);
         this.noteMessage('send', message.from, message);
       },
@@ -164,7 +161,8 @@ export class SimCluster implements FaultContext {
     server.olderLevel = plan.levels?.olderLevels?.[id] ?? 0;
     disk.onSubmitted = (batch) => {
       if (server.process?.node.isLeader === true) {
-        this.violation ??= this.levelReports.appended(id, batch.appended, server.log);
+        if (plan.levels !== undefined && !server.isOlder)
+          this.violation ??= checkLevelOfCommands(id, batch.appended, server.log);
         if (batch.appended.some(isConfiguration)) this.configurations.noteChange();
       }
       this.trace.include(server.place, batch);

@@ -11,7 +11,7 @@ import type { RaftConfig } from '../../src/raft/config.js';
 import type { TraceRecord } from '../../src/raft/output.js';
 import type { Entry, EntryId, NodeId } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
-import { LEVEL } from '../../src/protocol/levels.js';
+import { LEVEL_MIN } from '../../src/protocol/levels.js';
 import { ChangeWaiters } from '../../src/server/revisions/changeWaiters.js';
 import { ExpiryTimer } from '../../src/server/revisions/expiry.js';
 import { LeaseTimer } from '../../src/server/revisions/leaseTimer.js';
@@ -19,16 +19,10 @@ import { LeaseRenewals } from '../../src/server/service/leaseRenewals.js';
 import type { Command } from '../../src/server/stateMachine/commandTable.js';
 import { decodeCommand } from '../../src/server/stateMachine/entry/forms.js';
 import { encodeCommand, urgencyOf } from '../../src/server/stateMachine/entry/encode.js';
-import type { ServiceState, StateLimits } from '../../src/server/stateMachine/serviceState.js';
+import { ServiceState, type StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/driver/stateMachine.js';
 import type { Prng } from '../kit/prng.js';
-import {
-  levelToOpen,
-  versionOfLevel,
-  versionWithoutLevels,
-  type Gate,
-  type ServerVersion,
-} from './versions.js';
+import { versionServingAt, versionWithoutLevels, type Gate, type ServerVersion } from './versions.js';
 import type { FormerDirectory, WatchedServer } from './safety.js';
 import { DISK_FAILURE, type DiskCopy, type SimDisk } from './simDisk.js';
 import { SimHost, type VirtualTime } from './simHost.js';
@@ -119,12 +113,10 @@ export interface SimProcess {
 export class SimServer implements WatchedServer, AtPlace {
   /** Where others find its process. */
   place: number;
-  /** Whether the server starts with an older version from now on, provided that one can open its disk. */
+  /** Whether the server starts with an older version from now on. */
   isOlder = false;
-  /** The level of that version, unless the disk needs a higher one. */
+  /** The lowest feature level at which that version serves. */
   olderLevel = 0;
-  /** The feature level that its latest process supports. */
-  level = LEVEL;
   /** Whether its next processes have `--join`. */
   joins = false;
   /** The servers of its cluster file, if that was written after a membership change. It then has `--join` too. */
@@ -270,12 +262,12 @@ export class SimServer implements WatchedServer, AtPlace {
     const pieces = random.fork(PIECE_FORK);
     const ids = random.fork(IDS_FORK + this.starts);
     this.starts += 1;
-    const version = this.versionOn(host);
-    const { state } = version;
+    const state = new ServiceState(settings.sessionsMax, settings.stateLimits);
+    const build = this.versionOn(host, state);
     const knownMoves = this.network.moveCount;
     // The router comes after the node whose changes it follows.
     let follow = (): void => undefined;
-    const { node, gate } = version.build({
+    const { node, gate } = build({
       raft: {
         ...settings.raft,
         // As in production: a server that starts on an empty disk may have forgotten a vote.
@@ -360,13 +352,10 @@ export class SimServer implements WatchedServer, AtPlace {
     this.events.changed();
   }
 
-  private versionOn(host: SimHost): ServerVersion {
-    const { sessionsMax, levelAfterMs, stateLimits } = this.settings;
-    if (levelAfterMs === undefined) return versionWithoutLevels(sessionsMax);
-    const level = this.isOlder ? Math.max(this.olderLevel, levelToOpen(this.durableLog)) : LEVEL;
-    this.level = level;
-    this.isOlder = level < LEVEL;
-    return versionOfLevel(level, sessionsMax, host, levelAfterMs, stateLimits);
+  private versionOn(host: SimHost, state: ServiceState): ServerVersion {
+    const { levelAfterMs } = this.settings;
+    if (levelAfterMs === undefined) return versionWithoutLevels;
+    return versionServingAt(this.isOlder ? this.olderLevel : LEVEL_MIN, state, host, levelAfterMs);
   }
 
   private get hasDirectory(): boolean {

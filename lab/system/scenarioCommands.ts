@@ -84,16 +84,13 @@ export function addScenarioCommands(command: (name: string, description: string)
     .option(...CLIENTS)
     .action((flags: Flags) => runAndExit({ ...scenarios.rotation.run, ...flags }));
 
-  command(
-    'upgrade',
-    'rolling upgrade from an older version, downgrade, and upgrade until the feature level rises',
-  )
+  command('upgrade', 'rolling upgrade from the last release, downgrade, and upgrade again')
     .option('--from <main>', 'the older program (default: the last release)')
     .option(...SERVERS, 5)
     .option(...CLIENTS)
     .option('--in-memory', 'without data directories')
     .action((flags: Flags<{ from?: string; clients: number }>) =>
-      runAndExit({ ...scenarios['feature-level'].run, ...flags, clients: Math.ceil(flags.clients / 2) }),
+      runAndExit({ ...scenarios['mixed-releases'].run, ...flags, clients: Math.ceil(flags.clients / 2) }),
     );
 
   scenario('shapes')

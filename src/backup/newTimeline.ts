@@ -4,11 +4,10 @@ import { randomInt } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Storage, StreamedSnapshot } from '../driver/storage.js';
 import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
-import { LEVEL_OF } from '../protocol/levels.js';
+import { LEVEL_MIN } from '../protocol/levels.js';
 import { configurationEntry, type ConfigurationRecord } from '../raft/membership/configuration.js';
 import type { Identity } from '../raft/types.js';
 import { generateId } from '../server/storage/dataDirectory.js';
-import type { Command } from '../server/stateMachine/commandTable.js';
 import { encodeCommand } from '../server/stateMachine/entry/encode.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
 
@@ -38,35 +37,21 @@ interface TimelineStart {
 
 /**
  * Applies the entry that begins a new timeline: it refuses all earlier cursors, and has the first of the new
- * revisions. It also enables revisions if the state has none, because the lost cluster may have enabled them later.
+ * revisions. For an old state, that is the entry that raises the feature level.
  *
  * @throws BackupError if the clock is evidently wrong
  */
 export function beginTimeline(state: ServiceState, { term, firstRevision, savedAt }: TimelineStart): void {
   const atLeast = firstRevision ?? revisionOfClock(state.revisions.current, savedAt);
-  const apply = (command: Command): unknown =>
-    state.apply({ term, index: state.lastApplied + 1, kind: 'command', command: encodeCommand(command) });
-  // A backup that release 0.5 has saved names level 3, even if keys have the retention time of level 4.
-  if (state.keys.history.retention.forMs > 0 && !state.level.has('retention'))
-    apply({ type: 'raiseLevel', level: LEVEL_OF.retention });
-  const level = hasVersionedKeys(state) ? LEVEL_OF.history : LEVEL_OF.revisions;
-  apply(
-    state.level.current < level
-      ? { type: 'raiseLevel', level, atLeast }
+  const command = encodeCommand(
+    state.level.current < LEVEL_MIN
+      ? { type: 'raiseLevel', level: LEVEL_MIN, atLeast }
       : { type: 'beginTimeline', id: generateId(), atLeast },
   );
+  state.apply({ term, index: state.lastApplied + 1, kind: 'command', command });
   const epoch = state.epoch.load();
   epoch.add({ epoch: state.epoch.current + randomInt(EPOCH_JUMP_MIN, EPOCH_JUMP_MAX) });
   epoch.install();
-}
-
-/**
- * A backup that release 0.4 has saved from a cluster at level 3 names level 2, but its keys have `created` and `version`.
- * A server of 0.4 would drop these members while its peers keep them, so the restored cluster must be at level 3 again.
- */
-function hasVersionedKeys({ keys }: ServiceState): boolean {
-  for (const key of keys.names()) if (keys.recordOf(key)?.version !== undefined) return true;
-  return false;
 }
 
 /** A snapshot that encodes its chunks each time they are read, so that they are never in memory together. */
@@ -111,8 +96,8 @@ export async function writeFirstSnapshot(
 }
 
 /** What the operator is told about a new timeline. */
-export function describeTimeline(firstRevision: number, level: number): string {
-  return `Revisions continue from ${firstRevision}, at feature level ${level}; earlier cursors are refused.`;
+export function describeTimeline(firstRevision: number): string {
+  return `Revisions continue from ${firstRevision}; earlier cursors are refused.`;
 }
 
 function revisionOfClock(stored: number, savedAt = ''): number {

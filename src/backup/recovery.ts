@@ -12,7 +12,6 @@ interface Recovery {
   readonly snapshot: FirstSnapshot;
   readonly identity: Identity;
   readonly firstRevision: number;
-  readonly level: number;
 }
 
 /**
@@ -48,7 +47,6 @@ export async function recoveryOf(
     snapshot: firstSnapshot(state, term, recoveredConfiguration(cluster, servers, server, directory)),
     identity: boundIdentity(directory, cluster),
     firstRevision: state.revisions.current,
-    level: state.level.current,
   };
 }
 

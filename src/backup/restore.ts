@@ -39,7 +39,6 @@ interface RestoreResult extends BlockCount {
   /** The id of the new cluster. */
   readonly cluster: string;
   readonly firstRevision: number;
-  readonly level: number;
 }
 
 /**
@@ -78,7 +77,7 @@ export async function restoreBackup(
     if (hasRecordedChanges(dirname(saved.folder)))
       for (const { work } of directories.values()) await storeBackupRecord(work, header.time, false);
     for (const directory of directories.values()) await directory.finish();
-    return { ...count, cluster: id, firstRevision: state.revisions.current, level: state.level.current };
+    return { ...count, cluster: id, firstRevision: state.revisions.current };
   } finally {
     for (const directory of directories.values()) await directory.close();
   }

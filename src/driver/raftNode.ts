@@ -279,7 +279,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return call;
   }
 
-  /** Lets this leader give the cluster its first configuration. Call only when all servers can read one. */
+  /** Lets this leader give the cluster its first configuration, once all servers have answered from a directory. */
   upgradeMembership(): void {
     if (this.isLeader) this.post({ type: 'upgradeMembership' });
   }

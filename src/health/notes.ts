@@ -1,3 +1,4 @@
+import { describeFencing } from '../protocol/levels.js';
 import { slowDiskText } from '../driver/peerProblems.js';
 import { backupWarnings, latestReport } from './backupNotes.js';
 import { exhaustedBudgetText } from './budgetNotes.js';
@@ -117,10 +118,7 @@ function notesOfFollower({ id, lag, sample, failure }: ServerView, leader: Sampl
   if (sample.role === 'leader' && sample.term < leader.term)
     return [`server ${id} still considers itself the leader of term ${sample.term}; it reaches no majority`];
   const { fencedPeers, clusterLevel } = leader.concerns;
-  if (fencedPeers.includes(id))
-    return [
-      `server ${id} runs an older version, and is fenced at feature level ${clusterLevel}: start the newer version there`,
-    ];
+  if (fencedPeers.includes(id)) return [`server ${id} ${describeFencing(clusterLevel)}`];
   // A link that was cut on purpose is reported separately.
   if (hearEachOther(leader, sample)) {
     if (hasLost(leader, id)) return [`server ${id} runs, but the leader does not hear from it`];

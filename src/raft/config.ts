@@ -13,13 +13,18 @@ export interface RaftConfig {
   /** A digest of the user-assigned cluster name, if there is one. It must match regardless of cluster ids. */
   readonly nameHash?: string;
   /**
-   * Use only the identity protocol of releases up to 0.3, so that the simulator can run mixed clusters.
+   * Bootstraps without a configuration, as a cluster does that has a server in memory. Only simulations set this.
    *
    * @default false
    */
-  readonly isLegacyRelease?: boolean;
+  readonly hasFixedMembers?: boolean;
   /** The feature level of this binary, which is sent with every message. Raft itself does not use it. */
   readonly level?: number;
+  /**
+   * A command that must precede all proposals of a new leader's term, if any. It takes the place of the no-op.
+   * @param isNewCluster whether the log holds nothing but the configuration of a bootstrap
+   */
+  readonly openingCommand?: (isNewCluster: boolean) => string | undefined;
   /** Whether the storage outlives the process, so that the server has an identity which can be lost. */
   readonly hasDirectory: boolean;
   /**

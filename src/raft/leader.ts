@@ -170,7 +170,6 @@ export class Leader {
     if (progress === undefined || (directory === '' && !this.membership.isConfigured)) return;
     if (progress.directory !== null && progress.directory !== directory) progress.startOver();
     progress.directory = directory;
-    progress.knowsConfigurations = sender?.configuration !== undefined;
     progress.setVoter(this.membership.counts(from, sender));
   }
 

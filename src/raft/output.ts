@@ -82,7 +82,7 @@ export type Input =
    */
   | { readonly type: 'propose'; readonly proposals: readonly Proposal[]; readonly isDiskSlow?: boolean }
   | { readonly type: 'read'; readonly reads: readonly ReadRequest[] }
-  /** In a cluster without a configuration, both of these need feature level 2, and give the cluster its first one. */
+  /** In a cluster without a configuration, both of these give the cluster its first one. */
   | ({ readonly type: 'changeMembers' } & ChangeRequest)
   | { readonly type: 'upgradeMembership' }
   /** Storage batch `batch`, with the log's last entry then, is durable; so are all batches before it. */

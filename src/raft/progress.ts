@@ -52,9 +52,8 @@ export class Progress {
   isVoter = true;
   /** Whether the configuration names no directory for the follower, which is then sent only committed entries. */
   isUnnamed = false;
-  /** The directory that last answered, '' for a process in memory, and whether it could be a voter of a configuration. */
+  /** The directory that last answered; '' for a process in memory. */
   directory: string | null = null;
-  knowsConfigurations = false;
   /** For a follower that does not count: whether its last round of catching up took less than an election timeout. */
   isCaughtUp = false;
   /** The commit index when the current round began, and the ticks that the round may still take. */

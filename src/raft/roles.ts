@@ -133,7 +133,13 @@ export class Roles {
     this.follower.forgetPartialSnapshot();
     membership.rollback.isRecognised = true;
     this.leader = new Leader(state, membership, state.log.lastIndex + 1);
-    this.leader.append(...membership.openingEntry());
+    const bootstrap = membership.bootstrapEntry();
+    if (bootstrap !== undefined) this.leader.append(...bootstrap);
+    // The successor of a leader that failed during the bootstrap may have received the first entry alone.
+    const isNewCluster = state.log.lastIndex === 1 && membership.isConfigured && state.snapshot === null;
+    const command = state.config.openingCommand?.(isNewCluster);
+    if (command !== undefined) this.leader.append('command', command);
+    else if (bootstrap === undefined) this.leader.append('noop', '');
   }
 
   private enter(role: Role, leaderId: NodeId | null): void {

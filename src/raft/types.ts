@@ -9,7 +9,7 @@ export interface EntryId {
 
 /**
  * One entry of the replicated log.
- * - `noop` is appended by a leader when it is elected (section 8), and when it aborts a leadership transfer.
+ * - `noop` is appended by a leader that is elected and has no other entry (section 8), and when it aborts a leadership transfer.
  * - `configuration` lists the members (membership/configuration.ts). The first leader appends one instead of a no-op.
  * - `cluster` and `admit` bootstrap a cluster without a configuration, and promote its learners (membership/fixedMembership.ts).
  * - `command` holds text that only the state machine interprets.
@@ -71,14 +71,9 @@ export interface Identity {
 export interface Sender extends Incarnation {
   /** The peer-list hash: a digest of the server list that the sender was started with. */
   readonly roster: string;
-  /** Whether `roster` is the hash of a user-assigned cluster name; omitted if not, and by in-memory servers. */
-  readonly isNamed?: boolean;
-  /** A digest of the cluster name alone; omitted if there is none, and by releases up to 0.3. */
+  /** A digest of the cluster name alone; omitted if there is none, and by in-memory servers. */
   readonly nameHash?: string;
-  /**
-   * The index of the newest configuration in the sender's log, or 0 if there is none. Omitted by in-memory servers and
-   * by releases up to 0.3, which cannot be voters of a configuration.
-   */
+  /** The index of the newest configuration in the sender's log, or 0 if there is none. Omitted by in-memory servers. */
   readonly configuration?: number;
   /** As in that configuration. */
   readonly isReconfigured?: true;
@@ -86,12 +81,8 @@ export interface Sender extends Incarnation {
   readonly cluster: string | null;
   /** The sender's member status. An in-memory server reports `voter`, with an empty directory id. */
   readonly standing: MemberStatus;
-  /** The feature level of the sender's binary; omitted at level 0. */
+  /** The highest feature level that the sender's release supports. */
   readonly level?: number;
-  /** The sender's cluster has run a binary of a lower feature level, and can still be downgraded to it. */
-  readonly isUpgrading?: boolean;
-  /** In place of `isUpgrading`, the level of that binary, if the level is 5 or higher. */
-  readonly olderLevel?: number;
 }
 
 /**

@@ -62,8 +62,6 @@ export interface Budgets {
   readonly caches: Budget;
   /** The most that a single request can ever get of {@link work}, beside the present data. */
   readonly heapBytesMax: () => number;
-  /** How a request counts that writes a single value, at the cluster's feature level. */
-  readonly valueFormat: () => 'value' | 'attachment';
   readonly waitPolicyOf: (request: RequestStart) => WaitPolicy;
   /** Builds the error for a call that gets no memory. */
   readonly overloaded: (reason: string) => Error;

@@ -9,8 +9,8 @@ describe(`a cluster of ${LAST_RELEASE}`, function () {
   afterEach(stopEverything);
 
   it('goes to this version and back under load, and replaces disks while the versions are mixed', async () => {
-    const { faults, workloads } = await runPlan({ ...scenarios['feature-level'].run, clients: 2 });
-    expect(faults).to.deep.equal({ 'feature-level': 1 });
+    const { faults, workloads } = await runPlan({ ...scenarios['mixed-releases'].run, clients: 2 });
+    expect(faults).to.deep.equal({ 'mixed-releases': 1 });
     expect(workloads['appends']?.['acknowledged']).to.be.above(0);
   });
 });

@@ -13,11 +13,7 @@ tests:
       - { series: 'surfstore_server_ready{job="surfstore", instance="a"}', values: 1x10 }
       - { series: 'surfstore_server_is_leader{job="surfstore", instance="b"}', values: 0x10 }
       - { series: 'surfstore_server_ready{job="surfstore", instance="b"}', values: 1x10 }
-      - { series: 'surfstore_server_results_index{job="surfstore", instance="a"}', values: 1000x4 3000x5 }
-      - { series: 'surfstore_server_results_crc{job="surfstore", instance="a"}', values: 11x4 33x5 }
-      - { series: 'surfstore_server_results_index{job="surfstore", instance="b"}', values: 2000x4 3000x5 }
-      - { series: 'surfstore_server_results_crc{job="surfstore", instance="b"}', values: 22x4 33x5 }
-      - { series: 'surfstore_server_leaders_lost_total{job="surfstore", instance="a"}', values: 0 0 1 2 3x6 }
+      - { series: 'surfstore_server_recent_leaders_lost{job="surfstore", instance="a"}', values: 0 0 1 2 3x6 }
       - {
           series: 'surfstore_tls_certificate_expiry_timestamp_seconds{job="surfstore", instance="a"}',
           values: 1300000x10,
@@ -33,7 +29,7 @@ tests:
         eval_time: 10m
         exp_samples: []
 
-  - name: a server without a directory or a certificate, whose log is short
+  - name: a server without a directory or a certificate
     interval: 1m
     input_series:
       - {
@@ -42,14 +38,6 @@ tests:
         }
       - {
           series: 'surfstore_tls_certificate_expiry_timestamp_seconds{job="surfstore", instance="a"}',
-          values: NaN NaN NaN NaN NaN NaN NaN,
-        }
-      - {
-          series: 'surfstore_server_results_index{job="surfstore", instance="a"}',
-          values: NaN NaN NaN NaN NaN NaN NaN,
-        }
-      - {
-          series: 'surfstore_server_results_crc{job="surfstore", instance="a"}',
           values: NaN NaN NaN NaN NaN NaN NaN,
         }
       - {
@@ -89,27 +77,11 @@ tests:
           - { labels: '{alertname="SurfStoreDown"}', value: 1 }
           - { labels: '{alertname="SurfStoreServerNotReady"}', value: 1 }
 
-  - name: results differ, and one server has moved on since
-    interval: 1m
-    input_series:
-      - { series: 'surfstore_server_results_index{job="surfstore", instance="a"}', values: 1000x5 }
-      - { series: 'surfstore_server_results_crc{job="surfstore", instance="a"}', values: 4294967295x5 }
-      - { series: 'surfstore_server_results_index{job="surfstore", instance="b"}', values: 1000 1000 2000x3 }
-      - {
-          series: 'surfstore_server_results_crc{job="surfstore", instance="b"}',
-          values: 4294967294 4294967294 5x3,
-        }
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 5m
-        exp_samples:
-          - { labels: '{alertname="SurfStoreResultsDiffer"}', value: 1 }
-
   - name: four lost leaders, a certificate near its end, open hooks, refused clients
     interval: 1m
     input_series:
       - {
-          series: 'surfstore_server_leaders_lost_total{job="surfstore", instance="a"}',
+          series: 'surfstore_server_recent_leaders_lost{job="surfstore", instance="a"}',
           values: 0 0 1 2 3 4x5,
         }
       - {
@@ -240,17 +212,9 @@ tests:
         exp_samples:
           - { labels: '{alertname="SurfStoreDown"}', value: 1 }
 
-  - name: results differ under load, so that no two scrapes have the same index
+  - name: results differ
     interval: 20s
     input_series:
-      - series: 'surfstore_server_results_index{job="surfstore", instance="a"}'
-        values: 1000 _ _ 4000 _ _ 7000
-      - series: 'surfstore_server_results_crc{job="surfstore", instance="a"}'
-        values: 1 _ _ 4 _ _ 7
-      - series: 'surfstore_server_results_index{job="surfstore", instance="b"}'
-        values: _ 2000 _ _ 5000 _ _ 8000
-      - series: 'surfstore_server_results_crc{job="surfstore", instance="b"}'
-        values: _ 2 _ _ 5 _ _ 8
       - series: 'surfstore_server_results_differing_peers{job="surfstore", instance="a"}'
         values: 0 _ _ 1 _ _ 1
       - series: 'surfstore_server_results_differing_peers{job="surfstore", instance="b"}'
@@ -264,13 +228,9 @@ tests:
         exp_samples:
           - { labels: '{alertname="SurfStoreResultsDiffer"}', value: 1 }
 
-  - name: four leaders are killed in turn, and each restart resets a counter
+  - name: four leaders are killed in turn
     interval: 20s
     input_series:
-      - series: 'surfstore_server_leaders_lost_total{job="surfstore", instance="a"}'
-        values: 0 _ _ 0 _ _ 1 _ _ 2 _ _ 0
-      - series: 'surfstore_server_leaders_lost_total{job="surfstore", instance="b"}'
-        values: _ 0 _ _ 1 _ _ 0 _ _ 1 _ _ 2
       - series: 'surfstore_server_recent_leaders_lost{job="surfstore", instance="a"}'
         values: 0 _ _ 1 _ _ 2 _ _ 3 _ _ 4
       - series: 'surfstore_server_recent_leaders_lost{job="surfstore", instance="b"}'

@@ -130,27 +130,23 @@ describe('the first configuration', () => {
     });
   });
 
-  describe('beside older releases and servers in memory', () => {
-    for (const [what, config] of [
-      ['an older release', { isLegacyRelease: true }],
-      ['a server in memory', { hasDirectory: false }],
-    ] as const)
-      it(`a leader that has met ${what} bootstraps without a configuration, and never upgrades`, () => {
-        const cluster = new MembershipCluster(3);
-        cluster.start('2b', config);
-        cluster.elect('0', '0 1 2b');
-        cluster.at('0').step({ type: 'upgradeMembership' });
-        const outcome = cluster.change('0', { kind: 'add', id: 3, address: 'host:1' });
-        cluster.run('0 1 2b', undefined, 11);
-        expect([cluster.at('0').core.entryAt(1)?.kind, outcome()]).to.deep.equal(['cluster', 'notUpgraded']);
-        expect(cluster.at('0').status.configuration.index).to.equal(0);
-      });
+  describe('without a configuration', () => {
+    it('a leader that has met a server in memory bootstraps so, and never upgrades', () => {
+      const cluster = new MembershipCluster(3);
+      cluster.start('2b', { hasDirectory: false });
+      cluster.elect('0', '0 1 2b');
+      cluster.at('0').step({ type: 'upgradeMembership' });
+      const outcome = cluster.change('0', { kind: 'add', id: 3, address: 'host:1' });
+      cluster.run('0 1 2b', undefined, 11);
+      expect([cluster.at('0').core.entryAt(1)?.kind, outcome()]).to.deep.equal(['cluster', 'notUpgraded']);
+      expect(cluster.at('0').status.configuration.index).to.equal(0);
+    });
 
     /** A cluster that an older release has bootstrapped, and whose servers have all been upgraded since. */
     function upgraded(): MembershipCluster {
-      const config = { isLegacyRelease: true };
+      const config = { hasFixedMembers: true };
       const cluster = MembershipCluster.running(3, config);
-      for (const name of ['0', '1', '2']) cluster.at(name).restart({ isLegacyRelease: false });
+      for (const name of ['0', '1', '2']) cluster.at(name).restart({ hasFixedMembers: false });
       cluster.elect('0', '0 1 2');
       return cluster;
     }
@@ -163,11 +159,11 @@ describe('the first configuration', () => {
       expect(cluster.at('1').status.role).to.not.equal('leader');
     });
 
-    it('U2: the first configuration waits for the feature level, and for every server to be a voter', () => {
+    it('U2: the first configuration waits for the driver, and for every server to be a voter', () => {
       const cluster = upgraded();
       cluster.run('0 1 2');
       expect(cluster.at('0').status.configuration.index).to.equal(0);
-      cluster.start('2b', { isLegacyRelease: false }).isDiskHeld = true;
+      cluster.start('2b', { hasFixedMembers: false }).isDiskHeld = true;
       cluster.run('0 1 2b');
       cluster.at('0').step({ type: 'upgradeMembership' });
       cluster.run('0 1 2b');

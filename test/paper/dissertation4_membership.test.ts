@@ -406,13 +406,6 @@ describe('dissertation, chapter 4: membership changes', () => {
       cluster.run('0 1 2b');
       expect(leader.members).to.equal('0 1 2b');
     });
-
-    it('never promotes a directory of a release without configurations', () => {
-      const cluster = MembershipCluster.running(3);
-      cluster.start('2b', { isLegacyRelease: true });
-      cluster.run('0 1 2b');
-      expect(cluster.at('0').members).to.equal('0 1 2');
-    });
   });
 
   describe('C7: a change needs a live majority of the new configuration', () => {

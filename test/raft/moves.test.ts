@@ -41,14 +41,14 @@ describe('a server with another list of servers', () => {
   });
 
   it('is followed when both have the same name and the same id, whatever the size of their files', () => {
-    const named = (nameHash: string) => ({ isNamed: true, nameHash, configuration: 1 });
+    const named = (nameHash: string) => ({ nameHash, configuration: 1 });
     expect(answer(member('X', 'mine'), named('name'), { nameHash: 'name' })).to.equal('heartbeatResponse');
     expect(answer(member('X', 'mine'), named('copy'), { nameHash: 'name' })).to.equal('roster');
-    expect(answer(member('X', 'mine'), { isNamed: true })).to.equal('roster');
+    expect(answer(member('X', 'mine'), { nameHash: 'name' })).to.equal('roster');
   });
 
   it('is joined by a new directory with the same name, once an operator has changed the members', () => {
-    const named = { isNamed: true, nameHash: 'name', configuration: 1 };
+    const named = { nameHash: 'name', configuration: 1 };
     expect(answer(null, named, { nameHash: 'name' })).to.equal('roster');
     expect(answer(null, { ...named, isReconfigured: true }, { nameHash: 'name' })).to.equal(
       'heartbeatResponse',

@@ -442,9 +442,9 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'mb41',
-    title: 'U1: a cluster with an older release is bootstrapped by a configuration',
+    title: 'U1: a cluster with a server in memory is bootstrapped by a configuration',
     source: rules,
-    edits: [{ file: membership, find: 'this.bootstrap.hasLegacyPeer || ', replace: '' }],
+    edits: [{ file: membership, find: 'this.bootstrap.hasPeerInMemory || ', replace: '' }],
   },
   {
     id: 'mb42',
@@ -453,14 +453,14 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: changes,
-        find: 'progress?.isVoter === true && progress.knowsConfigurations',
-        replace: 'progress?.knowsConfigurations === true',
+        find: 'progress?.isVoter === true ? progress.directory',
+        replace: 'progress !== undefined ? progress.directory',
       },
     ],
   },
   {
     id: 'mb43',
-    title: 'U2: a cluster gets a configuration before its feature level has risen',
+    title: 'U2: a cluster gets a configuration before the driver allows it',
     source: rules,
     edits: [
       {
@@ -493,11 +493,5 @@ export const membershipMutations: readonly Mutation[] = [
         replace: ".change?.kind === 'vacate'",
       },
     ],
-  },
-  {
-    id: 'mb46',
-    title: 'a removal raises the feature level although only the older server could commit that',
-    source: 'ours, seen in the simulator',
-    edits: [{ file: 'src/server/upgrade/levels.ts', find: 'hasMajority && ', replace: '' }],
   },
 ];

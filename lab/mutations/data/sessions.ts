@@ -44,7 +44,7 @@ export const sessionMutations: readonly Mutation[] = [
     edits: [
       {
         file: state,
-        find: '      this.sessions.records(level),\n',
+        find: '      this.sessions.records(),\n',
         replace: '',
       },
     ],

@@ -7,6 +7,7 @@ const records = 'src/server/storage/records.ts';
 const segments = 'src/server/storage/logFiles.ts';
 const snapshots = 'src/server/storage/snapshotFiles.ts';
 const directory = 'src/server/storage/directory.ts';
+const levels = 'src/server/upgrade/levels.ts';
 const migrate = 'src/server/upgrade/leveldb/migrate.ts';
 
 /** The data directory. */
@@ -365,5 +366,26 @@ export const storageMutations: readonly Mutation[] = [
     storage,
     'await this.makeFitFor(this.levelIn(first));',
     '',
+  ),
+  mutation(
+    'lv13',
+    "every leader's raise of the level sets the budget of the history",
+    levels,
+    '...(isNewCluster && { historyBytes: HISTORY_BYTES }),',
+    'historyBytes: HISTORY_BYTES,',
+  ),
+  mutation(
+    'lv14',
+    'the requests of a release below the lowest level are accepted',
+    levels,
+    'this.requireUnfenced(request.from);',
+    '',
+  ),
+  mutation(
+    'lv15',
+    'an older release is accepted until the log is applied',
+    levels,
+    'if (level >= this.current) this.fenced',
+    'if (level >= this.options.level.current) this.fenced',
   ),
 ];

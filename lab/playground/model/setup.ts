@@ -60,7 +60,7 @@ export function settingsOf(
     serverCount: servers,
     // The members never change here. A bootstrap with a configuration takes another round of messages, after which
     // the links of earlier releases would show other runs.
-    raft: { ...defaultRaftConfig, paperElections: isPaper, tailEntriesMax: 0, isLegacyRelease: true },
+    raft: { ...defaultRaftConfig, paperElections: isPaper, tailEntriesMax: 0, hasFixedMembers: true },
     tickMs: TICK_MS,
     deferredTicksMax: 0,
     electionMinTicks: defaultRaftConfig.electionMinTicks,

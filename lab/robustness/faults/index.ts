@@ -4,7 +4,7 @@ import { collection } from './collection.js';
 import { crash } from './crash.js';
 import { enableTls } from './enableTls.js';
 import type { Fault } from './fault.js';
-import { featureLevel } from './featureLevel.js';
+import { mixedReleases } from './mixedReleases.js';
 import { fullDisk } from './fullDisk.js';
 import { followerRestart, leaderRestart } from './gracefulRestart.js';
 import { handshakes } from './handshakes.js';
@@ -48,7 +48,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   'enable-tls': enableTls,
   rotation,
   upgrade,
-  'feature-level': featureLevel,
+  'mixed-releases': mixedReleases,
   'leader-crash': leaderCrash,
   'leader-kill': leaderKill,
   'leader-pause': leaderPause,

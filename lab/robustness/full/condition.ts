@@ -16,7 +16,7 @@ const UNSUITABLE: Readonly<Record<string, string>> = {
   undo: 'it needs its whole history',
   authors: 'it needs the history',
   upgrade: 'older releases do not survive a full store',
-  'feature-level': 'older releases do not survive a full store',
+  'mixed-releases': 'older releases do not survive a full store',
 };
 
 /** The reason if a workload or a fault of the plan does not apply to a full store. */

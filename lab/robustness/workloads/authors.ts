@@ -8,7 +8,6 @@ import { atEnd, LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import { until } from '../../cluster/waiting.js';
 import type { Testbed } from '../testbed.js';
-import { hasOlderRelease } from './undo.js';
 import { slowdown, type Workload } from './workload.js';
 
 /** Each name is written through one API, by all senders in turn. The value says who has sent it. */
@@ -66,8 +65,7 @@ export const authors: Workload = {
       async verify() {
         await runner.end();
         for (const id of bed.members) await checkReplica(id);
-        const mayLack = hasOlderRelease(bed) && !bed.flags.includes('--level-after');
-        assert.ok(counts.withAuthor > 0 || mayLack, 'no author was recorded');
+        assert.ok(counts.withAuthor > 0, 'no author was recorded');
         return counts;
       },
     };
@@ -87,16 +85,12 @@ async function versionsAt(bed: Testbed, id: number, of: NameSpace, name: string)
   return versions.filter(({ revision }) => revision >= oldest).reverse();
 }
 
-/** Only the versions from before an upgrade has raised the feature level may lack an author. */
 function requireAuthors(bed: Testbed, versions: readonly Version[], id: number): readonly Version[] {
-  let mayLack = hasOlderRelease(bed);
   for (const version of versions) {
     const { author, note = '', revision } = version;
     const [role, sent] = (
       'hashlist' in version ? version.hashlist : 'value' in version ? version.value : []
     ) as string[];
-    mayLack &&= author === undefined;
-    if (mayLack) continue;
     // While a cluster switches to tokens, some servers still ignore them.
     const isSwitching = [...bed.plan.faults, ...bed.plan.during].includes('enable-tls');
     const hasToken = bed.plan.secure || (isSwitching && author?.kind === 'token');

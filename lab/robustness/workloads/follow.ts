@@ -21,7 +21,6 @@ import { until } from '../../cluster/waiting.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { clientOf } from './libraryClients.js';
-import { hasOlderRelease } from './undo.js';
 import { slowdown, type Workload } from './workload.js';
 
 const NAMES = ['a', 'b', 'c', 'd/e', 'd/f'].map((name) => `follow/${name}`);
@@ -142,7 +141,7 @@ class Backup {
     const hasCaughtUp = async (): Promise<boolean> => {
       if (this.restorable().at(-1) === reads.at(-1)) return true;
       // After a gap, only the later revisions can be restored.
-      if (readCatalog(this.directory).periods.length > 1 || hasOlderRelease(bed))
+      if (readCatalog(this.directory).periods.length > 1)
         reads.push(await client.getRecords({ files: NAMES, keys: NAMES }));
       return this.restorable().length > 0 && this.mayHaveGaps;
     };
@@ -167,12 +166,7 @@ class Backup {
   /** Other workloads can overrun the history, and a full disk discards it. */
   private get mayHaveGaps(): boolean {
     const { workloads, faults, during, full } = this.bed.plan;
-    return (
-      workloads.length > 1 ||
-      full !== undefined ||
-      hasOlderRelease(this.bed) ||
-      [...faults, ...during].includes('full-disk')
-    );
+    return workloads.length > 1 || full !== undefined || [...faults, ...during].includes('full-disk');
   }
 
   private startFollower(): void {

@@ -41,7 +41,7 @@ export const undo: Workload = {
       files_bytes: HISTORY_BYTES,
       files_for_ms: RETENTION_MS,
       keys_bytes: keys.bytes_max === 0 && !bed.plan.workloads.includes('etcd') ? HISTORY_BYTES : undefined,
-      keys_for_ms: hasOlderRelease(bed) ? undefined : RETENTION_MS,
+      keys_for_ms: RETENTION_MS,
     });
     const counts = { writes: 0, reads: 0, readsAtTimes: 0, reverts: 0, compacted: 0 };
     const acknowledged = (): number => counts.writes;
@@ -60,12 +60,6 @@ export const undo: Workload = {
     };
   },
 };
-
-export function hasOlderRelease({ plan }: Testbed): boolean {
-  return (
-    plan.faults.some((name) => name === 'upgrade' || name === 'feature-level') || plan.main !== undefined
-  );
-}
 
 class PrefixOwner {
   private readonly query;
@@ -139,7 +133,6 @@ class PrefixOwner {
       `revision ${revision}`,
     );
     counts.reads += 1;
-    if (hasOlderRelease(this.bed)) return;
     const { bursts, truncated } = await client.getActivity({ ...query, since: revision - 1 });
     assert.ok(
       truncated || bursts.some((burst) => burst.revision >= revision),

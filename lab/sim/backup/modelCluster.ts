@@ -98,7 +98,7 @@ export class ModelCluster {
     const node = { requireRunning: () => undefined, status: { core: { cluster: this.id, term: 1 } } };
     const log = { linearizableRead: () => Promise.resolve() };
     const service = new BackupService({ node, state: this.state }, log, { program: 'model', bucket: false });
-    return service.take(LEVEL, { principal: UNRESTRICTED, caller: NEVER_HANGS_UP }, (begin) =>
+    return service.take({ principal: UNRESTRICTED, caller: NEVER_HANGS_UP }, (begin) =>
       writeFileSync(path, Buffer.concat([...begin(() => undefined)].filter((piece) => piece !== undefined))),
     );
   }

@@ -9,7 +9,6 @@ import {
   type Step,
   type TransactionOutcome,
 } from '../../../src/protocol/records.js';
-import { hasFeature } from '../../../src/protocol/levels.js';
 import { ChangeReader, type ReadLimits } from '../../../src/server/revisions/changeReader.js';
 import { attachValues } from '../../../src/server/stateMachine/entry/forms.js';
 import type { Command, ClientChange } from '../../../src/server/stateMachine/commandTable.js';
@@ -107,11 +106,11 @@ export class RevisionClient {
     return !this.world.isHealed;
   }
 
-  /** Waits for feature level 3, as the services do before they propose a command of that level, or until the faults end. */
+  /** Waits for feature level 3, below which an older leader ignores some transactions, or until the faults end. */
   async reachHistoryLevel(): Promise<void> {
     for (let isReached: boolean | undefined; isReached === undefined && !this.world.isHealed;)
-      isReached = await this.attempt(0, ({ reader, limits }) =>
-        reader.reachHistoryLevel(limits).then(() => true),
+      isReached = await this.attempt(0, ({ process }) =>
+        Promise.resolve(process.state.level.has('history') || undefined),
       );
   }
 
@@ -136,9 +135,8 @@ export class RevisionClient {
   async propose(command: Command): Promise<CommandResult> {
     const text = encodeCommand(command);
     for (;;) {
-      const result = await this.attempt(0, async ({ process, reader, limits }) => {
-        if (!reader.isEnabled) await reader.readWithRevisions(limits);
-        // A server that has yet to apply the level sends the plain form, so any retry may have the other form.
+      const result = await this.attempt(0, async ({ process, limits }) => {
+        // An older leader logs the plain form until its level has risen, so any retry may have the other form.
         const attached = process.state.level.has('attachments') ? attachValues(command) : undefined;
         const sent = attached !== undefined && this.random.chance(0.7) ? attached : text;
         const { promise, cancel } = process.router.propose(
@@ -189,8 +187,7 @@ export class RevisionClient {
       onEnd.push(time.after(breaks ? 30 * random.next() : waitMs + timeoutMs + SILENCE_MS, hangUp));
       time.after(LATENCY_MAX_MS * random.next(), () => {
         const { process } = server;
-        // Releases before 0.4 do not have these calls.
-        if (process === undefined || !hasFeature(server.level, 'revisions')) {
+        if (process === undefined) {
           end();
           return;
         }

@@ -96,8 +96,8 @@ export function generateSyncPlan(
     drive: generateDrive(drives, id, faultKinds, profile),
   });
   const feed = new Prng(seed).fork(FEED_FORK);
-  // Clients read the whole map until the feature level has risen, and the change feed from then on.
-  const levels = feed.chance(0.8) ? { levels: { older: [], afterMs: feed.pick([0, 0, 3_000]) } } : {};
+  // Without feature levels there is no change feed, as in other implementations, and clients read the whole map.
+  const levels = feed.chance(0.8) ? { levels: { older: [], afterMs: 0 } } : {};
   return {
     cluster: { ...cluster, ...levels, sessionsMax: SESSIONS_PLENTY, clients: [] },
     profile,

@@ -352,7 +352,7 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
       );
     const content = contentText({ header: backup.header, files: files.size, keys: keys.size }, result.blocks);
     print(`restored ${content} as the new cluster ${result.cluster}`);
-    print(describeTimeline(result.firstRevision, result.level));
+    print(describeTimeline(result.firstRevision));
     print(whatToDo(config, id, flags, directories.size < withoutPlaceholders(cluster.servers).length));
     requireContents(
       await namesUsing([files.list()], result.absent),

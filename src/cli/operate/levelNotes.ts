@@ -1,4 +1,5 @@
 import type { ServerStatus } from '../../client/index.js';
+import { describeFencing, LEVEL_MIN } from '../../protocol/levels.js';
 
 /**
  * Describes a rolling upgrade in progress: which servers hold the feature level back, which are fenced, and when the
@@ -7,14 +8,15 @@ import type { ServerStatus } from '../../client/index.js';
 export function levelNotes(statuses: readonly ServerStatus[], leader: ServerStatus | undefined): string[] {
   const newest = Math.max(0, ...statuses.map(({ programLevel = 0 }) => programLevel));
   const level = Math.max(0, ...statuses.map(({ clusterLevel = 0 }) => clusterLevel));
+  const required = Math.max(level, LEVEL_MIN);
   const common = Math.min(...statuses.map(({ programLevel = 0 }) => programLevel));
   const older = statuses.filter(({ programLevel = 0 }) => programLevel < newest);
   const silent = (leader?.levelHeldBackBy ?? []).filter((id) => !older.some((status) => status.id === id));
   const seconds = leader?.levelRisesInSeconds ?? -1;
   return [
     ...older.map(({ id, programLevel = 0 }) =>
-      programLevel < level
-        ? `server ${id}: runs an older version, and is fenced at feature level ${level}: start the newer version there`
+      programLevel < required
+        ? `server ${id}: ${describeFencing(required)}`
         : `server ${id}: runs an older version, and holds the cluster at level ${programLevel}`,
     ),
     ...silent.map(

@@ -67,7 +67,7 @@ async function run(
     const members = withoutPlaceholders(cluster.servers).map(({ id }) => id);
     const recovery = await recoveryOf(stored, server.id, members, { firstRevision, reader: storage.reader });
     await writeFirstSnapshot(storage, recovery.snapshot, recovery.identity);
-    print(describeTimeline(recovery.firstRevision, recovery.level));
+    print(describeTimeline(recovery.firstRevision));
     print(withCluster(whatToDo(server.id, members.length)));
   } finally {
     await new Promise((resolve) => storage.close(resolve));

@@ -30,8 +30,8 @@ export function isBound({ cluster, standing }: Sender): boolean {
  *         (`Leader.committedWith`, `Leader.endBootstrap`).
  */
 export class Bootstrap {
-  /** Whether a peer is known to run without a data directory, or to run a release without configurations. */
-  hasLegacyPeer = false;
+  /** Whether a peer is known to run without a data directory. */
+  hasPeerInMemory = false;
   /** The directory that each peer was last seen with, and the last term in which it voted for this server. */
   private readonly seen = new Map<NodeId, { readonly directory: string; readonly votedIn: number }>();
 
@@ -40,7 +40,7 @@ export class Bootstrap {
   /** Records the sender of a message that arrives before this directory is bound. */
   heard(message: Message): void {
     const { from, sender, term } = message;
-    if (sender?.configuration === undefined) this.hasLegacyPeer = true;
+    if (sender?.configuration === undefined) this.hasPeerInMemory = true;
     // Rule F1: a directory that waits to join calls itself a learner.
     if (sender?.standing !== 'founder') return;
     // A second process of the same server must not displace the directory whose vote was counted.

@@ -47,7 +47,7 @@ export class MembershipChanges {
   /** The operator's request that is waiting, and the number of ticks for which it has waited. */
   private request: ChangeRequest | null = null;
   private requestTicks = 0;
-  /** Whether a cluster without a configuration should get one, which depends on its feature level. */
+  /** Whether a cluster without a configuration should get one. */
   private isUpgradeDue = false;
   /** The read round that confirms these proposals, and its age in ticks. */
   private confirmation: { readonly proposals: string; readonly round: number; ticks: number } | null = null;
@@ -144,9 +144,8 @@ export class MembershipChanges {
       const command = this.membership.admitCommand(id, newcomer);
       return command === undefined ? undefined : { kind: 'admit', command, next: null, newcomer };
     }
-    const { directory, knowsConfigurations } = newcomer;
-    if (directory === null || !knowsConfigurations || configuration.retired.includes(directory))
-      return undefined;
+    const { directory } = newcomer;
+    if (directory === null || directory === '' || configuration.retired.includes(directory)) return undefined;
     const isTaken = memberOf(configuration, id)?.directory !== null;
     return {
       ...this.proposalOf(isTaken ? { kind: 'vacate', id } : { kind: 'promote', id, directory }),
@@ -172,7 +171,7 @@ export class MembershipChanges {
     const { followers } = this.leader;
     const directoryOf = (id: NodeId): string | null => {
       const progress = followers.get(id);
-      return progress?.isVoter === true && progress.knowsConfigurations ? progress.directory : null;
+      return progress?.isVoter === true ? progress.directory : null;
     };
     const excused = this.request?.change.kind === 'add' ? undefined : this.request?.change.id;
     if (this.state.peers.some((peer) => peer !== excused && directoryOf(peer) === null)) return undefined;

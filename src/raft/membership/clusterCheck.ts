@@ -2,22 +2,21 @@
 import type { RaftConfig } from '../config.js';
 import type { Sender } from '../types.js';
 
-/** Version 0.1 had no cluster ids. A migrated cluster gets this prefix plus its size, so its id is not unique. */
+/** A cluster that was migrated from LevelDB gets this prefix plus its size, so its id is not unique. */
 export const MIGRATED = '26f7e91-';
 
 /** What identifies a server's cluster apart from its cluster file. */
-type ClusterClaim = Pick<Sender, 'cluster' | 'isNamed' | 'nameHash'>;
+type ClusterClaim = Pick<Sender, 'cluster' | 'nameHash'>;
 
 /**
  * Whether the cluster id proves that two servers belong together even though their cluster files differ, as they do
  * after a move or a change of members. A directory learns the id only from a server whose cluster file it accepts.
  *
  * A cluster name allows copies of all directories to run at other addresses with the same cluster id as the originals,
- * so the names must be equal too. Releases up to 0.3 send no `nameHash`; their name is part of the peer-list hash.
+ * so the names must be equal too.
  */
 export function haveSameClusterId(local: ClusterClaim, other: ClusterClaim): boolean {
-  if (local.nameHash !== other.nameHash || (other.isNamed === true && other.nameHash === undefined))
-    return false;
+  if (local.nameHash !== other.nameHash) return false;
   return local.cluster !== null && local.cluster === other.cluster && !local.cluster.startsWith(MIGRATED);
 }
 

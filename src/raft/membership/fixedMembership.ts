@@ -1,6 +1,6 @@
 // The membership of a cluster whose servers are fixed by its cluster file. It applies while the log holds no
-// configuration: in memory, which is the default, in clusters that mix in-memory and durable servers, and until an upgraded
-// cluster has reached feature level 2. Its rules must not change, because releases up to 0.3 know no others.
+// configuration: in memory, which is the default, in clusters that mix in-memory and durable servers, and in the old
+// directories of a cluster until all of its servers have been up together.
 //
 // Rule U1: the members are the servers of the cluster file. A `cluster` entry names the directories of the bootstrap,
 // and an `admit` entry names a server's new directory. A directory counts if the newest of these entries for its server

@@ -80,7 +80,7 @@ export class Membership {
     this.followCommitted();
     if (known === null) return;
     this.stored.update({ starts: known.starts + 1, run: generateId() });
-    if (config.isLegacyRelease !== true) this.fixed.convertRecovered();
+    this.fixed.convertRecovered();
   }
 
   /** The identity of this server's data directory; null for an in-memory server. */
@@ -115,8 +115,8 @@ export class Membership {
   }
 
   /**
-   * Rules C1 and C2, for the server that is asked: whether it may vote, or accept a conditional commit. A candidate of
-   * release 0.3 counts every vote, so a request that names no directory is answered by that release's rule.
+   * Rules C1 and C2, for the server that is asked: whether it may vote, or accept a conditional commit. A request
+   * that names no directory comes from a server without a configuration, and is answered by rule U1.
    */
   isAddressee({ addressee }: RequestMessage): boolean {
     if (this.isBarred) return false;
@@ -185,8 +185,6 @@ export class Membership {
     };
     if (level !== undefined) sender.level = level;
     if (identity === null) return sender;
-    if (nameHash !== undefined) sender.isNamed = true;
-    if (config.isLegacyRelease === true) return sender;
     sender.configuration = configuration.index;
     if (nameHash !== undefined) sender.nameHash = nameHash;
     if (configuration.isReconfigured === true) sender.isReconfigured = true;
@@ -215,14 +213,14 @@ export class Membership {
     return metadata;
   }
 
-  /** The first entry of this server's term as leader: the one that bootstraps the cluster (rule F2), or a no-op. */
-  openingEntry(): [kind: Entry['kind'], command: string] {
+  /** Rule F2: the entry with which this new leader bootstraps the cluster, if it has to. */
+  bootstrapEntry(): [kind: Entry['kind'], command: string] | undefined {
     const { identity, state } = this;
-    if (identity?.standing !== 'founder' || this.clusterOfLog !== null) return ['noop', ''];
+    if (identity?.standing !== 'founder' || this.clusterOfLog !== null) return undefined;
     const first = this.bootstrap.configuration(identity.cluster ?? this.generateId(), identity.directory);
-    const isLegacy =
-      this.bootstrap.hasLegacyPeer || state.log.lastIndex > 0 || state.config.isLegacyRelease === true;
-    return isLegacy
+    const isFixed =
+      this.bootstrap.hasPeerInMemory || state.log.lastIndex > 0 || state.config.hasFixedMembers === true;
+    return isFixed
       ? ['cluster', this.fixed.bootstrapCommand(first)]
       : ['configuration', JSON.stringify(first)];
   }

@@ -21,8 +21,8 @@ export class Admission {
 
   constructor(
     private readonly memory: MemoryLimit,
-    private readonly node: Omit<RaftNode<unknown>, 'propose' | 'changeMembers' | 'receive'>,
-    state: Pick<ServiceState, 'level' | 'changedBytes'>,
+    private readonly node: Omit<RaftNode<unknown>, 'propose' | 'receive'>,
+    state: Pick<ServiceState, 'changedBytes'>,
   ) {
     const work: Budget = new Budget(
       (bytes) => Math.min(this.plan.work + bytes, memory.computeRoom(work.used)),
@@ -45,7 +45,6 @@ export class Admission {
         // Without a majority no renewal can succeed, and the log takes entries up to its own limit.
         entries: createEntriesBudget(() => (node.hasQuorum ? node.uncommittedBytes : 0)),
         heapBytesMax: () => memory.requestBytesMax,
-        valueFormat: () => (state.level.has('attachments') ? 'attachment' : 'value'),
       },
       () => this.plan,
     );

@@ -75,7 +75,6 @@ export function createBudgets(
     touchedKeys: new Budget(KEYS_IN_FLIGHT_MAX),
     scans: planned('scans'),
     heapBytesMax: () => Infinity,
-    valueFormat: () => 'value',
     waitPolicyOf: () => ({}),
     overloaded: (reason) => new ServiceError('overloaded', reason),
     ...given,

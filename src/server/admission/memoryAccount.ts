@@ -164,7 +164,7 @@ export class MemoryAccount {
 
   /** The limit of the state with a heap of this size. */
   private computeLimit(heapBytes: number): number {
-    const { stateBytesMax, heap, isDurable, state } = this.parts;
+    const { stateBytesMax, heap, isDurable } = this.parts;
     if (stateBytesMax !== undefined) return stateBytesMax;
     const quarterWith = (youngBytes: number): number =>
       Math.max(4 * MIB, Math.floor((heapBytes + youngBytes - 64 * MIB) / 4));
@@ -173,8 +173,7 @@ export class MemoryAccount {
       quarterWith(heap.totalBytesMax - heap.bytesMax),
       Math.max(quarterWith(YOUNG_BYTES), this.computeCapacity(heapBytes)),
     );
-    // Below this level, the state may reach a server that keeps its whole log on the heap.
-    if (!isDurable || !state.level.has('largeState')) return basic;
+    if (!isDurable) return basic;
     return Math.max(basic, Math.floor(STATE_SHARE * this.computeCapacity(heapBytes)));
   }
 

@@ -11,18 +11,13 @@ import { MessageError, parseFields, requestOf } from './messageCodec.js';
 /** Its length is a multiple of three, and its Base64 is short enough for V8's young generation. */
 const block = Buffer.allocUnsafeSlow(48 * 1024);
 
-/**
- * Undefined for a message that has nothing to send beside its JSON.
- * @param isAllowed whether the recipient is known to read this form, even if the message has no attachments
- */
-export function encodeBinaryRequest(message: Message, isAllowed = false): PrebuiltXml | undefined {
+/** Undefined for a message that has nothing to send beside its JSON. */
+export function encodeBinaryRequest(message: Message): PrebuiltXml | undefined {
   if (message.type === 'installSnapshot' && hasAttachments(message.data))
     return joinRequest({ ...message, data: message.data.length }, [message.data]);
   if (message.type !== 'appendEntries') return undefined;
   const beside = message.entries.map(
-    (entry) =>
-      hasAttachments(entry.command) ||
-      (isAllowed && entry.kind === 'command' && isEscapedAscii(entry.command)),
+    (entry) => hasAttachments(entry.command) || (entry.kind === 'command' && isEscapedAscii(entry.command)),
   );
   if (!beside.includes(true)) return undefined;
   const commands: ByteString[] = [];

@@ -23,7 +23,7 @@ export function checkInbound(
     guard,
     // Reads the sender's report if the node accepts the request, and adds this server's report to the response.
     reports,
-    // Notes the sender's feature level, and marks the response during an upgrade.
+    // Refuses a server whose release lacks the cluster's feature level.
     levels,
   ];
   const deliver: PeerRequestHandler['receive'] = (request, reply) => node.receive(request, reply);

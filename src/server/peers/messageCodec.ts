@@ -243,12 +243,7 @@ function senderOf(value: unknown): Sender {
   if (!isId(roster)) throw new MessageError('sender has no roster');
   const { directory, starts, run } = incarnationOf(fields);
   const sender: Mutable<Sender> = { roster, cluster, standing: known, directory, starts, run };
-  if (fields['isNamed'] === true) sender.isNamed = true;
-  if (fields['level'] !== undefined) {
-    sender.level = count(fields, 'level');
-    if (fields['isUpgrading'] === true) sender.isUpgrading = true;
-    if (fields['olderLevel'] !== undefined) sender.olderLevel = count(fields, 'olderLevel');
-  }
+  if (fields['level'] !== undefined) sender.level = count(fields, 'level');
   if (fields['configuration'] === undefined) return sender;
   sender.configuration = count(fields, 'configuration');
   if (fields['nameHash'] !== undefined) sender.nameHash = idOf(fields, 'nameHash');

@@ -32,14 +32,9 @@ const keptLong = new Map<Entry, Promise<readonly Buffer[]>>();
  * Encodes a message as an XML-RPC parameter. Returns a promise if the message holds a long entry or chunk, which is
  * encoded in slices. Each entry is encoded once for all peers, because quoting and escaping account for most of the
  * time that a leader spends on a message.
- *
- * @param readsBinary whether the recipient is known to read the form of `binaryRequests.ts`
  */
-export function messageXml(
-  message: Message,
-  readsBinary = false,
-): string | PrebuiltXml | Promise<PrebuiltXml> {
-  const binary = encodeBinaryRequest(message, readsBinary);
+export function messageXml(message: Message): string | PrebuiltXml | Promise<PrebuiltXml> {
+  const binary = encodeBinaryRequest(message);
   if (binary !== undefined) return binary;
   if (message.type === 'installSnapshot' && message.data.length > SLICE_CHARS)
     return whenReady(inSlices(jsonAsXml(jsonPieces(message))), stringOfParts);

@@ -1,5 +1,4 @@
 import { errorTable } from '../../protocol/errors.js';
-import { hasFeature } from '../../protocol/levels.js';
 import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
 import { messageOf } from '../../util/errors.js';
 import {
@@ -65,8 +64,6 @@ export class RaftLink {
   private readonly appends: OpenRequest[] = [];
   /** Settles when the last long append has been posted, which later appends must not overtake. */
   private encodingAppend: Promise<void> | undefined;
-  /** The feature level in the peer's last response; 0 after a failure, because an older version may have replaced it. */
-  private level = 0;
 
   /** @param reconnect called after an answer that may have come from the wrong server */
   constructor(
@@ -81,7 +78,7 @@ export class RaftLink {
     onLate: (response: ResponseMessage) => void,
   ): () => void {
     const isAppend = request.type === 'appendEntries';
-    const xml = messageXml(request, hasFeature(this.level, 'attachments'));
+    const xml = messageXml(request);
     const message = (isAppend ? this.encodingAppend?.then(() => xml) : undefined) ?? xml;
     if (!(message instanceof Promise)) return this.post(request, message, timeoutMs, done, onLate);
     let isGivenUp = false;
@@ -117,7 +114,6 @@ export class RaftLink {
       end();
       if (before === 'ended') return;
       const outcome = error === null ? readAnswer(request, value) : { failure: reasonOf(error) };
-      this.level = 'response' in outcome ? (outcome.response.sender?.level ?? 0) : 0;
       if (mayBeFromWrongServer(error, outcome)) this.reconnect();
       if (before === 'open') {
         if ('response' in outcome) this.speed.answered(bytes, performance.now() - startedAt);
@@ -185,7 +181,7 @@ function isBroken(error: Error | null): boolean {
   return error instanceof XmlRpcTransportError && (error.code === 'ECONNRESET' || error.code === 'EPIPE');
 }
 
-/** Covers servers of earlier releases, which only have no answer, servers of other clusters, and other programs. */
+/** Covers other servers of this cluster, servers of other clusters, and other programs. */
 function mayBeFromWrongServer(error: Error | null, outcome: SendOutcome): boolean {
   if (error === null) return 'failure' in outcome || outcome.response.type === 'refusal';
   if (error instanceof XmlRpcTransportError) return error.code === 'EHTTP' || error.code === 'EPROTO';

@@ -1,4 +1,3 @@
-import { LEVEL_OF } from '../../protocol/levels.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import type { Replica } from './replica.js';
 
@@ -17,7 +16,7 @@ export function historyDater(
   replica: Replica,
   propose: (command: Command) => Promise<unknown>,
 ): (options?: { readonly isStopping: boolean }) => void {
-  const { node, state, levels, wallClock } = replica;
+  const { node, state, wallClock } = replica;
   /** No change after this revision had been acknowledged by this time. */
   let seen = { term: 0, revision: 0, atMs: 0 };
   let isPending = false;
@@ -40,13 +39,8 @@ export function historyDater(
       seen = next;
       return;
     }
-    const hasIntervals = state.level.has('timeIntervals') || levels.risesOnDemandTo(LEVEL_OF.timeIntervals);
     isPending = true;
-    void propose(
-      hasIntervals
-        ? { type: 'dateChanges', atMs, seen: seen.revision, seenAtMs: seen.atMs }
-        : { type: 'dateHistory', atMs },
-    )
+    void propose({ type: 'dateChanges', atMs, seen: seen.revision, seenAtMs: seen.atMs })
       .then(
         () => (seen = seen.term === next.term ? next : seen),
         // The changes get a later time.

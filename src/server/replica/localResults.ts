@@ -19,7 +19,7 @@ const COMPARED_CHARS_MAX = 16 * SLICE_CHARS;
  * A change of a file waits for the leader, because testers then expect its version from the leader's `tester_getversion`.
  */
 export class LocalResults implements Calls {
-  /** Keyed by {@link bodyOf} the text, because a leader may remove the author. */
+  /** Keyed by {@link bodyOf} the text, because a leader of release 0.9 may remove the author. */
   private readonly waiting = new Map<string, (result: CommandResult) => void>();
 
   constructor(

@@ -6,8 +6,7 @@ import { GridTicker, systemClock, systemDefer } from '../../driver/clock.js';
 import { misconfiguredPeerText } from '../../driver/peerProblems.js';
 import { LeaderRouter } from '../../driver/leaderRouter.js';
 import { listeners, type NodeListener } from '../../driver/listener.js';
-import type { RaftNodeOptions } from '../../driver/nodeOptions.js';
-import type { RaftNode } from '../../driver/raftNode.js';
+import { RaftNode } from '../../driver/raftNode.js';
 import { TraceRing } from '../../driver/traceRing.js';
 import { checkInbound } from '../peers/inbound.js';
 import { MisconfiguredPeerCheck } from '../peers/misconfiguredPeers.js';
@@ -31,6 +30,7 @@ import { generateId } from '../storage/dataDirectory.js';
 import { ChecksumComparison } from './checksumComparison.js';
 import { LevelGate } from '../upgrade/levelGate.js';
 import { Levels } from '../upgrade/levels.js';
+import { raisingOnDemand } from '../upgrade/waitingLeader.js';
 import { programVersion, type ServerSetup } from '../setup.js';
 import type { CommandResult } from '../../protocol/command.js';
 import { LEVEL } from '../../protocol/levels.js';
@@ -43,17 +43,12 @@ import { WallClock } from './wallClock.js';
 
 /** This server's copy of the replicated state and the Raft node that maintains it. The services are built on this. */
 export interface Replica {
-  /** Whatever enters the log passes through `gate`, and the requests of peers through `receiver`. */
-  readonly node: Omit<RaftNode<CommandResult>, 'propose' | 'changeMembers' | 'receive'>;
-  readonly gate: Pick<LevelGate, 'propose' | 'changeMembers'>;
-  readonly levels: Pick<
-    Levels,
-    'canDowngrade' | 'tooLow' | 'fencedPeers' | 'risesOnDemandTo' | 'allowsPacking' | 'allowsAttachments'
-  >;
+  /** Every command passes through `gate`, and the requests of peers through `receiver`. */
+  readonly node: Omit<RaftNode<CommandResult>, 'propose' | 'receive'>;
+  readonly gate: LevelGate;
+  readonly levels: Pick<Levels, 'fencedPeers' | 'requireUnfenced'>;
   readonly wallClock: Pick<WallClock, 'now'>;
   readonly linkTimes: Pick<LinkTimes, 'windowOf'>;
-  /** See {@link LevelGate.raiseIfDue}. */
-  readonly raiseIfDue: () => void;
   /** Forwards calls to the current leader. */
   readonly router: LeaderRouter<CommandResult>;
   readonly state: ServiceState;
@@ -115,7 +110,7 @@ export function buildReplica(
   const slowDisks = new SlowDisks(options.electionMaxMs);
   const linkTimes = new LinkTimes(() => performance.now());
   const peerPause = new PeerPause(options, state, systemClock);
-  const followers = [(): void => gate.raiseIfBootstrapping(), (): void => router.reconsider()];
+  const followers = [(): void => router.reconsider()];
   const changed = (): void => followers.forEach((follow) => follow());
   const listener = listeners(
     [
@@ -132,6 +127,7 @@ export function buildReplica(
       {
         roleChanged: changed,
         lifecycleChanged: changed,
+        configurationChanged: (configuration) => levels.follow(configuration),
         // A cache must not keep the old state alive beside the new one.
         stateDropped: () => {
           memory.guard.dropCaches();
@@ -148,10 +144,10 @@ export function buildReplica(
   const checksums = new ChecksumComparison(state.results, log);
   const wallClock = new WallClock();
   const reports = peerReportsOf(state, checksums, elections, slowDisks, wallClock, memory);
-  const nodeOptions: RaftNodeOptions<CommandResult> = {
-    raft,
+  const node = new RaftNode<CommandResult>({
+    raft: { ...raft, level: levels.highest, openingCommand: levels.openingCommand },
     storage: stored.storage,
-    transport: peers.guard.sending(reports.sending(peers.transport)),
+    transport: levels.watching(peers.guard.sending(reports.sending(peers.transport))),
     cutLinks: peers.cutLinks,
     stateMachine: state,
     stateLimit: stored.stateLimit,
@@ -176,16 +172,13 @@ export function buildReplica(
     replyAfter: options.replyAfter,
     waitingCallsMax: options.waitingCallsMax,
     listener,
-  };
-  const gate = new LevelGate(
-    nodeOptions,
-    levels,
-    (level) => log.info(`the cluster is at feature level ${level}: older versions can no longer take part`),
-    state,
+  });
+  const gate = new LevelGate(node, levels, (level) =>
+    log.info(`the cluster is at feature level ${level}: older versions can no longer take part`),
   );
-  const { node } = gate;
   peers.attach(node);
-  const router = new LeaderRouter(node, gate, new LocalResults(peers.leaderCalls, state), systemClock, {
+  const leaderCalls = new LocalResults(raisingOnDemand(peers.leaderCalls, state.level), state);
+  const router = new LeaderRouter(node, gate, leaderCalls, systemClock, {
     callsMax: options.waitingCallsMax,
     charsMax: options.uncommittedBytesMax,
   });
@@ -214,7 +207,6 @@ export function buildReplica(
       wallClock,
       linkTimes,
     },
-    raiseIfDue: () => gate.raiseIfDue(),
     salt: randomSessionDigits(),
     hooks: reportingHooks(node, (line) => log.info(line)),
     status: {
@@ -292,12 +284,11 @@ function statusSource(
       stateBytesMax: memory.account.stateBytesMax,
     }),
     levels: () => {
-      const isReported = node.isLeader && levels.isAwaited;
-      const risesInMs = isReported ? levels.risesInMs : undefined;
+      const risesInMs = node.isLeader ? levels.risesInMs : undefined;
       return {
         programLevel: LEVEL,
         clusterLevel: state.level.current,
-        levelHeldBackBy: isReported ? levels.heldBackBy : [],
+        levelHeldBackBy: node.isLeader ? levels.heldBackBy : [],
         levelRisesInSeconds: risesInMs === undefined ? -1 : Math.ceil(risesInMs / 1000),
         resultSums: state.results.sums,
       };

@@ -22,10 +22,7 @@ export interface StateCounts {
 interface LevelStatus {
   readonly programLevel: number;
   readonly clusterLevel: number;
-  /**
-   * Only a leader reports these two, during a rolling upgrade or when raising the level is overdue. Otherwise they are
-   * empty and -1.
-   */
+  /** Only a leader reports these two, while the level has yet to rise. Otherwise they are empty and -1. */
   readonly levelHeldBackBy: readonly number[];
   readonly levelRisesInSeconds: number;
   readonly resultSums: readonly StateChecksum[];

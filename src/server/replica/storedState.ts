@@ -107,7 +107,7 @@ export async function openStorage(
   if (kept !== null)
     log.info(
       { kept },
-      'migrated the data directory of release 0.1; the old database is kept until you remove it',
+      'migrated the data directory from LevelDB; the old database is kept until you remove it',
     );
   const disk = new DiskWatch(dataDir);
   const { storage, isEmpty } = await openDirectory(cluster, server, dataDir, clusterName, disk.segmentSizes);

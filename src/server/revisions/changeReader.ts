@@ -4,7 +4,6 @@ import { asNotDone, type RoutedResult } from '../../driver/leaderRouter.js';
 import { type Caller, waitFor } from '../../driver/pendingRequests.js';
 import { type CommandResult, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { LEVEL_OF } from '../../protocol/levels.js';
 import type { ChangePage, NameSpace } from '../../protocol/records.js';
 import { completed, type Sliced } from '../../util/slices/sliced.js';
 import { InputError } from '../../protocol/inputError.js';
@@ -56,9 +55,6 @@ export interface ReadLimits {
   readonly caller: Caller;
 }
 
-/** Has no effect. Before the leader appends it, the leader raises the feature level to 3, or explains why it cannot. */
-const REQUEST_HISTORY_LEVEL: Command = { type: 'renewLeases', ids: [] };
-
 /** Linearizable reads by revision, on any server. Keeps no state per reader between calls. */
 export class ChangeReader {
   /** The jobs that build the indexes. Readers share them, but a change feed does not wait for the sorting of names. */
@@ -66,37 +62,17 @@ export class ChangeReader {
 
   constructor(private readonly parts: ReaderParts) {}
 
-  /** Whether this server has applied the entry that enabled revisions. */
-  get isEnabled(): boolean {
-    return this.parts.state.level.has('revisions');
-  }
-
   /**
    * A linearizable read: resolves when the local state may be read, and has revisions.
    * @throws ServiceError, always with the outcome `notDone`
    */
   async readWithRevisions(limits: ReadLimits): Promise<void> {
-    const { log } = this.parts;
+    const { log, state } = this.parts;
     await log.linearizableRead(limits);
-    if (this.isEnabled) return;
-    // Before the leader appends a command of level 2, it raises the level, or explains why it cannot.
+    if (state.revisions.isEnabled) return;
+    // A leader of release 0.9 enables revisions for this command, or explains why it cannot.
     await this.beginTimeline(limits);
     await log.linearizableRead(limits);
-  }
-
-  /**
-   * Resolves once this server has applied the feature level of history and leases.
-   * @throws ServiceError, always with the outcome `notDone`
-   */
-  async reachHistoryLevel(limits: ReadLimits): Promise<void> {
-    const { state, log } = this.parts;
-    await this.proposeAtLevel(REQUEST_HISTORY_LEVEL, LEVEL_OF.history, limits);
-    if (!state.level.has('history')) await log.linearizableRead(limits);
-  }
-
-  /** Raises the feature level for a retention time of keys, with a command that has no effect. */
-  reachRetentionLevel(limits: ReadLimits): Promise<void> {
-    return this.proposeAtLevel({ type: 'compactForEtcd', revision: 0, atMs: 0 }, LEVEL_OF.retention, limits);
   }
 
   /**
@@ -168,31 +144,13 @@ export class ChangeReader {
   }
 
   /** Opens a timeline, unless one is open. @throws ServiceError, always with the outcome `notDone` */
-  beginTimeline(limits: ReadLimits): Promise<void> {
-    return this.proposeAtLevel(
-      { type: 'beginTimeline', id: this.parts.generateId() },
-      LEVEL_OF.revisions,
-      limits,
-    );
-  }
-
-  private async proposeAtLevel(command: Command, level: number, limits: ReadLimits): Promise<void> {
-    const { log, state } = this.parts;
+  async beginTimeline(limits: ReadLimits): Promise<void> {
+    const { log, generateId } = this.parts;
     try {
-      const { result } = await log.proposeIdempotent(command, limits);
-      // `beginTimeline` is also refused while a timeline is open, so the level decides.
-      if (result === 'refused' && state.level.current < level) await log.linearizableRead(limits);
-      if (result === 'refused' && state.level.current < level)
-        throw levelTooLow(level, 'the cluster has not reached it');
+      await log.proposeIdempotent({ type: 'beginTimeline', id: generateId() }, limits);
     } catch (error) {
-      // An older leader rejects the forwarded command as invalid.
-      if (error instanceof InputError)
-        throw levelTooLow(level, 'the leader runs an older version; start this version on every server');
       throw error instanceof ServiceError && error.outcome === 'unknown'
-        ? asNotDone(
-            error,
-            `${level === LEVEL_OF.revisions ? 'revisions' : 'history and leases'} are not available yet`,
-          )
+        ? asNotDone(error, 'revisions are not available yet')
         : error;
     }
   }
@@ -210,10 +168,6 @@ export class ChangeReader {
 
 function tooBusy(): ServiceError {
   return new ServiceError('overloaded', 'the pages of other readers came first; try again later');
-}
-
-function levelTooLow(level: number, reason: string): ServiceError {
-  return new ServiceError('levelTooLow', `this call needs feature level ${level}, and ${reason}`);
 }
 
 /** Translates the errors of a cursor. */

@@ -1,11 +1,9 @@
 import type { SnapshotReader } from '../../driver/stateMachine.js';
 import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '../../protocol/backupFormat.js';
-import { BACKUP_LEVEL_MAX } from '../../protocol/levels.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { hasFeature } from '../../protocol/levels.js';
-import { InputError } from '../../protocol/inputError.js';
 import { partsOfText } from '../../util/slices/sliced.js';
 import type { StatusSource } from '../replica/statusSource.js';
+import { BACKUP_LEVEL } from '../stateMachine/features.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { RequestContext } from './context.js';
 import { requireLevel } from './permissions.js';
@@ -40,12 +38,10 @@ export class BackupService {
   /**
    * Makes a linearizable read, and passes the backup to `send`. The view of the state is released after the last piece,
    * when the client hangs up, or when the old values that it keeps alive fill the heap.
-   * @param levelMax the highest feature level that the client can read
    * @param send calls `begin` synchronously, or not at all if the client wants no content; `begin` takes the function
    *   that cuts the client off
    */
   async take(
-    levelMax: number,
     context: RequestContext,
     send: (begin: (cutOff: () => void) => BackupPieces) => void,
   ): Promise<void> {
@@ -53,14 +49,6 @@ export class BackupService {
     const { node, state } = this.replica;
     await this.log.linearizableRead(context);
     node.requireRunning();
-    if (state.backupLevel > levelMax) {
-      const reason = !hasFeature(state.backupLevel, 'history')
-        ? ''
-        : 'the store holds leases or binary values or names, so ';
-      throw new InputError(
-        `${reason}this backup needs feature level ${state.backupLevel}, and the caller reads only ${levelMax}; save it with version ${this.server.program}`,
-      );
-    }
     if (this.inFlight >= IN_FLIGHT_MAX)
       throw new ServiceError(
         'overloaded',
@@ -69,7 +57,7 @@ export class BackupService {
     send((cutOff) => {
       // Both are taken synchronously, so that the header describes exactly this state.
       const header = this.header();
-      const reader = state.frozenView(CHUNK_CHARS, Math.min(levelMax, BACKUP_LEVEL_MAX));
+      const reader = state.frozenView(CHUNK_CHARS, BACKUP_LEVEL);
       this.inFlight += 1;
       let isReleased = false;
       const release = (): void => {

@@ -12,7 +12,6 @@ interface Subfolder {
 /** A file or a key in a folder. */
 interface NameEntry {
   readonly name: string;
-  /** 0 below feature level 2. */
   readonly revision: number;
   /** Only for a file. */
   readonly version?: number;
@@ -31,7 +30,7 @@ export interface FolderPage {
   readonly next: string | null;
 }
 
-/** A file or a key as this server has it. Its revision is 0 below feature level 2. */
+/** A file or a key as this server has it. */
 export interface StoredRecord {
   readonly record: NamedRecord;
   readonly expiresInMs?: number;

@@ -1,9 +1,7 @@
 import type { Principal } from '../../config/tokensFile.js';
 import { Deadline } from '../../driver/deadline.js';
 import { waitFor } from '../../driver/pendingRequests.js';
-import type { CommandResult, HashList } from '../../protocol/command.js';
-import { notTaken } from '../../protocol/errors.js';
-import { InputError } from '../../protocol/inputError.js';
+import type { HashList } from '../../protocol/command.js';
 import type { Piece } from '../../util/budget.js';
 import { isGranted } from '../../util/grants.js';
 import { whenReady } from '../../util/slices/inSlices.js';
@@ -11,14 +9,12 @@ import { FREE_REPLY_BYTES } from '../../wire/replyMemory.js';
 import type { Replica } from '../replica/replica.js';
 import type { ChangeWaiters } from '../revisions/changeWaiters.js';
 import { referToStored } from '../revisions/referredValues.js';
-import type { ClientChange } from '../stateMachine/commandTable.js';
 import { commandOf } from '../stateMachine/entry/encode.js';
 import type { FileList } from '../stateMachine/fileMetadata.js';
 import { requireKnown } from './commandResults.js';
 import type { RequestContext } from './context.js';
 import { forgetDeleted, type Purge } from './forgetting.js';
 import { requireLevel, requireAnyPrefix, permits, requireName } from './permissions.js';
-import { NOT_FORWARDABLE } from './proposals.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';
 
@@ -39,7 +35,7 @@ function memoryOf(list: FileList): Piece {
 /** The operations on the file map. Unless stated otherwise, a follower performs them only if the context says `forward`. */
 export class FileService {
   constructor(
-    private readonly replica: Pick<Replica, 'node' | 'state' | 'levels' | 'salt' | 'wallClock'>,
+    private readonly replica: Pick<Replica, 'node' | 'state' | 'salt' | 'wallClock'>,
     private readonly log: ReplicatedLog,
     private readonly waiters: Pick<ChangeWaiters, 'wait'>,
   ) {}
@@ -83,7 +79,7 @@ export class FileService {
     // Only a request id makes it safe to forward the update, because a forwarded command may be sent twice.
     const proposed =
       this.forwards(context) && context.request !== undefined
-        ? this.forward(change, context)
+        ? this.log.propose(change, context)
         : this.log.proposeAsLeader(commandOf(change, loggedRequest(context)), context);
     return proposed.then((result) => requireKnown(result) === 'applied');
   }
@@ -151,17 +147,5 @@ export class FileService {
     return this.forwards(context)
       ? this.log.linearizableRead(context)
       : this.log.readAsLeader(context.caller);
-  }
-
-  private async forward(change: ClientChange, context: RequestContext): Promise<CommandResult> {
-    const { node } = this.replica;
-    try {
-      return await this.log.propose(change, context);
-    } catch (error) {
-      // A leader of release 0.4 refuses forwarded updates, so the client has to call that leader itself.
-      throw error instanceof InputError && error.message === NOT_FORWARDABLE
-        ? notTaken('notLeader', node.status.core.id, node.knownLeader)
-        : error;
-    }
   }
 }

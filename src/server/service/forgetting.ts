@@ -9,7 +9,6 @@ import type { Command } from '../stateMachine/commandTable.js';
 import type { FileMetadata } from '../stateMachine/fileMetadata.js';
 import type { RequestContext } from './context.js';
 import type { ReplicatedLog } from './replicatedLog.js';
-import { LEVEL_OF } from '../../protocol/levels.js';
 
 /**
  * The size of the names in one entry, in UTF-16 code units. Even with a maximum-length name added and every character
@@ -27,16 +26,14 @@ export interface Purge {
 
 /** Purges tombstones in many small entries, so that clients are served in between and a retry continues the work. */
 export async function forgetDeleted(
-  replica: Pick<Replica, 'state' | 'levels' | 'wallClock'>,
+  replica: Pick<Replica, 'state' | 'wallClock'>,
   log: ReplicatedLog,
   { ageMs, isDryRun, ignoreRetention }: Purge,
   context: RequestContext,
 ): Promise<number> {
-  const { state, levels } = replica;
-  const { files } = state;
+  const { files } = replica.state;
   const propose = (command: Command): Promise<unknown> => log.proposeAsLeader(command, context);
   await log.readAsLeader(context.caller);
-  if (!state.level.has('purging')) throw levels.tooLow('forgetting deleted files', LEVEL_OF.purging);
   const retained = ignoreRetention ? 0 : (await previewForget(replica, ageMs)).retained;
   if (retained > 0)
     throw new InputError(

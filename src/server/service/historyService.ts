@@ -49,10 +49,7 @@ export class HistoryService {
 
   constructor(
     private readonly replica: Pick<Replica, 'state' | 'wallClock'> & Partial<Pick<Replica, 'status'>>,
-    private readonly records: Pick<
-      RecordService,
-      'requireHistoryLevel' | 'requireRetentionLevel' | 'beginTimeline'
-    >,
+    private readonly records: Pick<RecordService, 'beginTimeline'>,
     private readonly log: ReplicatedLog,
   ) {
     this.unread = new UnreadChanges(replica.state, systemClock, replica.status);
@@ -129,12 +126,8 @@ export class HistoryService {
 
   async keep({ keys_for_ms, ...settings }: HistorySettings, context: RequestContext): Promise<HistoryStatus> {
     requireLevel(context, 'operate');
-    await this.records.requireHistoryLevel(context);
     if (keys_for_ms === undefined) await this.log.propose({ type: 'keepHistory', ...settings }, context);
-    else {
-      await this.records.requireRetentionLevel(context);
-      await this.log.propose({ type: 'retainHistory', ...settings, keys_for_ms }, context);
-    }
+    else await this.log.propose({ type: 'retainHistory', ...settings, keys_for_ms }, context);
     return this.statusAfterWrite(context);
   }
 

@@ -17,7 +17,6 @@ import { readRange, readTxn } from './rangeReads.js';
 import { type RequestContext, detached } from './context.js';
 import { requireAnyPrefix, requireRange, permits, requireName, requireLease } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
-import type { RecordService } from './recordService.js';
 import type { Replica } from '../replica/replica.js';
 import {
   type ActionAnswer,
@@ -30,11 +29,6 @@ import {
 
 /** The budget for the history of keys, unless the operator has chosen one. */
 const HISTORY_BYTES = 64 * 1024 * 1024;
-
-interface RangeParts {
-  readonly log: ReplicatedLog;
-  readonly records: Pick<RecordService, 'requireHistoryLevel'>;
-}
 
 interface ReadOptions {
   /** Reads this server's state without asking a majority, so the answer may be stale. */
@@ -61,7 +55,7 @@ export class KeyRangeService {
 
   constructor(
     private readonly replica: Pick<Replica, 'state' | 'node' | 'wallClock'>,
-    private readonly services: RangeParts,
+    private readonly log: ReplicatedLog,
   ) {}
 
   /** The last revision that has changed a key, as far as this server knows. */
@@ -74,7 +68,7 @@ export class KeyRangeService {
     return budgetSetByOperator === true ? bytesMax > 0 : bytesMax >= HISTORY_BYTES;
   }
 
-  /** Raises the feature level and turns on the history of keys. The operator has consented by offering this service. */
+  /** Turns on the history of keys. The operator has consented by offering this service. */
   async enable(context: RequestContext): Promise<void> {
     requireAnyPrefix(context, 'read');
     // Concurrent calls share one attempt, which outlives them, and so must not keep their requests in memory.
@@ -88,11 +82,10 @@ export class KeyRangeService {
   }
 
   private async offerHistory(context: RequestContext): Promise<void> {
-    const { log, records } = this.services;
+    const { log } = this;
     const { state } = this.replica;
     await log.linearizableRead(context);
     if (!this.isEnabled && state.keys.history.retention.budgetSetByOperator !== true) {
-      await records.requireHistoryLevel(context);
       await log.propose({ type: 'offerHistory', bytes: HISTORY_BYTES }, context);
       await log.linearizableRead(context);
     }
@@ -103,8 +96,7 @@ export class KeyRangeService {
   async readOwnWrites(context: RequestContext): Promise<void> {
     await this.replica.node.whenReplayed();
     this.replica.node.requireRunning();
-    if (this.replica.state.revisions.current < this.answered)
-      await this.services.log.linearizableRead(context);
+    if (this.replica.state.revisions.current < this.answered) await this.log.linearizableRead(context);
   }
 
   async read(
@@ -113,7 +105,7 @@ export class KeyRangeService {
     { serializable = false }: ReadOptions = {},
   ): Promise<ActionAnswer> {
     requireRange(context, 'read', query);
-    await (serializable ? this.readOwnWrites(context) : this.services.log.linearizableRead(context));
+    await (serializable ? this.readOwnWrites(context) : this.log.linearizableRead(context));
     const { state } = this.replica;
     return this.referTo(
       context,
@@ -128,7 +120,7 @@ export class KeyRangeService {
     { serializable = false }: ReadOptions = {},
   ): Promise<TxnAnswer> {
     const { state } = this.replica;
-    const { log } = this.services;
+    const { log } = this;
     const parts = partsOfTxn(txn);
     if (!permits(context.principal, 'write', 'keys', '')) await this.authorize(parts, context);
     if (!parts.some((part) => 'put' in part || 'delete' in part)) {
@@ -163,16 +155,16 @@ export class KeyRangeService {
   async compact(revision: number, context: RequestContext): Promise<void> {
     requireName(context, 'write', 'keys', '');
     const { state } = this.replica;
-    await this.services.log.linearizableRead(context);
+    await this.log.linearizableRead(context);
     const obstacle =
       revision <= state.keys.history.etcdStart.compactionRevision
         ? 'compacted'
         : obstacleToRead(state.keys, revision);
     if (obstacle !== undefined) throw new ObstacleError(obstacle);
     const { forMs, hold } = state.keys.history.retention;
-    await this.services.log.proposeIdempotent(
+    await this.log.proposeIdempotent(
       // Without a retention time or a hold both commands discard the same, but `compact` also hides it from a backup.
-      forMs === 0 && (hold !== null || !state.level.has('retention'))
+      forMs === 0 && hold !== null
         ? { type: 'compact', of: 'keys', revision }
         : { type: 'compactForEtcd', revision, atMs: this.replica.wallClock.now().earliestMs },
       context,
@@ -183,7 +175,7 @@ export class KeyRangeService {
   /** After a write whose revision is not known. The write has succeeded, so a failure here is not reported. */
   async catchUp(context: RequestContext): Promise<void> {
     try {
-      if (!this.replica.node.isLeader) await this.services.log.readAfterWrite(context);
+      if (!this.replica.node.isLeader) await this.log.readAfterWrite(context);
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
     }
@@ -210,7 +202,7 @@ export class KeyRangeService {
         if (isLeaseId(part.lease)) leases.add(part.lease);
       } else if ('delete' in part) requireRange(context, 'write', part.delete);
       else requireRange(context, 'read', 'read' in part ? part.read : part);
-    if (leases.size > 0) await this.services.log.linearizableRead(context);
+    if (leases.size > 0) await this.log.linearizableRead(context);
     for (const id of leases) requireLease(context, 'write', this.replica.state.keys.leasedTo(id));
   }
 }

@@ -55,7 +55,7 @@ export class KeyValueService {
     return result === 'applied';
   }
 
-  /** For `RecordService`, which checks the permissions and the feature level first. @throws ServiceError, InputError */
+  /** For `RecordService`, which checks the permissions first. @throws ServiceError, InputError */
   async transact(
     steps: readonly Step[],
     epoch: number | undefined,

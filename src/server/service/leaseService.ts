@@ -13,7 +13,6 @@ import { LeaseRenewals } from './leaseRenewals.js';
 import { requireAnyPrefix, requireLease, permits, permitsAll } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import { loggedRequest } from './requestScope.js';
-import type { RecordService } from './recordService.js';
 
 /** A page ends after the keys of its leases have reached this number, because each is checked for a limited token. */
 const CHECKED_KEYS_MAX = 100_000;
@@ -24,7 +23,6 @@ export class LeaseService {
 
   constructor(
     private readonly replica: Pick<Replica, 'state'>,
-    private readonly records: Pick<RecordService, 'requireHistoryLevel'>,
     private readonly log: ReplicatedLog,
     private readonly timer: Pick<LeaseTimer, 'leftMsOf'>,
   ) {
@@ -41,7 +39,6 @@ export class LeaseService {
   /** Grants a lease with a chosen id. False if that id is in use. */
   async grantAs(id: string, ttlMs: number, context: RequestContext): Promise<boolean> {
     requireAnyPrefix(context, 'write', 'keys');
-    await this.records.requireHistoryLevel(context);
     return (await this.log.propose({ type: 'grantLease', id, ttlMs }, context)) === 'applied';
   }
 
@@ -72,9 +69,7 @@ export class LeaseService {
     await this.log.linearizableRead(context);
     requireLease(context, 'write', state.keys.leasedTo(id));
     // The lease may be gone because an earlier attempt has revoked it; only the log knows.
-    const result = !state.level.has('leases')
-      ? 'missing'
-      : await this.log.propose({ type: 'revokeLease', id }, context);
+    const result = await this.log.propose({ type: 'revokeLease', id }, context);
     if (result === 'missing') throw leaseNotFound(id);
     return removedCountIn(result);
   }

@@ -24,7 +24,7 @@ export interface MemberParts {
   readonly whyNotAllNew: () => Promise<string | undefined>;
 }
 
-type MemberReplica = Pick<Replica, 'node' | 'gate' | 'status'>;
+type MemberReplica = Pick<Replica, 'node' | 'status'>;
 
 /** The newest configuration in this server's log. */
 interface MemberListing {
@@ -97,7 +97,7 @@ export class MemberService {
     const { replica } = this;
     requireLeading(replica);
     requireUnused(replica, change.id, change.address);
-    await waitFor(replica.gate.changeMembers(change, index), context.caller);
+    await waitFor(replica.node.changeMembers(change, index), context.caller);
   }
 
   /** @param acceptsLoss removes the member even if it may have the only copy of a block */
@@ -109,7 +109,7 @@ export class MemberService {
     // In the other cases the node refuses the change, or finds it made already.
     if (options.dataDir !== undefined && index === members.configuration.index && members.has(id))
       await prepareRemoval(replica, parts, options, id, acceptsLoss);
-    await waitFor(replica.gate.changeMembers({ kind: 'remove', id }, index), context.caller);
+    await waitFor(replica.node.changeMembers({ kind: 'remove', id }, index), context.caller);
   }
 }
 

@@ -8,7 +8,7 @@ import { BinaryValue } from '../../util/bytes/binaryValue.js';
 import { writeUnlessEscaped } from '../../util/slices/packedJson.js';
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { jsonPieces } from '../../util/slices/writeJson.js';
-import { authorIn, type AuthorText, UNKNOWN_AUTHOR, withAuthor } from '../stateMachine/entry/author.js';
+import { authorIn, type AuthorText, withAuthor } from '../stateMachine/entry/author.js';
 import { definitionOf, type Command } from '../stateMachine/commandTable.js';
 import { attachValues, decodeLongCommand, packCommand } from '../stateMachine/entry/forms.js';
 import { commandOf, urgencyOf } from '../stateMachine/entry/encode.js';
@@ -35,9 +35,6 @@ export const PACKED_GROWTH_MAX = 2;
 
 const QUOTES_BYTES = bytesOnTheWire('');
 
-/** Release 0.4 refuses with the same text. */
-export const NOT_FORWARDABLE = 'command is not a command of the key/value service';
-
 /** A command as the driver takes it. */
 export interface Proposal {
   readonly text: string;
@@ -53,14 +50,11 @@ export class Proposals {
   /**
    * @param bodyBytesMax the largest request that may carry a command to a peer
    * @param names the characters that a command may store in files
-   * @param mayPack whether a command may be packed, given whether its plain form is known to be too long
    */
   constructor(
     private readonly state: Pick<ServiceState, 'decodeAhead'>,
     private readonly bodyBytesMax: number,
     private readonly names: ServerOptions['names'] = 'all',
-    private readonly mayPack: (isTooLong: boolean) => boolean = () => false,
-    private readonly mayAttach: () => boolean = () => false,
   ) {}
 
   /**
@@ -80,24 +74,22 @@ export class Proposals {
 
   /**
    * Validates a command that another server has forwarded, and re-encodes it without unknown properties.
-   * @param isOlder whether that server is too old to name an author
    * @throws InputError
    */
-  forwarded(text: string, isOlder = false, caller: Caller = NEVER_HANGS_UP): Proposal | Promise<Proposal> {
-    const author = isOlder ? UNKNOWN_AUTHOR : authorIn(text);
-    return runJob(caller, this.encodeAnew(text, author));
+  forwarded(text: string, caller: Caller = NEVER_HANGS_UP): Proposal | Promise<Proposal> {
+    return runJob(caller, this.encodeAnew(text));
   }
 
   private *encode(command: Command, author: AuthorText | undefined): Sliced<string> {
     const room = this.bodyBytesMax - ENVELOPE_BYTES;
-    const attached = this.mayAttach() ? attachValues(command) : undefined;
-    // At the limit the other forms decide, so that every write that fitted before still fits.
+    const attached = attachValues(command);
+    // At the limit the other forms decide, because they may be a little shorter.
     if (attached !== undefined && attached.length <= Math.min(room, ATTACHED_BYTES_MAX)) {
       yield* this.state.decodeAhead(attached);
       return withAuthor(attached, author);
     }
     const check = this.names === 'bmp' && command.type === 'updateFile' ? refuseBeyondBmp : undefined;
-    const plain = (yield* writeUnlessEscaped(command)) ?? (yield* this.writeUnlessPackable(command, room));
+    const plain = yield* writeUnlessEscaped(command);
     if (plain !== undefined && plain.length <= SLICE_CHARS && plain.length * GROWTH_MAX <= room) {
       check?.(plain);
       return withAuthor(plain, author);
@@ -109,7 +101,7 @@ export class Proposals {
       }
     let text = plain;
     let bytes = plain === undefined ? Infinity : yield* measureOnTheWire(plain);
-    if (text === undefined || (bytes > room && this.mayPack(true))) {
+    if (text === undefined || bytes > room) {
       text = yield* packCommand(command);
       // Base64 does not count, so that the limit is the same whatever the bytes are.
       bytes = Math.min(bytes, Math.ceil(text.length * BYTES_PER_BASE64_CHAR) - countBase64Excess(command));
@@ -123,22 +115,11 @@ export class Proposals {
     return text;
   }
 
-  /** The plain text of a command with many escapes, unless it can be packed. A text that is too long is not built. */
-  private *writeUnlessPackable(command: Command, room: number): Sliced<string | undefined> {
-    if (this.mayPack(false)) return undefined;
-    let text = '';
-    for (const piece of jsonPieces(command)) {
-      text += piece;
-      if (text.length > room && this.mayPack(true)) return undefined;
-      if (text.length > SLICE_CHARS) yield;
-    }
-    return text;
-  }
-
-  private *encodeAnew(text: string, author: AuthorText | undefined): Sliced<Proposal> {
+  private *encodeAnew(text: string): Sliced<Proposal> {
     const command = yield* decodeLongCommand(text);
     const input = command && definitionOf(command).forwarded?.(command);
-    if (command === undefined || input === undefined) throw new InputError(NOT_FORWARDABLE);
+    if (command === undefined || input === undefined)
+      throw new InputError('command is not a command of the key/value service');
     input.keys.forEach(checkKey);
     if (command.request !== undefined) checkClientId(command.request.clientId);
     input.values.forEach(checkValue);
@@ -147,7 +128,7 @@ export class Proposals {
       checkFileName('filename', input.file.name);
       yield* checkHashList(input.file.hashList);
     }
-    return { text: yield* this.encode(commandOf(command), author), urgency: urgencyOf(command) };
+    return { text: yield* this.encode(commandOf(command), authorIn(text)), urgency: urgencyOf(command) };
   }
 }
 

@@ -18,7 +18,6 @@ import { referToRecords } from '../revisions/referredValues.js';
 import { recordOf, type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
 import { revisionOfMoment, versionAt } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
-import { needsHistoryLevel } from '../stateMachine/transactionSteps.js';
 import { buildAnswer } from './answerMemory.js';
 import { removedCountIn } from './commandResults.js';
 import type { RequestContext } from './context.js';
@@ -91,12 +90,12 @@ export class RecordService {
   ): Promise<TransactionOutcome> {
     requireAnyPrefix(context, 'write');
     if (!isAtLeast(context.principal.level, 'write')) for (const step of steps) requireStep(context, step);
-    if (steps.some(needsHistoryLevel)) return this.transactAtHistoryLevel(steps, epoch, context);
-    if (this.reader.isEnabled && !this.outpacesExpiry(steps))
-      return this.keys.transact(steps, epoch, context);
+    const leases = permits(context.principal, 'write', 'keys', '') ? [] : leasesIn(steps);
+    if (leases.length === 0 && !this.outpacesExpiry(steps)) return this.keys.transact(steps, epoch, context);
     const { deadline = new Deadline(TIMEOUT_MS) } = context;
     const limited = { ...context, deadline };
     await this.reader.readWithRevisions(limited);
+    for (const id of leases) requireLease(context, 'write', this.state.keys.leasedTo(id));
     while (this.outpacesExpiry(steps)) {
       if (deadline.leftMs <= OVERDUE_POLL_MS)
         throw new ServiceError('overloaded', 'keys expire faster than they can be removed; try again later');
@@ -108,7 +107,6 @@ export class RecordService {
   /** Atomically deletes the keys with a prefix, and returns their number. */
   async deletePrefix(prefix: string, context: RequestContext): Promise<number> {
     requireName(context, 'write', 'keys', prefix);
-    await this.requireHistoryLevel(context);
     const result = await this.log.propose({ type: 'kvDeletePrefix', prefix }, context);
     if (result === 'tooLarge')
       throw new TooLargeError(
@@ -117,21 +115,11 @@ export class RecordService {
     return removedCountIn(result);
   }
 
-  /** Must precede every write that servers below feature level 3 would not understand. */
-  async requireHistoryLevel(context: RequestContext): Promise<void> {
-    if (!this.state.level.has('history')) await this.reader.reachHistoryLevel(context);
-  }
-
   beginTimeline(context: RequestContext): Promise<void> {
     return this.reader.beginTimeline(context);
   }
 
-  /** Must precede the command that sets a retention time for keys. */
-  async requireRetentionLevel(context: RequestContext): Promise<void> {
-    if (!this.state.level.has('retention')) await this.reader.reachRetentionLevel(context);
-  }
-
-  /** The revision of an existing key in this server's state; undefined below feature level 2. */
+  /** The revision of an existing key in this server's state; undefined while the state has no revisions. */
   revisionOfKey(key: string, context: RequestContext): number | undefined {
     requireName(context, 'read', 'keys', key);
     const { keys, revisions } = this.state;
@@ -166,18 +154,6 @@ export class RecordService {
       files: files.map(({ record }) => record()),
       keys: keys.map(({ record }) => record()),
     } as Records;
-  }
-
-  private async transactAtHistoryLevel(
-    steps: readonly Step[],
-    epoch: number | undefined,
-    context: RequestContext,
-  ): Promise<TransactionOutcome> {
-    const leases = permits(context.principal, 'write', 'keys', '') ? [] : leasesIn(steps);
-    if (leases.length > 0) await this.reader.readWithRevisions(context);
-    for (const id of leases) requireLease(context, 'write', this.state.keys.leasedTo(id));
-    await this.requireHistoryLevel(context);
-    return this.keys.transact(steps, epoch, context);
   }
 
   /** A lock writes a single key, and so never waits. */

@@ -13,6 +13,7 @@ import { whenReady } from '../../util/slices/inSlices.js';
 import type { Command, ClientChange } from '../stateMachine/commandTable.js';
 import { commandOf, encodeCommand, urgencyOf } from '../stateMachine/entry/encode.js';
 import type { LevelGate } from '../upgrade/levelGate.js';
+import type { Levels } from '../upgrade/levels.js';
 import { requireKnown } from './commandResults.js';
 import { type Caller, type RequestContext, type WaitContext, authorOf } from './context.js';
 import type { LogAdmission } from './logAdmission.js';
@@ -32,10 +33,7 @@ interface LogParts {
   readonly ownDigits: string;
   /** The index of the last entry that this server has applied. */
   readonly lastApplied: () => number;
-  /** Whether its own sessions must be opened by a separate entry, as older versions expect. @default never */
-  readonly opensByEntry?: () => boolean;
-  /** Whether a peer runs a version below the cluster's feature level. @default never */
-  readonly isFenced?: (peer: NodeId) => boolean;
+  readonly levels?: Pick<Levels, 'requireUnfenced'>;
   /** Whether a peer's forwarded writes end sooner with an early commit. @default never */
   readonly gainsFromEarlyCommit?: (peer: NodeId) => boolean;
   /** For the ids of the sessions that clients open here: see `encodeOpenSession`. */
@@ -110,7 +108,7 @@ export class ReplicatedLog {
     for (let isRefused = false; ; isRefused = true) {
       const call =
         sessions.begin() ??
-        (isRefused || this.parts.opensByEntry?.() === true
+        (isRefused
           ? sessions.beginIn(
               await this.openSession({ principal: UNRESTRICTED, deadline, caller: opening, whenElsewhere }),
             )
@@ -191,10 +189,11 @@ export class ReplicatedLog {
     caller: Caller,
     deliver: (propose: () => Promise<CommandResult>) => Promise<CommandResult>,
   ): Promise<CommandResult> | CommandResult {
-    const { gate, proposals, isFenced, admission, gainsFromEarlyCommit } = this.parts;
+    const { gate, proposals, levels, admission, gainsFromEarlyCommit } = this.parts;
+    levels?.requireUnfenced(from);
     const replyAfter = gainsFromEarlyCommit?.(from) === true ? 'followerCommit' : 'commit';
     return unlessAbandoned(caller, () =>
-      whenReady(proposals.forwarded(text, isFenced?.(from), caller), (checked) => {
+      whenReady(proposals.forwarded(text, caller), (checked) => {
         const propose = (): Promise<CommandResult> =>
           waitFor(gate.propose(checked.text, replyAfter, checked.urgency), caller);
         // The follower ends the wait, by hanging up.

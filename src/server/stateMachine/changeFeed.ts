@@ -31,8 +31,7 @@ export interface ChangeQuery {
   readonly of: NameSpace;
   readonly prefix: string;
   /**
-   * Selects only the name `prefix` itself. Its cursors are those of the prefix, so that a client can fall back to the
-   * prefix on a server of release 0.4.
+   * Selects only the name `prefix` itself. Its cursors are those of the prefix.
    */
   readonly isExact?: boolean;
   /** The cursor of the previous page; undefined to begin a listing. */

@@ -10,7 +10,7 @@ import {
 } from '../../protocol/command.js';
 import { bytesOfName } from '../../protocol/binaryNames.js';
 import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
-import { hasFeature, LEVEL_OF } from '../../protocol/levels.js';
+import { hasFeature, LEVEL_OF } from './features.js';
 import type { Step } from '../../protocol/records.js';
 import {
   type Deduplicated,

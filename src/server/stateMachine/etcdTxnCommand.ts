@@ -1,7 +1,7 @@
 // The command that runs a `Txn`.
 import type { RequestResult } from '../../protocol/command.js';
 import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
-import { LEVEL_OF } from '../../protocol/levels.js';
+import { LEVEL_OF } from './features.js';
 import {
   type Definition,
   type Deduplicated,

@@ -1,6 +1,6 @@
 // The commands that control how much history is kept.
 import type { HistorySettings } from '../../protocol/history.js';
-import { LEVEL_OF } from '../../protocol/levels.js';
+import { LEVEL_OF } from './features.js';
 import type { NameSpace } from '../../protocol/records.js';
 import {
   type Deduplicated,

@@ -41,7 +41,6 @@ function firstRecord(k: string, v: JsonValue, metadata: KeyMetadata): FirstRecor
   return { k, v, ...metadataFields(metadata) };
 }
 
-/** Release 0.4 ignores `created` and `version` in a backup. */
 function metadataFields({ revision: r, expiry, created, version, lease, encoding }: KeyMetadata): Fields {
   if (r === undefined) return {};
   const fields: Record<string, unknown> = version === undefined ? { r } : { r, created, version };

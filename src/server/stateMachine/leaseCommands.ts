@@ -1,7 +1,7 @@
 // The commands on leases.
 import type { RequestResult } from '../../protocol/command.js';
 import { isLeaseId } from '../../protocol/history.js';
-import { LEVEL_OF } from '../../protocol/levels.js';
+import { LEVEL_OF } from './features.js';
 import {
   type Deduplicated,
   type Definition,

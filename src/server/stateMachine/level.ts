@@ -1,11 +1,12 @@
 import type { ChangeResult } from '../../protocol/command.js';
-import { BACKUP_LEVEL_MAX, type Feature, hasFeature, LEVEL } from '../../protocol/levels.js';
+import { LEVEL } from '../../protocol/levels.js';
+import { BACKUP_LEVEL, type Feature, hasFeature } from './features.js';
 import { NewerVersionError, SnapshotError, type PartLoader, type StatePart } from './statePart.js';
 
-/** The first record of a snapshot. It is omitted at feature level 0, whose snapshots older versions must read. */
+/** The first record of a snapshot. It is omitted at feature level 0. */
 export interface LevelRecord {
   readonly level: number;
-  /** In a backup that release 0.7 can read: the higher level of its cluster, which later releases restore. */
+  /** In a backup, whose `level` names only its form: the higher level of its cluster. */
   readonly reached?: number;
 }
 
@@ -13,14 +14,8 @@ export interface LevelRecord {
 export class ClusterLevel implements StatePart<LevelRecord> {
   private level = 0;
 
-  /**
-   * @param raised called with the previous level
-   * @param levelMax the highest level that this server supports
-   */
-  constructor(
-    private readonly raised: (from: number) => void,
-    private readonly levelMax: number = LEVEL,
-  ) {}
+  /** @param raised called with the previous level */
+  constructor(private readonly raised: (from: number) => void) {}
 
   get current(): number {
     return this.level;
@@ -32,7 +27,7 @@ export class ClusterLevel implements StatePart<LevelRecord> {
 
   /** @throws NewerVersionError for a level that this version does not support */
   raise(level: number): ChangeResult {
-    if (level > this.levelMax) throw new NewerVersionError(`an entry that begins level ${level}`);
+    if (level > LEVEL) throw new NewerVersionError(`an entry that begins level ${level}`);
     const from = this.level;
     if (level <= from) return 'refused';
     this.level = level;
@@ -41,7 +36,7 @@ export class ClusterLevel implements StatePart<LevelRecord> {
   }
 
   records(level = this.level): Iterator<unknown> {
-    const isCapped = level === BACKUP_LEVEL_MAX && this.level > level;
+    const isCapped = level === BACKUP_LEVEL && this.level > level;
     const records: LevelRecord[] = level === 0 ? [] : [isCapped ? { level, reached: this.level } : { level }];
     return records.values();
   }
@@ -57,8 +52,8 @@ export class ClusterLevel implements StatePart<LevelRecord> {
           loaded !== undefined
         )
           throw new SnapshotError('a record of the snapshot is not a valid feature level, or is a duplicate');
-        if (level > this.levelMax) throw new NewerVersionError(`a snapshot of level ${level}`);
-        loaded = Math.min(reached, this.levelMax);
+        if (level > LEVEL) throw new NewerVersionError(`a snapshot of level ${level}`);
+        loaded = Math.min(reached, LEVEL);
       },
       install: () => {
         this.level = loaded ?? 0;

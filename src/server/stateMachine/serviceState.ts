@@ -1,5 +1,5 @@
 import { loadingSnapshot } from '../../protocol/errors.js';
-import { hasFeature, LEVEL_OF, LEVEL } from '../../protocol/levels.js';
+import { LEVEL } from '../../protocol/levels.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
 import { checkingEachSlice, completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
@@ -19,6 +19,7 @@ import { isSlowToDecode } from './entry/forms.js';
 import { definitionOf } from './commandTable.js';
 import { isNewerCommand } from './entry/head.js';
 import { DecodedCommands } from './entry/decodedCommands.js';
+import { hasFeature } from './features.js';
 import { FileMetadata, type Forgotten, type StoredFile } from './fileMetadata.js';
 import type { KeySnapshotRecord } from './keyRecords.js';
 import { KeyValue } from './keyValue.js';
@@ -32,8 +33,6 @@ import { needsHistoryLevel } from './transactionSteps.js';
 
 /** Overrides constants of the state machine, for tests. All servers of a cluster must have the same limits. */
 export interface StateLimits {
-  /** The highest feature level that this server supports. */
-  readonly levelMax?: number;
   readonly removedBytesMax?: number;
   readonly timelinesMax?: number;
 }
@@ -70,10 +69,10 @@ export class ServiceState implements StateMachine<CommandResult> {
   private filesAt = 0;
 
   /** @param sessionsMax sessions that are remembered; the same on all servers */
-  constructor(sessionsMax?: number, { levelMax, removedBytesMax, timelinesMax }: StateLimits = {}) {
+  constructor(sessionsMax?: number, { removedBytesMax, timelinesMax }: StateLimits = {}) {
     this.level = new ClusterLevel((from) => {
       if (!hasFeature(from, 'checksums')) this.results.restart();
-    }, levelMax);
+    });
     this.revisions = new Revisions(() => this.applied, timelinesMax);
     const indexOf = (space: NameSpace): ChangeIndex =>
       new ChangeIndex(space, () => this[space], this.revisions, removedBytesMax);
@@ -119,15 +118,8 @@ export class ServiceState implements StateMachine<CommandResult> {
     return this.changed;
   }
 
-  get recordsAuthors(): boolean {
+  private get recordsAuthors(): boolean {
     return this.level.has('authors') && (this.files.history.isKept || this.keys.history.isKept);
-  }
-
-  /** The lowest feature level whose backups can hold this state. */
-  get backupLevel(): number {
-    const { leases, keys } = this;
-    const needsHistoryLevel = leases.expiring.size > 0 || keys.hasBinaryValues || keys.sorted.hasBinaryNames;
-    return Math.min(this.level.current, needsHistoryLevel ? LEVEL_OF.history : LEVEL_OF.revisions);
   }
 
   /** Decodes a long command in slices, so that {@link growthBy} and {@link apply} are fast later. Changes no state. */
@@ -214,12 +206,12 @@ export class ServiceState implements StateMachine<CommandResult> {
       return 'none';
     }
     const { index } = entry;
-    // For release 0.4 such a transaction is not a command, so it must not change a session either.
+    // Below this level such a transaction is not a command, so it does not change a session either.
     if (!this.level.has('history') && command.type === 'transact' && command.steps.some(needsHistoryLevel))
       return 'none';
     if ((definitionOf(command).needsLevel ?? 0) > this.level.current) return 'refused';
     if (command.request === undefined) return definitionOf(command).apply(this.commandTarget, command, index);
-    // Below this level an older server may apply the same entry, and that server knows only one kind of fingerprint.
+    // Below this level there is only one kind of fingerprint.
     const printLike = this.level.has('attachments')
       ? (known: number) => this.decoded.takePrintLike(known, command, entry.command)
       : undefined;
@@ -236,7 +228,7 @@ export class ServiceState implements StateMachine<CommandResult> {
 
   /**
    * The chunks of a backup, which has the settings of the history but no past versions.
-   * @param levelMax at least {@link backupLevel}
+   * @param levelMax the highest level whose forms the chunks may use
    */
   frozenView(chunkChars: number, levelMax = LEVEL): SnapshotReader {
     return this.chunks(chunkChars, Math.min(levelMax, this.level.current), this.revisions.current);
@@ -248,7 +240,7 @@ export class ServiceState implements StateMachine<CommandResult> {
       ...(this.level.has('checksums') ? [this.results.records()] : []),
       this.files.records(),
       this.keys.records(),
-      this.sessions.records(level),
+      this.sessions.records(),
       this.epoch.records(),
       this.revisions.records(),
       this.changes.files.records(),

@@ -1,5 +1,4 @@
 import { isRequestResult, SINGLE, type RequestResult, type RequestId } from '../../protocol/command.js';
-import { hasFeature, LEVEL_OF } from '../../protocol/levels.js';
 import { CopyOnWriteMap, type FrozenView } from './copyOnWriteMap.js';
 import { isChecksumPrint } from './entry/fingerprint.js';
 import { SnapshotError, chained, recordsFrom, type PartLoader, type StatePart } from './statePart.js';
@@ -107,12 +106,11 @@ export class Sessions implements StatePart<SessionRecord> {
     return index > opens && index - opens <= this.sessionsMax;
   }
 
-  /** @param level release 0.4 reads a backup below level 3, and does not know the results of `kvTxn` */
-  records(level: number = LEVEL_OF.history): Iterator<unknown> {
+  records(): Iterator<unknown> {
     const fieldsOf = (name: string, { sequence, result, print, usedAt }: LastRequest): RecordFields => [
       name,
       sequence,
-      !hasFeature(level, 'history') && result.startsWith('txn:') ? 'stale' : result,
+      result,
       print,
       usedAt,
     ];

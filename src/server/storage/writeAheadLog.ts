@@ -1,6 +1,5 @@
 import zlib from 'node:zlib';
 import { access, constants } from 'node:fs/promises';
-import { LEVEL_OF } from '../../protocol/levels.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { StorageBatch } from '../../raft/output.js';
 import type { Entry, Snapshot } from '../../raft/types.js';
@@ -285,8 +284,8 @@ export class WriteAheadLog implements Storage {
 
   private async writeChanges(changes: readonly LogChange[]): Promise<void> {
     for (const { batch } of changes)
-      for (const { kind, command } of batch.appended) {
-        const level = kind === 'configuration' ? LEVEL_OF.membership : this.levelIn(command);
+      for (const { command } of batch.appended) {
+        const level = this.levelIn(command);
         if (level > 0) await this.makeFitFor(level);
       }
     const number = this.groups + 1;
@@ -382,7 +381,6 @@ export class WriteAheadLog implements Storage {
   private async writeSnapshotFile(id: number, snapshot: StreamedSnapshot): Promise<Snapshot> {
     const [first = '', chunks] = await peeked(snapshot.chunks);
     await this.makeFitFor(this.levelIn(first));
-    if (snapshot.configuration !== undefined) await this.makeFitFor(LEVEL_OF.membership);
     const file = await writeSnapshot(this.directory, id, { ...snapshot, chunks });
     this.snapshots.set(id, file);
     this.tracker.addStaged(file.record);

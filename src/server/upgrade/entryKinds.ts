@@ -1,10 +1,9 @@
-// On the wire, an entry that raises the feature level has a kind of its own. An older version rejects an append with a
+// On the wire, an entry that raises the feature level has a kind of its own. An older release rejects an append with a
 // kind that it does not know, so its log ends before that entry, and it cannot be elected once the entry is committed.
 import { LEVEL } from '../../protocol/levels.js';
 import { levelIn } from '../stateMachine/entry/head.js';
 import type { Entry } from '../../raft/types.js';
 
-/** Each level needs its own kind, because release 0.3 accepts the kind `level` for any level. */
 function kindOfLevel(level: number): string {
   return level === 1 ? 'level' : `level${level}`;
 }

@@ -41,11 +41,6 @@ export class PeerLevels {
     if (known !== undefined) known.isAnswering = false;
   }
 
-  /** Whether any peer reported a lower level when it last answered. */
-  hasBelow(level: number): boolean {
-    return [...this.known.values()].some((known) => known.level < level);
-  }
-
   /**
    * The peers that are not known to support this feature level right now. A majority is not enough to raise the level,
    * because the remaining servers would be fenced.
@@ -58,13 +53,8 @@ export class PeerLevels {
     });
   }
 
-  /** The lowest level that the peers report, and since when; undefined while any peer is silent. */
-  common(nowMs: number): Pick<PeerLevel, 'level' | 'sinceMs'> | undefined {
-    if (this.holdingBack(0, nowMs).length > 0) return undefined;
-    const known = [...this.known.values()];
-    return {
-      level: Math.min(...known.map(({ level }) => level)),
-      sinceMs: Math.max(...known.map(({ sinceMs }) => sinceMs)),
-    };
+  /** Since when every peer has reported its present level. */
+  get steadySinceMs(): number {
+    return Math.max(...[...this.known.values()].map(({ sinceMs }) => sinceMs));
   }
 }

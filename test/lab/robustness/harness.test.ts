@@ -54,7 +54,7 @@ describe('the robustness harness', function () {
     }
   });
 
-  it('pairs every workload at random with every fault but feature-level and the timed ones', () => {
+  it('pairs every workload at random with every fault but mixed-releases and the timed ones', () => {
     const pairs = Array.from({ length: 500 }, (_none, seed) => randomPlan(seed)).flatMap((plan) =>
       plan.workloads?.flatMap((workload) => plan.faults?.map((fault) => `${workload} ${fault}`)),
     );

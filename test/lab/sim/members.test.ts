@@ -41,7 +41,7 @@ describe('simulated membership changes', function () {
 
   it('are generated beside the other conditions', async () => {
     const plan = pinnedPlan(1, { conditions: ['members', 'levels', 'lostDisks', 'twins', 'liveness'] });
-    // Only a cluster from before release 0.4 needs the change `upgrade`.
+    // Only a cluster that began below level 2 needs the change `upgrade`.
     const levels = {
       older: [],
       afterMs: 0,

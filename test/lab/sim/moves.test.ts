@@ -24,7 +24,7 @@ function compareListsStrictly(cluster: SimCluster): void {
   cluster.onStarted = ({ gate }) => {
     const receive = gate.receive.bind(gate);
     gate.receive = ({ sender, ...request }, reply) =>
-      receive({ ...request, ...(sender && { sender: { ...sender, isNamed: true } }) }, reply);
+      receive({ ...request, ...(sender && { sender: { ...sender, nameHash: 'name' } }) }, reply);
   };
 }
 

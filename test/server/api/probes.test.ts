@@ -5,7 +5,7 @@ import { Members } from '../../../src/server/peers/members.js';
 import type { Entry } from '../../../src/raft/types.js';
 import type { StatusSource } from '../../../src/server/replica/statusSource.js';
 import { entriesOf } from '../../support/coreHarness.js';
-import { atLevelZero, eventually, servers as ours, Service, unlimitedMemory } from './service.js';
+import { levelStatus, eventually, servers as ours, Service, unlimitedMemory } from './service.js';
 
 function pagesOf(
   service: Pick<StatusSource, 'node'>,
@@ -21,7 +21,7 @@ function pagesOf(
     memory: unlimitedMemory,
     version: '1.2.3',
     counts: () => ({ files: 0, keys: 0, sessions: 0, stateBytes: 0, stateBytesMax: 1 }),
-    levels: atLevelZero,
+    levels: levelStatus,
     uptimeSeconds: () => 0,
   };
   const pages = probePages(source, ['surfstore.ping', 'surfstore.updatefile'], 'http', whyUnreachable);

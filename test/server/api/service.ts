@@ -11,6 +11,7 @@ import { XmlRpcApi } from '../../../src/server/api/xmlrpc/xmlrpcApi.js';
 import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
 import { systemClock, systemDefer } from '../../../src/driver/clock.js';
 import type { LeaderAddress } from '../../../src/protocol/errors.js';
+import { LEVEL } from '../../../src/protocol/levels.js';
 import { defaultOptions, type ServerOptions } from '../../../src/config/options.js';
 import { ElectionLog } from '../../../src/health/electionLog.js';
 import type { Replica } from '../../../src/server/replica/replica.js';
@@ -53,9 +54,9 @@ export const servers: readonly LeaderAddress[] = [
 ];
 
 /** The levels in the status of a new cluster. */
-export const atLevelZero: Replica['status']['levels'] = () => ({
-  programLevel: 1,
-  clusterLevel: 0,
+export const levelStatus: Replica['status']['levels'] = () => ({
+  programLevel: LEVEL,
+  clusterLevel: LEVEL,
   levelHeldBackBy: [],
   levelRisesInSeconds: -1,
   resultSums: [],
@@ -121,6 +122,10 @@ function agree(request: RequestMessage): ResponseMessage {
   };
 }
 
+function levelsOf({ level }: ServiceState): Levels {
+  return new Levels({ raft: { id: 0, servers: [0] }, level, afterMs: 0, silenceMs: 0, nowMs: () => 0 });
+}
+
 /** Server 0 of {@link servers} around this node. It passes no call on. */
 export function replicaOf(
   node: RaftNode<CommandResult>,
@@ -140,12 +145,8 @@ export function replicaOf(
     elections: new ElectionLog(),
     wallClock: new WallClock(),
     onChange: () => undefined,
-    levels: new Levels({
-      ...{ raft: { id: 0, servers: [0], hasDirectory: false }, level: state.level },
-      ...{ afterMs: 90_000, silenceMs: 0, nowMs: () => 0 },
-    }),
+    levels: levelsOf(state),
     checksums: { differing: [] },
-    raiseIfDue: () => undefined,
     status: {
       id: 0,
       members: new Members(0, servers),
@@ -160,7 +161,7 @@ export function replicaOf(
         stateBytes: state.bytes,
         stateBytesMax,
       }),
-      levels: atLevelZero,
+      levels: levelStatus,
       uptimeSeconds: () => 7,
       memory: unlimitedMemory,
       bodyBytesMax: 65_536,
@@ -197,7 +198,12 @@ export class Service {
     const { chaosHooks = true, names = 'all', stateBytesMax = 1_000_000, blockBytesMax = 1_000 } = options;
     this.state = new ServiceState(options.sessionsMax);
     this.node = new RaftNode<CommandResult>({
-      raft: { ...defaultRaftConfig, id: 0, servers: servers.slice(0, size).map(({ id }) => id) },
+      raft: {
+        ...defaultRaftConfig,
+        id: 0,
+        servers: servers.slice(0, size).map(({ id }) => id),
+        openingCommand: levelsOf(this.state).openingCommand,
+      },
       storage: this.storage,
       transport: this.peers,
       stateMachine: this.state,

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { statusStruct } from '../../../src/server/api/xmlrpc/statusXml.js';
 import { Members } from '../../../src/server/peers/members.js';
 import { serializeValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
-import { atLevelZero, eventually, Service, servers, unlimitedMemory } from './service.js';
+import { levelStatus, eventually, Service, servers, unlimitedMemory } from './service.js';
 
 type Struct = ReadonlyMap<string, XmlRpcValue>;
 
@@ -217,7 +217,7 @@ describe('api: the status of a server', () => {
       memory: unlimitedMemory,
       version: '',
       counts: () => ({ files: 0, keys: 0, sessions: 0, stateBytes: 0, stateBytesMax: 1 }),
-      levels: atLevelZero,
+      levels: levelStatus,
       uptimeSeconds: () => 0,
       bodyBytesMax: 65_536,
     });

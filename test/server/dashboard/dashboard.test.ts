@@ -14,7 +14,7 @@ import type { FileBlocks, FolderPage, StoredRecord } from '../../../src/server/s
 import { ElectionLog } from '../../../src/health/electionLog.js';
 import type { ChaosScenario, ClusterLogs, ClusterSample } from '../../../src/protocol/sample.js';
 import { closeListeners, listenerOf, listen } from '../listener/listeners.js';
-import { atLevelZero, Service, unlimitedMemory } from '../api/service.js';
+import { levelStatus, Service, unlimitedMemory } from '../api/service.js';
 import { noConcerns, serverSample } from './samples.js';
 
 const PAGE = new URL('../../../dist/web/ui/', import.meta.url);
@@ -45,7 +45,7 @@ describe('dashboard: what is served under /ui/', () => {
         memory: unlimitedMemory,
         version: '1.2.3',
         counts: () => ({ files: 0, keys: 0, sessions: 0, stateBytes: 0, stateBytesMax: 1 }),
-        levels: atLevelZero,
+        levels: levelStatus,
         uptimeSeconds: () => 7,
       },
       node: service.node,

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import { LEVEL } from '../../../src/protocol/levels.js';
 import { levelIn } from '../../../src/server/stateMachine/entry/head.js';
-import { configurationEntry, firstConfiguration } from '../../../src/raft/membership/configuration.js';
 import { readOwner } from '../../../src/server/storage/directory.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { messageOf } from '../../../src/util/errors.js';
@@ -12,10 +11,6 @@ describe('the format of a data directory', () => {
   const newDirectory = temporaryDirectories();
   const owner = { ...identity, level: LEVEL, levelIn };
   const last = { term: 1, index: 1 };
-  const configuration = configurationEntry(
-    last,
-    firstConfiguration('c', [0], () => 'd'),
-  );
   const entry = (command: string) => (writer: BatchWriter) =>
     writer.persist({
       hardState: { term: 1, votedFor: null },
@@ -35,17 +30,6 @@ describe('the format of a data directory', () => {
     ['the entry that raises the level to 5', entry('{"type":"raiseLevel","level":5}'), 8],
     ['a snapshot of level 5', snapshot('[{"level":5}]'), 8],
     ['a snapshot of level 6', snapshot('[{"level":6}]'), 9],
-    [
-      'a configuration',
-      (writer: BatchWriter) =>
-        writer.persist({ hardState: { term: 1, votedFor: null }, appended: [configuration] }),
-      5,
-    ],
-    [
-      'a snapshot with a configuration',
-      (writer: BatchWriter) => writer.stage({ last, chunks: ['[]'], configuration }),
-      5,
-    ],
   ] as const)
     it(`is ${format} once it holds ${what}`, async () => {
       const directory = newDirectory();

@@ -21,15 +21,8 @@ describe('surfstore.forgetDeleted', () => {
     await service.call('updatefile', 'live', 1, ['h']);
   });
 
-  it('says when it can be used, while the cluster is at level 0', async () => {
-    const { faultString } = await service.fault('forgetDeleted', 0, false);
-    expect(faultString).to.match(/^levelTooLow: .* rises in 90 s/);
-    expect(names()).to.deep.equal(['old', 'live']);
-  });
-
-  describe('at level 1', () => {
+  describe('with an old and a young deletion', () => {
     beforeEach(async () => {
-      await propose({ type: 'raiseLevel', level: 1 });
       await propose({ type: 'dateDeletions', atMs: Date.now() - 10 * DAY_S * 1000 });
       await service.call('updatefile', 'young', 1, ['0']);
     });
@@ -76,30 +69,24 @@ describe('the notes of status on levels', () => {
     expect(await notesOf({}, {})).to.deep.equal([]);
   });
 
+  const newer = { programLevel: 7 };
+
   it('name each server that holds the level back, once', async () => {
-    expect(await notesOf({ levelHeldBackBy: [1, 2] }, { programLevel: 0 })).to.deep.equal([
-      'server 1: runs an older version, and holds the cluster at level 0',
-      'server 2: does not answer the leader, and holds the cluster at level 0',
+    expect(await notesOf({ ...newer, levelHeldBackBy: [1, 2] }, {})).to.deep.equal([
+      'server 1: runs an older version, and holds the cluster at level 6',
+      'server 2: does not answer the leader, and holds the cluster at level 6',
     ]);
   });
 
   it('say how long a downgrade remains possible', async () => {
-    expect(await notesOf({ levelRisesInSeconds: 3_590 }, {})).to.deep.equal([
-      'level 1 begins in 60 min; until then a downgrade is possible',
+    expect(await notesOf({ ...newer, levelRisesInSeconds: 3_590 }, newer)).to.deep.equal([
+      'level 7 begins in 60 min; until then a downgrade is possible',
     ]);
   });
 
-  it('announce the level that an older version supports too', async () => {
-    const leader = { programLevel: 2, levelHeldBackBy: [1], levelRisesInSeconds: 5 };
-    expect(await notesOf(leader, { programLevel: 1 })).to.deep.equal([
-      'server 1: runs an older version, and holds the cluster at level 1',
-      'level 1 begins in 5 s; until then a downgrade is possible',
-    ]);
-  });
-
-  it('name a server that is fenced', async () => {
-    expect(await notesOf({ clusterLevel: 1 }, { programLevel: 0 })).to.deep.equal([
-      'server 1: runs an older version, and is fenced at feature level 1: start the newer version there',
-    ]);
+  it('name a server that is refused, even while the cluster is at its level', async () => {
+    const [note, ...others] = await notesOf({ clusterLevel: 5 }, { programLevel: 5, clusterLevel: 5 });
+    expect(note).to.match(/^server 1: runs an older release, and is refused .* level 6: .* 0\.9 first/);
+    expect(others).to.deep.equal([]);
   });
 });

@@ -1,30 +1,39 @@
 import { expect } from 'chai';
-import { decodeRequest, decodeResponse, encodeMessage } from '../../../src/server/peers/messageCodec.js';
+import { decodeRequest } from '../../../src/server/peers/messageCodec.js';
 import { messageXml } from '../../../src/server/peers/messageXml.js';
 import type { SendOutcome, Transport } from '../../../src/driver/transport.js';
 import { LEVEL } from '../../../src/protocol/levels.js';
-import type { AppendEntries, RequestMessage, ResponseMessage, Sender } from '../../../src/raft/types.js';
+import type { AppendEntries, RequestMessage, Sender } from '../../../src/raft/types.js';
 import { sentEntry } from '../../../src/server/upgrade/entryKinds.js';
 import { Levels } from '../../../src/server/upgrade/levels.js';
+import { messageOf } from '../../../src/util/errors.js';
 import { serializeValue } from '../../../src/wire/xmlrpc/index.js';
 
 const AFTER_MS = 10_000;
 const SILENCE_MS = 2_000;
-const older: Sender = { roster: '', cluster: null, directory: '', standing: 'voter', starts: 0, run: '' };
-const levelOne: Sender = { ...older, level: 1 };
-const newer: Sender = { ...older, level: LEVEL };
+const newer: Sender = {
+  roster: '',
+  cluster: null,
+  directory: '',
+  standing: 'voter',
+  starts: 0,
+  run: '',
+  level: LEVEL + 1,
+};
+const older: Sender = { ...newer, level: LEVEL };
 const asking: RequestMessage = { type: 'preVote', from: 0, to: 1, term: 1, lastLogIndex: 0, lastLogTerm: 0 };
 
-/** Server 0 of three, whose peers answer as the test says. */
+/** Server 0 of three, in a release that adds a feature level. Its peers answer as the test says. */
 class Watch {
   nowMs = 0;
-  readonly level = { current: 0 };
+  readonly level = { current: LEVEL };
   readonly warnings: string[] = [];
   readonly levels: Levels;
 
-  constructor(hasDirectory = false) {
+  constructor(highest = LEVEL + 1) {
     this.levels = new Levels({
-      raft: { id: 0, servers: [0, 1, 2], hasDirectory },
+      raft: { id: 0, servers: [0, 1, 2] },
+      highest,
       ...{ level: this.level, afterMs: AFTER_MS, silenceMs: SILENCE_MS, nowMs: () => this.nowMs },
       fenced: (_peer, reason) => this.warnings.push(reason),
     });
@@ -58,155 +67,86 @@ class Watch {
 }
 
 describe('the wait for a level', () => {
-  let watch: Watch;
-  const due = (): unknown => [watch.levels.risesInMs, watch.levels.heldBackBy];
-  beforeEach(() => (watch = new Watch(true)));
-
   it('ends when all servers have reported it for the whole time', () => {
-    watch.run(3, newer, older);
+    const watch = new Watch();
     watch.run(10, newer, newer);
-    expect(due()).to.deep.equal([1_000, []]);
+    expect(watch.levels.risesInMs).to.equal(1_000);
+    expect(watch.levels.tooLow(7).message).to.include('it rises in 1 s');
     watch.run(1, newer, newer);
-    expect(due()).to.deep.equal([0, []]);
+    expect(watch.levels.risesInMs).to.equal(0);
   });
 
-  it('leads to the lowest level that all servers report', () => {
-    watch.run(11, newer, levelOne);
-    expect([watch.levels.due, watch.levels.heldBackBy]).to.deep.equal([1, [2]]);
-    watch.level.current = 1;
-    expect([watch.levels.due, due()]).to.deep.equal([undefined, [undefined, [2]]]);
-    watch.run(10, newer, newer);
-    expect(watch.levels.due).to.equal(undefined);
-    watch.run(1, newer, newer);
-    expect(watch.levels.due).to.equal(LEVEL);
-  });
-
-  it('quietly ends at level 1 in memory, unless an older version has taken part', () => {
-    const inMemory = new Watch();
-    inMemory.run(11, newer, newer);
-    expect(inMemory.levels.due).to.equal(1);
-    inMemory.level.current = 1;
-    const { isAwaited, risesInMs, heldBackBy } = inMemory.levels;
-    expect([inMemory.levels.due, isAwaited, risesInMs, heldBackBy]).to.deep.equal([
-      undefined,
-      false,
-      undefined,
-      [],
-    ]);
-    inMemory.run(1, newer, levelOne);
-    inMemory.run(11, newer, newer);
-    expect(inMemory.levels.due).to.equal(LEVEL);
-  });
-
-  it('is explained to a caller that needs the level', () => {
-    const messageFor = (level: number): string => watch.levels.tooLow('this', level).message;
-    watch.run(4, newer, levelOne);
-    expect(messageFor(1)).to.include('level 1, and the cluster is at level 0; it rises in 7 s');
-    expect(messageFor(2)).to.include('level 2, and the cluster is at level 0; it waits for server 2');
-  });
-
-  it('does not end with a majority', () => {
-    watch.run(20, newer, older);
-    expect(due()).to.deep.equal([undefined, [2]]);
-  });
-
-  it('does not end without a server that was never heard', () => {
-    watch.run(20, newer);
-    expect(due()).to.deep.equal([undefined, [2]]);
-  });
+  for (const { title, senders } of [
+    { title: 'with a majority', senders: [newer, older] },
+    { title: 'without a server that was never heard', senders: [newer] },
+  ])
+    it(`does not end ${title}`, () => {
+      const watch = new Watch();
+      watch.run(20, ...senders);
+      expect([watch.levels.risesInMs, watch.levels.heldBackBy]).to.deep.equal([undefined, [2]]);
+    });
 
   it('does not end while a server is down, and goes on when it is back at once', () => {
+    const watch = new Watch();
     watch.run(20, newer, newer);
-    watch.ask(1);
-    expect(due()).to.deep.equal([undefined, [1]]);
+    watch.ask(2);
+    expect(watch.levels.risesInMs).to.equal(undefined);
     watch.run(1, newer, newer);
-    expect(due()).to.deep.equal([0, []]);
+    expect(watch.levels.risesInMs).to.equal(0);
   });
 
   it('starts again after a long silence', () => {
+    const watch = new Watch();
     watch.run(20, newer, newer);
     watch.run(3, newer);
-    expect(due()).to.deep.equal([undefined, [2]]);
     watch.run(1, newer, newer);
-    expect(due()).to.deep.equal([AFTER_MS, []]);
+    expect(watch.levels.risesInMs).to.equal(AFTER_MS);
   });
 
-  it('is news only in an upgrade, or when it is overdue', () => {
-    watch.run(10, newer);
-    expect(watch.levels.isAwaited).to.equal(false);
-    watch.run(1, newer);
-    expect(watch.levels.isAwaited).to.equal(true);
-    const upgraded = new Watch();
-    upgraded.run(1, older);
-    expect(upgraded.levels.isAwaited).to.equal(true);
+  it('does not exist in a release with one level, even before the log is applied', () => {
+    const watch = new Watch(LEVEL);
+    watch.level.current = 0;
+    watch.run(20, older);
+    expect([watch.levels.risesInMs, watch.levels.heldBackBy]).to.deep.equal([undefined, []]);
   });
 });
 
-describe('an older version', () => {
-  it('takes part until the level rises; then its answers count as lost, with one warning', () => {
+describe('an older release', () => {
+  const receive = ({ levels }: Watch, sender: Sender | undefined): unknown => {
+    let answer = 'nothing';
+    try {
+      levels.receiving(() => (answer = 'accepted'))({ ...asking, from: 2, to: 0, sender }, () => undefined);
+    } catch (error) {
+      return messageOf(error);
+    }
+    return answer;
+  };
+
+  for (const level of [undefined, 1, 5])
+    it(`of level ${level ?? 0} is refused in both directions with the way to upgrade, whatever the cluster's level is`, () => {
+      const watch = new Watch(LEVEL);
+      watch.level.current = 0;
+      const sender = { ...older, level };
+      const way = /server 2 runs an older release.* roll it to release 0\.9 first, or stop all servers/;
+      expect(receive(watch, sender)).to.match(way);
+      expect(watch.ask(2, sender)).to.have.property('failure').that.matches(way);
+      expect(() => watch.levels.requireUnfenced(2)).to.throw(way);
+      expect([watch.levels.fencedPeers, watch.warnings.length]).to.deep.equal([[2], 1]);
+      expect([receive(watch, older), watch.levels.fencedPeers]).to.deep.equal(['accepted', []]);
+    });
+
+  it('takes part until the level rises; then its answers count as lost', () => {
     const watch = new Watch();
-    expect(watch.ask(1, older)).to.have.property('response');
-    watch.level.current = 1;
-    for (const outcome of [watch.ask(1, older), watch.ask(1, older)])
-      expect(outcome).to.have.property('failure');
-    expect(watch.warnings).to.have.lengthOf(1);
-    expect(watch.levels.fencedPeers).to.deep.equal([1]);
-    expect(watch.ask(1, newer)).to.have.property('response');
-    expect(watch.levels.fencedPeers).to.deep.equal([]);
-  });
-
-  it('of level 1 is fenced at level 2', () => {
-    const watch = new Watch();
-    watch.level.current = 1;
-    expect(watch.ask(1, levelOne)).to.have.property('response');
-    watch.level.current = 2;
-    expect(watch.ask(1, levelOne)).to.have.property('failure');
-  });
-
-  it('is remembered by servers in memory that never met it', () => {
-    const first = new Watch();
-    const last = new Watch();
-    first.ask(1, older);
-    expect(last.levels.canDowngrade).to.equal(false);
-    last.levels.heard(decodeRequest(encodeMessage(first.levels.marked({ ...asking, sender: newer }))));
-    expect(last.levels.canDowngrade).to.equal(true);
-  });
-
-  it('does not delay revisions in memory if that version supports them', () => {
-    const watch = new Watch();
-    watch.ask(1, { ...older, level: 2 });
-    const mark = () => watch.levels.marked({ ...asking, sender: newer }).sender.isUpgrading;
-    expect([2, 3].map((level) => watch.levels.risesOnDemandTo(level))).to.deep.equal([true, false]);
-    expect(mark()).to.equal(undefined);
-    watch.level.current = 2;
-    expect(mark()).to.equal(true);
-  });
-
-  it('of level 5 lets a new cluster begin at that level, even if only a peer of the leader has heard from it', () => {
-    const peer = new Watch(true);
-    const leader = new Watch(true);
-    peer.ask(1, { ...older, level: 5 });
-    leader.levels.heard(decodeRequest(encodeMessage(peer.levels.marked({ ...asking, sender: newer }))));
-    expect(leader.levels.initialIn({ configuration: { index: 1 } })).to.equal(5);
-  });
-
-  it('is told from a newer one by the level in its messages', () => {
-    const answer: ResponseMessage = {
-      type: 'preVoteResponse',
-      from: 1,
-      to: 0,
-      term: 1,
-      granted: true,
-      sender: older,
-    };
-    expect(decodeResponse(encodeMessage({ ...answer, sender: newer })).sender).to.deep.equal(newer);
-    expect(decodeResponse(encodeMessage(answer)).sender).to.deep.equal(older);
+    expect(watch.ask(2, older)).to.have.property('response');
+    watch.level.current = LEVEL + 1;
+    expect(watch.ask(2, older)).to.have.property('failure').that.includes('lacks feature level 7');
+    expect(watch.ask(2, newer)).to.have.property('response');
   });
 
   for (const [level, kind] of [
     [1, 'level'],
     [2, 'level2'],
-    [3, 'level3'],
+    [6, 'level6'],
   ] as const)
     it(`gets the entry that raises the level to ${level} under a kind that it refuses`, async () => {
       const entry = {

@@ -7,11 +7,9 @@ import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { sliceQueue } from '../../../util/slices/sliceQueue.js';
 import type { BackupService, BackupPieces } from '../../service/backupService.js';
 import { checkRange, checkTimeout } from '../../service/argumentChecks.js';
+import { BACKUP_LEVEL } from '../../stateMachine/features.js';
 import type { Route } from '../apis.js';
 import { answerError, queryOf, readJson, sendLongJson } from './jsonCall.js';
-
-/** Release 0.4 names no level in its request, and reads backups up to this feature level. */
-const DEFAULT_LEVEL_MAX = 2;
 
 const RETIRE_BODY_BYTES_MAX = 1_024;
 
@@ -56,9 +54,10 @@ export class BackupHttp implements Route {
   private async answer(call: HttpCall, principal: Principal): Promise<void> {
     const query = queryOf(call);
     const timeout = query.get('timeout_ms');
-    const levelMax = checkRange('level_max', Number(query.get('level_max') ?? DEFAULT_LEVEL_MAX), 0, 1_000);
+    // The caller may name the highest level that it reads.
+    checkRange('level_max', Number(query.get('level_max') ?? BACKUP_LEVEL), BACKUP_LEVEL, 1_000);
     const deadline = new Deadline(timeout === null ? TIMEOUT_MS : checkTimeout(Number(timeout)));
-    await this.service.take(levelMax, { principal, caller: call, deadline }, (begin) => {
+    await this.service.take({ principal, caller: call, deadline }, (begin) => {
       if (call.isGone || call.answersPrecondition({})) return;
       call.beginReply(200, HEADERS);
       if (call.request.method === 'HEAD') end(call);

@@ -118,7 +118,7 @@ export class ContentHttp implements Route {
       const expiry = expiryIn(queryOf(call));
       const body = await untimed(
         new Promise<Buffer | string>((resolve) =>
-          call.readBody({ bytesMax: this.bodyBytesMax, format: call.budgets.valueFormat() }, resolve),
+          call.readBody({ bytesMax: this.bodyBytesMax, format: 'attachment' }, resolve),
         ),
         context,
       );

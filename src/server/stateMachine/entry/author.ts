@@ -1,6 +1,5 @@
-// From feature level 5 on, the text of a command may end with `,"by":[KIND,NAME,NOTE]}`. That member is not part of the
-// command: a leader can remove it, and a retry is recognized without it. A client's command that lacks it is anonymous
-// and has no note, so such clients cause the same entries with and without a history.
+// The text of a command may end with `,"by":[KIND,NAME,NOTE]}`. That member is not part of the command: a retry is
+// recognized without it. A client's command that lacks it is anonymous and has no note.
 import { ANONYMOUS, type Attribution, type Author, AUTHOR_KINDS } from '../../../protocol/authors.js';
 import { hasAttachments } from '../../../util/bytes/attachments.js';
 import { decodeUtf8, encodeUtf8 } from '../../../util/bytes/byteStrings.js';

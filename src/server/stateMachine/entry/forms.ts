@@ -5,7 +5,7 @@
 //   attached   {"type":"kvPut","attached":"..."}, a short head with the long values beside it; from feature level 6 on
 import { isRequestId } from '../../../protocol/command.js';
 import { OPENING_CHARS_MAX, withoutOpening } from './opening.js';
-import { LEVEL_OF } from '../../../protocol/levels.js';
+import { LEVEL_OF } from '../features.js';
 import {
   attach,
   type Attachment,

@@ -4,13 +4,6 @@
 const OPENING = /,"opens":(true|\d+)\}\}$/;
 export const OPENING_CHARS_MAX = 64;
 
-/** Who chose the id of the session that this command opens; undefined if it opens none. */
-export function openerOf(command: string): 'client' | 'server' | undefined {
-  const opens = OPENING.exec(command.slice(-OPENING_CHARS_MAX))?.[1];
-  if (opens === undefined) return undefined;
-  return opens === 'true' ? 'client' : 'server';
-}
-
 /** The text of a command with `opens` removed. */
 export function withoutOpening(command: string): string {
   return command.replace(OPENING, '}}');

@@ -146,7 +146,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, Client, Etcd
   private readAdmitted(): Buffer | undefined {
     const { exchange, endpoint } = this;
     const bytes = this.isAwaitingMemory ? undefined : exchange.read(endpoint.messageBytesMax);
-    const format = endpoint.method.name === 'KV/Put' ? endpoint.budgets.valueFormat() : 'value';
+    const format = endpoint.method.name === 'KV/Put' ? 'attachment' : 'value';
     const wait = bytes && exchange.ticket === undefined ? this.ticket.admit(bytes, format) : undefined;
     if (wait === undefined) return bytes;
     this.isAwaitingMemory = true;
