@@ -4,8 +4,9 @@ import { expect } from 'chai';
 
 const root = join(import.meta.dirname, '..', '..');
 
-/** The replay of old entries and snapshots, the migration of LevelDB, and the form in which backups are written. */
-const READERS_OF_OLD_DATA = /^src\/server\/(?:stateMachine|upgrade\/leveldb)\//;
+/** The replay of old entries and snapshots, the migration of LevelDB, and the wire form of old entries. */
+const READERS_OF_OLD_DATA = /^src\/server\/(?:stateMachine|upgrade\/leveldb|upgrade\/entryKinds)\b/;
+/** Backups are written in the form of a lower level. */
 const BACKUP_FORM = /import \{ BACKUP_LEVEL \} from '[./]+stateMachine\/features\.js'/;
 
 /** Release 0.9 may be named, because a server runs beside it. */

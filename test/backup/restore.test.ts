@@ -1,4 +1,5 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { allOf } from '../server/stateMachine/serviceStates.js';
 import { dirname, join } from 'node:path';
 import { expect } from 'chai';
 import { readBackup } from '../../src/backup/backupFile.js';
@@ -138,9 +139,11 @@ describe('restoring a backup', () => {
       '{"level":1},["gone",2,["0"],1798000000000],{"forgotten":3,"version":7},{"results":12345}';
     writeFileSync(file, sealed([header, `[${records}]`]));
     const { firstRevision } = await restore();
-    expect(await readOwner(path)).to.include({ format: 5 });
+    expect(await readOwner(path)).to.include({ format: 9 });
     const { state } = await contentOf(first, path);
-    const restored = JSON.parse(state.snapshot(Infinity).next().value ?? '') as unknown[];
+    const restored = (JSON.parse(state.snapshot(Infinity).next().value ?? '') as object[]).filter(
+      (record) => !Object.hasOwn(record, 'history'),
+    );
     const epoch = { epoch: state.epoch.current };
     const revisions = {
       first: firstRevision,
@@ -148,11 +151,11 @@ describe('restoring a backup', () => {
       timelines: [],
       restoredAt: firstRevision,
     };
-    expect(restored.filter((record) => !Object.hasOwn(record as object, 'results'))).to.have.deep.members([
-      ...[{ level: 2 }, ['gone', 2, ['0'], 1798000000000], { forgotten: 3, version: 7 }],
+    expect(restored.filter((record) => !Object.hasOwn(record, 'results'))).to.have.deep.members([
+      ...[{ level: 6 }, ['gone', 2, ['0'], 1798000000000], { forgotten: 3, version: 7 }],
       ...[epoch, { revisions }],
     ]);
-    expect(restored.filter((record) => Object.hasOwn(record as object, 'results'))).to.have.lengthOf(1);
+    expect(restored.filter((record) => Object.hasOwn(record, 'results'))).to.have.lengthOf(1);
   });
 
   it('gives all directories one revision from the clock, also from a backup without revisions', async () => {
@@ -162,7 +165,7 @@ describe('restoring a backup', () => {
     expect(firstRevision).to.be.within(1_000 * before, 1_000 * Date.now());
     for (const [server, directory] of directories) {
       const { state } = await contentOf(server, directory);
-      expect([state.level.current, state.revisions.current]).to.deep.equal([2, firstRevision]);
+      expect([state.level.current, state.revisions.current]).to.deep.equal([6, firstRevision]);
       const write = encodeCommand({
         type: 'transact',
         steps: [{ file: 'a', ifRevision: firstRevision, delete: true }],
@@ -185,7 +188,7 @@ describe('restoring a backup', () => {
     );
     const token = old.state.revisions.current;
     ({ file } = await old.save(dirname(file)));
-    expect(await restore({ firstRevision: 1_000 })).to.include({ firstRevision: 1_000, level: 2 });
+    expect(await restore({ firstRevision: 1_000 })).to.include({ firstRevision: 1_000 });
     const { state } = await contentOf(first, path);
     expect(
       [
@@ -219,8 +222,8 @@ describe('restoring a backup', () => {
       old.apply(encodeCommand({ type: 'transact', steps: [{ key: 'binary', ...binary }] }));
       ({ file } = await old.save(dirname(file)));
       expect(readFileSync(file, 'utf8')).not.to.include('old secret');
-      expect(await restore({ firstRevision: 1_000 })).to.include({ level: 3 });
-      expect(await readOwner(path)).to.include({ format: 6 });
+      await restore({ firstRevision: 1_000 });
+      expect(await readOwner(path)).to.include({ format: 9 });
       const { state } = await contentOf(first, path);
       const empty = { compactionRevision: 1_000, completeAfter: 1_000, needsTimestamp: true };
       expect(state.files.history.retention).to.include({ ...empty, bytesMax: 50_000, forMs: 60_000 });
@@ -230,21 +233,29 @@ describe('restoring a backup', () => {
       expect(applyTo(state, encodeCommand({ type: 'revokeLease', id: '7' }))).to.equal('applied:1');
     });
 
-    it('returns to level 4 if keys have a retention time, from the level-3 form that release 0.5 saves', async () => {
+    /** Replaces the backup by one in the form of a lower level, as an old release has saved it. */
+    function saveAtLevel(level: number): void {
+      const [header = ''] = readFileSync(file, 'utf8').split('\n');
+      const counts = { keys: old.state.keys.size, index: old.state.lastApplied };
+      const first = JSON.stringify({ ...(JSON.parse(header) as object), ...counts });
+      writeFileSync(file, sealed([first, ...allOf(old.state.frozenView(1_000, level))]));
+    }
+
+    it('keeps the retention time of keys, from the level-3 form that release 0.5 saves', async () => {
       old.apply(encodeCommand({ type: 'raiseLevel', level: 4 }));
       old.apply(encodeCommand({ type: 'retainHistory', keys_for_ms: 60_000 }));
-      writeFileSync(file, await (await fetch(`${old.url}?level_max=3`)).text());
+      saveAtLevel(3);
       expect((await readBackup(file)).state.level.current).to.equal(3);
-      expect(await restore({ firstRevision: 1_000 })).to.include({ level: 4, firstRevision: 1_000 });
-      expect(await readOwner(path)).to.include({ format: 7 });
+      expect(await restore({ firstRevision: 1_000 })).to.include({ firstRevision: 1_000 });
+      expect(await readOwner(path)).to.include({ format: 9 });
       const { retention } = (await contentOf(first, path)).state.keys.history;
       expect(retention).to.include({ bytesMax: 50_000, forMs: 60_000, compactionRevision: 1_000 });
     });
 
-    it('returns to level 3, without history, from the level-2 form that release 0.4 saves', async () => {
-      writeFileSync(file, await (await fetch(old.url)).text());
+    it('keeps the versions of keys, without a history, from the level-2 form that release 0.4 saves', async () => {
+      saveAtLevel(2);
       expect((await readBackup(file)).state.level.current).to.equal(2);
-      expect(await restore({ firstRevision: 1_000 })).to.include({ level: 3, firstRevision: 1_000 });
+      expect(await restore({ firstRevision: 1_000 })).to.include({ firstRevision: 1_000 });
       const { keys, files } = (await contentOf(first, path)).state;
       expect(keys.recordOf('k')).to.deep.equal(old.state.keys.recordOf('k')).and.include({ version: 2 });
       expect([files.history.isKept, keys.history.isKept]).to.deep.equal([false, false]);

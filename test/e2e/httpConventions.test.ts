@@ -94,8 +94,8 @@ for (const method of ['GET', 'HEAD'])
     it('hold no backup of a higher feature level than the caller reads', async () => {
       for (const [query, status] of [
         ['', 200],
-        ['?level_max=3', 200],
-        ['?level_max=1', 400],
+        ['?level_max=5', 200],
+        ['?level_max=4', 400],
         ['?level_max=x', 400],
       ] as const)
         expect((await ask(`/admin/backup${query}`, PEER)).statusCode, query).to.equal(status);

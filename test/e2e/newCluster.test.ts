@@ -13,7 +13,6 @@ describe('the first transaction of a new cluster', function () {
         up: [0, 1],
         inProcess: true,
       });
-      if (!durable) expect(await cluster.status(leader)).to.include({ clusterLevel: 0 });
       const post = async (id: number, path: string, body: object): Promise<unknown> => {
         const response = await fetch(`http://127.0.0.1:${cluster.port(id)}${path}`, {
           method: 'POST',
@@ -30,11 +29,11 @@ describe('the first transaction of a new cluster', function () {
       await cluster.startServer(2);
       const { revision } = outcome as { readonly revision: number };
       expect(await post(2, '/records', { keys: ['k'] })).to.deep.include({
-        keys: [{ name: 'k', revision, value: 1, ...(durable && { created: revision, version: 1 }) }],
+        keys: [{ name: 'k', revision, value: 1, created: revision, version: 1 }],
       });
       for (const id of cluster.ids)
         expect(await cluster.status(id)).to.deep.include({
-          clusterLevel: durable ? 6 : 2,
+          clusterLevel: 6,
           levelHeldBackBy: [],
           levelRisesInSeconds: -1,
         });

@@ -51,13 +51,11 @@ describe('revisions on a cluster', function () {
     return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
   };
 
-  it('leaves an in-memory cluster at level 0, without ETags, until the first call by revision', async () => {
+  it('gives an in-memory cluster ETags from its first write on', async () => {
     await ask('POST', '/keys/old', { body: { type: 'PUT', value: [] } });
-    expect((await ask('GET', '/keys/old')).headers.get('etag')).to.equal(null);
-    expect(await run('files')).to.include({ status: 0 });
-    expect(await cluster.status(leader)).to.include({ clusterLevel: 0 });
+    const etag = (await ask('GET', '/keys/old')).headers.get('etag');
     const [record] = (await post<Records>('/records', { keys: ['old'] })).keys;
-    expect((await ask('GET', '/keys/old')).headers.get('etag')).to.equal(`"${record?.revision}"`);
+    expect(etag).to.equal(`"${record?.revision}"`);
   });
 
   it('loses no increment of four workers that use If-Match', async () => {

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { describeFencing } from '../../src/protocol/levels.js';
 import { serversToHeal, healthOfCluster, healthOfServer } from '../../src/health/healthStatus.js';
 import type {
   ClusterElection,
@@ -271,9 +272,9 @@ describe('the health status', () => {
 
     it('gives the reason why the leader ignores a server of an older version', () => {
       const { sample } = leaderThatHeard(null);
-      const concerns = { ...noConcerns, fencedPeers: [0], clusterLevel: 1 };
+      const concerns = { ...noConcerns, fencedPeers: [0], clusterLevel: 6 };
       expect(verdict(fiveServers({ 2: viewOf(2, { ...sample, concerns }) })).notes).to.deep.equal([
-        'server 0 runs an older version, and is fenced at feature level 1: start the newer version there',
+        `server 0 ${describeFencing(6)}`,
       ]);
     });
 

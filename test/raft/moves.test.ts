@@ -44,7 +44,7 @@ describe('a server with another list of servers', () => {
     const named = (nameHash: string) => ({ nameHash, configuration: 1 });
     expect(answer(member('X', 'mine'), named('name'), { nameHash: 'name' })).to.equal('heartbeatResponse');
     expect(answer(member('X', 'mine'), named('copy'), { nameHash: 'name' })).to.equal('roster');
-    expect(answer(member('X', 'mine'), { nameHash: 'name' })).to.equal('roster');
+    expect(answer(member('X', 'mine'), named('name'))).to.equal('roster');
   });
 
   it('is joined by a new directory with the same name, once an operator has changed the members', () => {

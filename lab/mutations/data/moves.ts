@@ -31,8 +31,8 @@ export const moveMutations: readonly Mutation[] = [
     'mv09',
     'a copy of a cluster under a name mixes with the original',
     clusterCheck,
-    'local.nameHash !== other.nameHash || ',
-    '',
+    'local.nameHash !== other.nameHash',
+    'false',
   ),
   mutation('mv10', 'two migrated clusters mix', clusterCheck, ' && !local.cluster.startsWith(MIGRATED)', ''),
   mutation(

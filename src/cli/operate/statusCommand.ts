@@ -276,15 +276,15 @@ function backupNotes(statuses: readonly ServerStatus[]): string[] {
 
 /** One warning for all servers whose limit and budgets do not fit into their heap, or none. */
 export function listHeapWarnings(statuses: readonly ServerStatus[]): string[] {
-  const small = statuses.filter(({ heapMiB, heapNeededMiB }) => heapNeededMiB > heapMiB);
+  const small = statuses.filter(({ heapMiB = 0, heapNeededMiB = 0 }) => heapNeededMiB > heapMiB);
   if (small.length === 0) return [];
-  const neededMiB = Math.max(...small.map(({ heapNeededMiB }) => heapNeededMiB));
+  const neededMiB = Math.max(...small.map(({ heapNeededMiB = 0 }) => heapNeededMiB));
   return [largerHeapText(serverNames(small.map(({ id }) => id)), neededMiB)];
 }
 
 function notesOn({ server, status, reason }: ServerAnswer, views: readonly ServerAnswer[]): string[] {
   if (status !== undefined) {
-    const { unreachableFrom, estranged, isJoining, memoryMiB, heapMiB } = status;
+    const { unreachableFrom, estranged, isJoining, memoryMiB = 0, heapMiB = 0 } = status;
     const isMisdirected = status.id !== server.id || status.leader > (views.at(-1)?.server.id ?? 0);
     return [
       ...(isMisdirected ? [MISDIRECTED] : []),

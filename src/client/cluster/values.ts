@@ -101,24 +101,24 @@ export interface ServerStatus {
   /** Reported by the leader, if there are any: the servers that answer, but do not count towards a majority. */
   readonly learners?: readonly number[];
   /** The feature level of the server's binary. */
-  readonly programLevel: number;
+  readonly programLevel?: number;
   /** The feature level that its cluster uses. */
-  readonly clusterLevel: number;
+  readonly clusterLevel?: number;
   /** Reported by the leader during a rolling upgrade: the servers that are holding back the next feature level. */
-  readonly levelHeldBackBy: readonly number[];
+  readonly levelHeldBackBy?: readonly number[];
   /** Reported by the leader during a rolling upgrade: the time until the feature level is raised; otherwise -1. */
-  readonly levelRisesInSeconds: number;
+  readonly levelRisesInSeconds?: number;
   /** State checksums over all results up to an index. A different `crc` at the same `index` means diverged states. */
-  readonly resultSums: readonly { readonly index: number; readonly crc: string }[];
+  readonly resultSums?: readonly { readonly index: number; readonly crc: string }[];
   /**
    * The server's own estimate of its memory use: state, histories, buffers, and old values that snapshots and backups
    * need.
    */
-  readonly memoryMiB: number;
+  readonly memoryMiB?: number;
   /** The server's heap limit. */
-  readonly heapMiB: number;
+  readonly heapMiB?: number;
   /** The heap size that the server needs for its state size limit and the history budgets. */
-  readonly heapNeededMiB: number;
+  readonly heapNeededMiB?: number;
   /**
    * The age of the last complete moment of the continuous backup. Absent if no `backup follow` process has reported to
    * this server.

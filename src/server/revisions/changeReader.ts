@@ -69,10 +69,12 @@ export class ChangeReader {
   async readWithRevisions(limits: ReadLimits): Promise<void> {
     const { log, state } = this.parts;
     await log.linearizableRead(limits);
-    if (state.revisions.isEnabled) return;
+    const hasRevisions = (): boolean => state.revisions.isEnabled;
+    if (hasRevisions()) return;
     // A leader of release 0.9 enables revisions for this command, or explains why it cannot.
     await this.beginTimeline(limits);
     await log.linearizableRead(limits);
+    if (!hasRevisions()) throw new ServiceError('levelTooLow', 'the leader has not enabled revisions');
   }
 
   /**

@@ -10,7 +10,7 @@ async function violationsOf(isLegacy: boolean): Promise<string[]> {
   const violations = [];
   for (const seed of [1, 2, 3]) {
     const plan = pinnedPlan(seed, { conditions: ['diskless', 'liveness'] });
-    const levels = { older: Array.from({ length: plan.servers }, (_, id) => id), afterMs: 0 };
+    const levels = { older: Array.from({ length: plan.servers }, (_, id) => id), afterMs: plan.chaosMs };
     const { violation } = await runPlan(isLegacy ? { ...plan, levels } : plan, {
       checkHistory: checkClientHistory,
     });

@@ -11,8 +11,9 @@ describe('the steps of a call share one deadline:', () => {
 
   beforeEach(async () => {
     service = await Service.leading();
-    await service.node.propose(JSON.stringify({ type: 'raiseLevel', level: 3, historyBytes: 100_000 }))
-      .promise;
+    await service.node.propose(
+      JSON.stringify({ type: 'keepHistory', files_bytes: 100_000, keys_bytes: 100_000 }),
+    ).promise;
     ({ id } = await service.json<{ id: string }>('grantlease', { ttl_ms: 60_000 }));
     skippedMs = 0;
     delaysMs = [];

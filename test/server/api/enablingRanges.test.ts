@@ -8,7 +8,7 @@ describe('calls that wait until the history of keys is enabled', () => {
   it('share one more attempt if an attempt that began before them fails', async () => {
     const reads: ((error: Error) => void)[] = [];
     const log = { linearizableRead: () => new Promise((_resolve, reject) => reads.push(reject)) };
-    const ranges = new KeyRangeService({} as never, { log } as never);
+    const ranges = new KeyRangeService({} as never, log as never);
     const outcomes = [1, 2, 3].map(() =>
       ranges.enable({ principal: UNRESTRICTED, caller: nobody }).catch(String),
     );

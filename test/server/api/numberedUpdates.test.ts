@@ -57,7 +57,7 @@ describe('api: updatefile with a request', () => {
         expect(await service.call('tester_getversion', 'a')).to.equal(1);
         expect(await service.call('updatefile', 'a', 2, ['g'])).to.equal(true);
         expect(await service.call('updatefile', 'a', 1, ['h'], request)).to.equal(true);
-        expect(service.files.list()).to.deep.equal([['a', { version: 2, hashList: ['g'] }]]);
+        expect(service.files.recordOf('a')).to.deep.include({ version: 2, hashList: ['g'] });
       });
 
       it('that was refused gives false when it is sent again, though it would be right by now', async () => {
@@ -78,7 +78,7 @@ describe('api: updatefile with a request', () => {
           expect(fault.faultCode).to.equal(15);
           expect(fault.faultString).to.match(/^requestReused: /);
         }
-        expect(service.files.list()).to.deep.equal([['a', { version: 1, hashList: ['h'] }]]);
+        expect(service.files.recordOf('a')).to.deep.include({ version: 1, hashList: ['h'] });
       });
     });
   }

@@ -32,7 +32,14 @@ describe('api: records, changes and transactions', () => {
     expect(await call('transact', { steps })).to.deep.equal(toXml({ applied: true, revision: '3' }));
     expect(await call('transact', { steps })).to.deep.equal(toXml({ applied: false, failed: 0 }));
     const file = { name: 'a.txt', revision: '3', version: 1, hashlist: ['h', 7, Buffer.from('b')] };
-    const key = { name: 'k', revision: '3', value: '{"n":[1,null,"\\uffff"]}', ttl_ms: 5_000 };
+    const key = {
+      name: 'k',
+      revision: '3',
+      value: '{"n":[1,null,"\\uffff"]}',
+      created: '3',
+      version: 1,
+      ttl_ms: 5_000,
+    };
     expect(await call('getrecords', { files: ['a.txt', 'none'], keys: ['k'] })).to.deep.equal(
       toXml({ revision: '4', files: [file, { name: 'none', revision: '0', removed: true }], keys: [key] }),
     );
@@ -56,7 +63,7 @@ describe('api: records, changes and transactions', () => {
     const expected = toXml({
       revision: '4',
       files: [{ name: 'f', revision: '4', version: 1, hashlist }],
-      keys: [{ name: 'k', revision: '3', value }],
+      keys: [{ name: 'k', revision: '3', value, created: '3', version: 1 }],
     });
     const records = await service.call('getrecords', toXml({ files: ['f'], keys: ['k'] }));
     expect(serializeValue(records) === serializeValue(expected as XmlRpcValue)).to.equal(true);
@@ -81,7 +88,7 @@ describe('api: records, changes and transactions', () => {
     await service.call('transact', toXml({ steps: [{ key: name, value: '1' }] }));
     const page = await service.call('getchanges', toXml({ of: 'keys', prefix: name }));
     expect((page as Map<string, unknown>).get('records')).to.deep.equal([
-      toXml({ name, revision: '3', value: '1' }),
+      toXml({ name, revision: '3', value: '1', created: '3', version: 1 }),
     ]);
   });
 

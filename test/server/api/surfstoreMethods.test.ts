@@ -23,7 +23,9 @@ describe('api: the methods of the service', () => {
       expect(await service.call('updatefile', 'Test.txt', 1, [4])).to.equal(false);
       expect(await service.call('updatefile', 'Test.txt', 5, [4])).to.equal(false);
       expect(await service.call('tester_getversion', 'Test.txt')).to.equal(1);
-      expect(service.files.list()).to.deep.equal([['Test.txt', { version: 1, hashList: [1, 2, 3] }]]);
+      expect(service.files.list()).to.deep.equal([
+        ['Test.txt', { version: 1, hashList: [1, 2, 3], revision: 3 }],
+      ]);
     });
 
     it('of two updates with the same version at the same time exactly one is true', async () => {

@@ -152,7 +152,7 @@ describe('dashboard: what is served under /ui/', () => {
   it('tells the logs of all servers, and rests when nobody looks', async () => {
     const { servers } = (await (await fetch(`${at}/ui/logs`)).json()) as ClusterLogs;
     expect(servers.map(({ log }) => [log?.role, log?.term, log?.entries[0]?.label])).to.deep.equal([
-      ['leader', 1, 'no-op'],
+      ['leader', 1, 'level 6'],
     ]);
     expect((await post('/ui/logs')).status).to.equal(405);
   });
@@ -169,8 +169,8 @@ describe('dashboard: what is served under /ui/', () => {
 
   const json = async <T>(path: string): Promise<T> => (await (await fetch(`${at}/ui/${path}`)).json()) as T;
 
-  it('lists a folder and follows its changes below feature level 2, also when crashed, and logs no entry', async () => {
-    const { files, revisions } = service.state;
+  it('lists a folder and follows its changes, also when crashed, and logs no entry', async () => {
+    const { files } = service.state;
     const { lastIndex } = service.node.status.core;
     const names = async (query = ''): Promise<string[]> =>
       (await json<FolderPage>(`folder?of=files${query}`)).entries.map(({ name }) => name);
@@ -178,7 +178,7 @@ describe('dashboard: what is served under /ui/', () => {
     expect(await json('folder?of=files')).to.deep.equal({
       entries: [
         { name: 'a/', isFolder: true },
-        { name: 'b', revision: 0, version: 1, summary: '3 hashes' },
+        { name: 'b', revision: 1, version: 1, summary: '3 hashes' },
       ],
       next: null,
     });
@@ -187,7 +187,7 @@ describe('dashboard: what is served under /ui/', () => {
     expect(await names()).to.deep.equal(['a/', 'c']);
     expect(await names('&deleted=true')).to.deep.equal(['a/', 'b', 'c']);
     expect(await names('&prefix=a/&after=1')).to.deep.equal(['a/2']);
-    expect([service.node.status.core.lastIndex, revisions.isEnabled]).to.deep.equal([lastIndex, false]);
+    expect(service.node.status.core.lastIndex).to.equal(lastIndex);
     await post('/ui/servers/0/crash');
     expect(await names()).to.deep.equal(['a/', 'c']);
     expect((await fetch(`${at}/ui/folder?of=dogs`)).status).to.equal(400);
@@ -202,12 +202,12 @@ describe('dashboard: what is served under /ui/', () => {
     keys.put({ key: 'long', value: long });
     keys.put({ key: 'lock', value: { by: 'me' } });
     expect((await json<FolderPage>('folder?of=keys')).entries).to.deep.equal([
-      { name: 'lock', revision: 0, summary: '{"by":"me"}', expiresInMs: 500 },
-      { name: 'long', revision: 0, summary: `"${'🐈'.repeat(59)}…` },
+      { name: 'lock', revision: 1, summary: '{"by":"me"}', expiresInMs: 500 },
+      { name: 'long', revision: 1, summary: `"${'🐈'.repeat(59)}…` },
     ]);
     expect((await json<StoredRecord>('record?of=keys&name=long')).record).to.have.property('value', long);
     expect(await json('record?of=keys&name=lock')).to.deep.equal({
-      record: { name: 'lock', revision: 0, value: { by: 'me' } },
+      record: { name: 'lock', revision: 1, created: 1, version: 1, value: { by: 'me' } },
       expiresInMs: 500,
     });
     expect((await json<StoredRecord>('record?of=files&name=lock')).record).to.have.property('removed', true);

@@ -42,17 +42,16 @@ async function shared(message: AppendEntries): Promise<Uint8Array[]> {
 }
 
 describe('messages as parameters', () => {
-  it('carry commands with escapes as bytes, but only ASCII, and only to a peer that reads them', async () => {
+  it('carry commands with escapes as bytes, but only ASCII', async () => {
     const escaped = JSON.stringify({ value: '"a"\n'.repeat(100) });
-    const parameterOf = async (command: string, readsBinary: boolean) => {
-      const xml = await messageXml(appendOf(1, entriesOf([command, 'é'])), readsBinary);
+    const parameterOf = async (command: string) => {
+      const xml = await messageXml(appendOf(1, entriesOf([command, 'é'])));
       return parseMethodCall(Buffer.concat(methodCallBody('m', [xml])).toString()).params[0];
     };
-    const bytes = Buffer.from((await parameterOf(escaped, true)) as Uint8Array);
+    const bytes = Buffer.from((await parameterOf(escaped)) as Uint8Array);
     expect(bytes.toString('latin1').endsWith(escaped)).to.equal(true);
     expect(decodeBinaryRequest(bytes)).to.deep.equal(appendOf(1, entriesOf([escaped, 'é'])));
-    expect(await parameterOf(escaped, false)).to.be.a('string');
-    for (const other of ['é', '中']) expect(await parameterOf(escaped + other, true)).to.be.a('string');
+    for (const other of ['é', '中']) expect(await parameterOf(escaped + other)).to.be.a('string');
   });
 
   it('arrive as they were sent, whatever is in their commands and however large these are', async () => {

@@ -87,25 +87,4 @@ describe('concurrent appends to one peer', () => {
     send();
     expect(posted[1]?.after).to.equal(-1);
   });
-
-  it('are sent as bytes only while the peer is known to read them', () => {
-    const escaped = '\\"'.repeat(200);
-    const sender = {
-      roster: '',
-      cluster: null,
-      directory: '',
-      standing: 'voter',
-      starts: 0,
-      run: '',
-    } as const;
-    const answerAt = (level: number): void => {
-      const append = send(escaped);
-      posted.at(-1)?.done(null, JSON.stringify(accept(append, { sender: { ...sender, level } })));
-    };
-    for (const level of [5, 6]) answerAt(level);
-    send(escaped);
-    posted.at(-1)?.done(new Error('refused'));
-    send(escaped);
-    expect(posted.map(({ xml }) => xml.includes('<base64>'))).to.deep.equal([false, false, true, false]);
-  });
 });

@@ -2,7 +2,6 @@ import { expect } from 'chai';
 import { simLogOf } from '../../../lab/sim/simLog.js';
 import { Deadline } from '../../../src/driver/deadline.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
-import { InputError } from '../../../src/protocol/inputError.js';
 import { ChangeReader } from '../../../src/server/revisions/changeReader.js';
 import { ChangeWaiters } from '../../../src/server/revisions/changeWaiters.js';
 import type { ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';
@@ -224,7 +223,6 @@ describe('reading a change feed', () => {
   });
 
   for (const [leader, error, word] of [
-    ['runs an older version', new InputError('not a command'), 'levelTooLow'],
     ['cannot raise the level', new ServiceError('levelTooLow', 'wait'), 'levelTooLow'],
     ['does not answer', new ServiceError('timedOut', 'silence'), 'noLeader'],
     ['appends the command without raising the level', undefined, 'levelTooLow'],

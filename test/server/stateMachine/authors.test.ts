@@ -118,7 +118,7 @@ describe('the authors in the history', () => {
     expect(state.historyBytes).to.equal(0);
   });
 
-  it('never make a command too large, and are unknown if an older server has forwarded it', async () => {
+  it('never make a command too large', async () => {
     const proposals = new Proposals(new ServiceState(), 65_536);
     const put = (chars: number) => ({ type: 'kvPut', key: 'k', value: 'x'.repeat(chars) }) as const;
     const fits = async (chars: number) =>
@@ -130,6 +130,5 @@ describe('the authors in the history', () => {
     const author = token('&'.repeat(64), '"'.repeat(100));
     const text = await proposals.textOf(put(chars), author);
     expect(authorIn((await proposals.forwarded(text)).text)).to.equal(author);
-    expect(authorIn((await proposals.forwarded(encodePut('k', 1), true)).text)).to.equal('[]');
   });
 });

@@ -125,19 +125,19 @@ class Leader {
 describe('the first entry of a term', () => {
   it('raises a new cluster in memory to the level of this release, without a history', async () => {
     const leader = await Leader.elected({});
-    expect(await leader.outcomeOf(grant)).to.deep.equal(['applied', ['level 6', 'lease 7']]);
+    expect(await leader.outcomeOf(grant)).to.deep.equal(['applied', ['level 6', 'lease']]);
     expect(leader.budgets).to.deep.equal([0, 0]);
   });
 
   it('gives a new durable cluster a history', async () => {
     const leader = await Leader.elected({ hasDirectory: true });
-    expect((await leader.outcomeOf(grant))[1].slice(1)).to.deep.equal(['level 6', 'lease 7']);
+    expect((await leader.outcomeOf(grant))[1].slice(1)).to.deep.equal(['level 6', 'lease']);
     expect(leader.budgets).to.deep.equal([HISTORY_BYTES, HISTORY_BYTES]);
   });
 
   it('gives it one too if the first leader has stored only the configuration', async () => {
     const leader = await Leader.elected({ hasDirectory: true, storage: await Leader.diskOf({ lowest: 0 }) });
-    expect((await leader.outcomeOf(grant))[1].slice(1)).to.deep.equal(['level 6', 'lease 7']);
+    expect((await leader.outcomeOf(grant))[1].slice(1)).to.deep.equal(['level 6', 'lease']);
     expect(leader.budgets).to.deep.equal([HISTORY_BYTES, HISTORY_BYTES]);
   });
 
@@ -146,7 +146,7 @@ describe('the first entry of a term', () => {
     const leader = await Leader.elected({ hasDirectory: true, storage });
     const [result, log] = await leader.outcomeOf(grant);
     // The first grant was refused at its level, or the second one would find the lease.
-    expect([result, log.slice(1)]).to.deep.equal(['applied', ['level 2', 'lease 7', 'level 6', 'lease 7']]);
+    expect([result, log.slice(1)]).to.deep.equal(['applied', ['level 2', 'lease', 'level 6', 'lease']]);
     expect(leader.budgets).to.deep.equal([0, 0]);
   });
 

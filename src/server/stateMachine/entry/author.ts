@@ -12,7 +12,7 @@ const LIST_OF_TEXTS = /^\[(?:"(?:[^"\\]|\\.)*",?)*\]$/;
 /** The JSON of the member `by`. */
 export type AuthorText = string;
 
-export const UNKNOWN_AUTHOR: AuthorText = '[]';
+const UNKNOWN_AUTHOR: AuthorText = '[]';
 export const ANONYMOUS_AUTHOR = encodeAuthor({ author: ANONYMOUS });
 export const EXPIRY_AUTHOR = encodeAuthor({ author: { kind: 'expiry', name: '' } });
 
