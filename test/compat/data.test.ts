@@ -1,7 +1,17 @@
+// `makeRelease.ts` has made most archives. Real servers have made the following ones in `4ed513a`, with the writes of its `Story`:
+//
+// notRisen        Release 0.5 created the cluster at level 3, with history budgets above the default. Release 0.9 then
+//                 wrote a snapshot and more entries, before the level was due to rise.
+// uncommitted     Release 0.9 ran at level 0 on the directories of 0.2, and wrote with one follower down. The other
+//                 follower was then frozen, the leader stored one more write, and both were killed.
+// twoDirectories  Server 0 ran in memory from the bootstrap on, so the cluster has no member list and no history.
+// admitted        Server 0 ran in memory at the bootstrap, and later got a directory. All servers were killed as soon as
+//                 it was a voter, before the leader appended a member list; the other two then took a few more writes.
 import { expect } from 'chai';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../src/client/index.js';
+import { LEVEL } from '../../src/protocol/levels.js';
 import { Cluster, LONG_TIMEOUT_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 import {
@@ -9,15 +19,24 @@ import {
   expectAnswers,
   filesOn,
   plain,
+  post,
   readingOf,
   releasesWithData,
   toXmlRpc,
   unpackData,
+  type Json,
   type Reading,
 } from './release.js';
 
 // The data was written under other addresses: a cluster name replaces them.
 const flags = [...quickElections, '--cluster-name', 'compat'];
+
+/** These clusters were created with the default history, and were packed before a client read its settings. */
+const WITH_DEFAULT_HISTORY = ['28ad4da', '7bee055', '310bcdb', 'ab915b8', '4ed513a'];
+const DEFAULT_HISTORY_BYTES = 16 * 1024 * 1024;
+
+/** A server completes a checksum of its results after this many entries. */
+const ENTRIES_PER_CHECKSUM = 1_000;
 
 const endAtStep = new URL('endAtStep.mjs', import.meta.url).href;
 /**
@@ -33,8 +52,8 @@ const killedAt = [
 for (const commit of releasesWithData())
   describe(`the data directories of ${commit}`, function () {
     this.timeout(60_000);
-    const reading = readingOf(commit);
-    const { behind, heldLocks = [] } = reading;
+    const reading = readingWithBudgets(commit);
+    const { behind, heldLocks = [], tail, inMemory } = reading;
     let cluster: Cluster;
 
     beforeEach(async () => {
@@ -49,6 +68,7 @@ for (const commit of releasesWithData())
       cluster.inProcess = false;
       await cluster.restart(behind, whole);
       await hasAll(cluster, reading);
+      await repliesAsBefore(cluster, reading);
 
       // Once more, now all of them.
       await cluster.kill(behind, whole);
@@ -62,7 +82,7 @@ for (const commit of releasesWithData())
 
     it('form no cluster without the one that has everything, when another one was emptied', async () => {
       const [emptied = -1, whole = -1] = cluster.ids.filter((id) => id !== behind);
-      rmSync(cluster.dataDir(emptied), { recursive: true });
+      rmSync(cluster.dataDir(emptied), { recursive: true, force: emptied === inMemory });
       await cluster.restart(behind, emptied);
       await until(
         'the emptied server is a learner',
@@ -75,6 +95,42 @@ for (const commit of releasesWithData())
       await allHave(cluster, reading);
       await until('it is a voter', async () => (await standingOf(cluster, emptied)) === 'voter');
     });
+
+    if (tail !== undefined)
+      for (const late of [0, 1, 2])
+        it(`agree on the uncommitted tail when server ${late} starts last`, async () => {
+          await cluster.restart(...cluster.ids.filter((id) => id !== late));
+          await hasAll(cluster, reading);
+          await cluster.restart(late);
+          await allHave(cluster, reading);
+
+          // At level 0, the last write gets no revision of its own: it shares one with all earlier writes.
+          const [[earlierKey] = ['']] = reading.keys;
+          const { keys } = (await post(cluster, late, '/records', { keys: [tail.key, earlierKey] })) as {
+            keys: { value: Json; revision: number }[];
+          };
+          expect(keys[0]).to.deep.include({
+            value: late === tail.server ? tail.before : tail.after,
+            revision: keys[1]?.revision,
+          });
+          await allAgree(cluster, {
+            keys: [tail.key, ...reading.keys.map(([key]) => key)],
+            files: reading.files.map(([name]) => name),
+          });
+        });
+
+    if (inMemory !== undefined)
+      it('go on with the third server in memory', async () => {
+        const mixed = await Cluster.prepare(3, flags, { inProcess: true });
+        await Promise.all(
+          mixed.ids.map((id) =>
+            mixed.startServer(id, id === inMemory ? flags : [...flags, '--data-dir', cluster.dataDir(id)]),
+          ),
+        );
+        await repliesAsBefore(mixed, reading);
+        await hasAll(mixed, reading);
+        await allHave(mixed, reading);
+      });
 
     if (heldLocks.length > 0)
       it('keep a contender waiting for the holder of a fair lock', async () => {
@@ -107,12 +163,24 @@ describe('the data directories of 26f7e91, whose servers are killed while they b
       }
     cluster.inProcess = true;
     await cluster.restart(...cluster.ids);
-    const reading = readingOf('26f7e91');
+    const reading = readingWithBudgets('26f7e91');
     await hasAll(cluster, reading);
     await repliesAsBefore(cluster, reading);
     await allHave(cluster, reading);
   });
 });
+
+/** The reading of an archive, always with the budgets of the histories, which the upgrade must not change. */
+function readingWithBudgets(commit: string): Reading {
+  const reading = readingOf(commit);
+  const { present = [] } = reading;
+  if (present.some(({ path }) => path === '/history')) return reading;
+  const budget = { bytes_max: WITH_DEFAULT_HISTORY.includes(commit) ? DEFAULT_HISTORY_BYTES : 0 };
+  return {
+    ...reading,
+    present: [...present, { path: '/history', members: {}, answer: { files: budget, keys: budget } }],
+  };
+}
 
 /** A client reads the same from the leader as before. */
 async function hasAll(cluster: Cluster, reading: Reading): Promise<void> {
@@ -128,6 +196,7 @@ async function hasAll(cluster: Cluster, reading: Reading): Promise<void> {
     expect(await cluster.call(leader, 'getblock', [hash]), hash).to.deep.equal(Buffer.from(text));
   await expectAnswers(cluster, leader, present);
   await expectAnswers(cluster, leader, past);
+  expect(await cluster.status(leader)).to.include({ clusterLevel: LEVEL });
 }
 
 /** Requests that are repeated get their first answers, whatever those were. */
@@ -143,12 +212,33 @@ async function repliesAsBefore(cluster: Cluster, { messages, updates }: Reading)
 }
 
 /** Every server ends up with the same data, including the one that was behind. */
-async function allHave(cluster: Cluster, { files, keys, binaryKeys = 0 }: Reading): Promise<void> {
+async function allHave(cluster: Cluster, { files, keys, binaryKeys = 0, tail }: Reading): Promise<void> {
+  const keyCount = keys.length + binaryKeys + (tail === undefined ? 0 : 1);
   for (const id of cluster.ids)
     await until(`server ${id} has all`, async () => {
       const status = await cluster.status(id);
-      return status['files'] === files.length && status['keys'] === keys.length + binaryKeys;
+      return (
+        status['files'] === files.length && status['keys'] === keyCount && status['clusterLevel'] === LEVEL
+      );
     });
+}
+
+/** Every server has the same records of these names, and the same checksum over the results of its log. */
+async function allAgree(cluster: Cluster, names: Json): Promise<void> {
+  const leader = await cluster.leader(20_000);
+  const client = connect(cluster.addresses, { deadlineMs: LONG_TIMEOUT_MS });
+  try {
+    await Promise.all(Array.from({ length: ENTRIES_PER_CHECKSUM }, () => client.keys.set('filler', '')));
+  } finally {
+    client.close();
+  }
+  const records = await post(cluster, leader, '/records', names);
+  const { resultSums } = await cluster.status(leader);
+  expect(resultSums).to.have.length(1);
+  for (const id of cluster.others(leader)) {
+    expect(await post(cluster, id, '/records', names), `server ${id}`).to.deep.equal(records);
+    expect((await cluster.status(id))['resultSums'], `server ${id}`).to.deep.equal(resultSums);
+  }
 }
 
 async function standingOf(cluster: Cluster, id: number): Promise<unknown> {

@@ -38,6 +38,15 @@ export interface Reading {
   readonly past?: readonly Query[];
   /** From feature level 4: the names of the fair locks that were held. */
   readonly heldLocks?: readonly string[];
+  /** A key, which `keys` lacks, whose last write only this server has stored. */
+  readonly tail?: {
+    readonly server: number;
+    readonly key: string;
+    readonly before: Json;
+    readonly after: Json;
+  };
+  /** The server that has no directory. */
+  readonly inMemory?: number;
 }
 
 /** A read over HTTP, and its answer. */
@@ -55,7 +64,7 @@ const READING = 'read.json';
 type Archive =
   typeof DATA | 'folder.tar.gz' | 'backup.tar.gz' | 'followed.tar.gz' | 'export.tar.gz' | 'python.tar.gz';
 
-/** The folders that hold this archive: the commit of a release, or `COMMIT/levelN` for a raised feature level. */
+/** The folders that hold this archive: the commit of a release, or `COMMIT/NAME` for another state of its cluster. */
 export function releasesWithData(archive: Archive = DATA): string[] {
   return readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter((path) => basename(path) === archive)
