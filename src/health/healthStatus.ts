@@ -14,7 +14,7 @@ import {
   type Sample,
 } from './clusterSummary.js';
 import { notesOf, warningsOf } from './notes.js';
-import type { ClusterElection, HealthStatus, ServerView } from '../protocol/sample.js';
+import { NO_SAMPLE, type ClusterElection, type HealthStatus, type ServerView } from '../protocol/sample.js';
 
 /** An election takes less than this, unless something is wrong. */
 const ELECTION_MS = 5_000;
@@ -72,9 +72,9 @@ export function healthOfServer(evidence: Evidence, id: number): HealthStatus {
 function summaryOf(cluster: ClusterSummary, leaderlessMs: number | null, hasNotes: boolean): Summary {
   const unasked = cluster.all.filter(({ sample, failure }) => sample === null && failure === null);
   if (cluster.leader !== undefined) return led(cluster, cluster.leader, unasked, hasNotes);
-  const denied = deniedOf(cluster);
-  if (denied.length > 0 && cluster.inTouch.length + denied.length >= cluster.majority)
-    return unknownHealth(cluster, denied);
+  const unjudged = [...deniedOf(cluster), ...unreadableOf(cluster)];
+  if (unjudged.length > 0 && cluster.inTouch.length + unjudged.length >= cluster.majority)
+    return unknownHealth(cluster, unjudged);
   if (cluster.inTouch.length >= cluster.majority) return noLeader(cluster, leaderlessMs);
   if (unasked.length > 0) return { level: 'unknown', headline: asking(unasked), next: null };
   return noMajority(cluster);
@@ -108,18 +108,23 @@ function led(
   return { level, headline, next: sentence(repairs(cluster)) };
 }
 
-/** The status when no accessible server is the leader, but a server that denies access might be. */
-function unknownHealth(cluster: ClusterSummary, denied: readonly ServerView[]): Summary {
-  const named = denied.find(({ id }) => cluster.up.some(({ leader }) => leader === id));
+/** The status when no accessible server is the leader, but a server that denies access or is not understood might be. */
+function unknownHealth(cluster: ClusterSummary, unjudged: readonly ServerView[]): Summary {
+  const named = unjudged.find(({ id }) => cluster.up.some(({ leader }) => leader === id));
   const headline =
     named === undefined
-      ? `not judged: the leader may be ${serverNames(denied.map(({ id }) => id))}, which cannot be asked`
+      ? `not judged: the leader may be ${serverNames(unjudged.map(({ id }) => id))}, which cannot be asked`
       : `not judged: server ${named.id} is said to lead, but cannot be asked`;
   return { level: 'unknown', headline, next: sentence(repairs(cluster)) };
 }
 
 function deniedOf({ gone }: ClusterSummary): ServerView[] {
   return gone.filter(({ isDenied }) => isDenied === true);
+}
+
+/** Servers of an older release may well form a majority among themselves. */
+function unreadableOf({ gone }: ClusterSummary): ServerView[] {
+  return gone.filter(({ failure }) => failure === NO_SAMPLE);
 }
 
 function hasEnded({ failure, isDenied }: ServerView): boolean {
@@ -198,13 +203,18 @@ function repairs(cluster: ClusterSummary): string[] {
   const failed = inState('failed');
   const replaced = inState('replaced');
   const ended = gone.filter(hasEnded);
-  const silent = gone.filter((view) => ![...failed, ...replaced, ...ended].includes(view));
+  const unreadable = unreadableOf(cluster);
+  const silent = gone.filter((view) => ![...failed, ...replaced, ...ended, ...unreadable].includes(view));
   for (const { id, failure } of deniedOf(cluster)) steps.push(`get access to server ${id}: ${failure ?? ''}`);
   if (crashed.length > 0) steps.push(`restore ${serverNames(crashed)}`);
   for (const { id, disk } of full)
     steps.push(`make room in ${disk?.directory ?? ''}, then start server ${id}`);
   if (ended.length > 0) steps.push(`start ${serverNames(ended.map(({ id }) => id))}`);
   if (silent.length > 0) steps.push(`see why ${serverNames(silent.map(({ id }) => id))} is silent`);
+  if (unreadable.length > 0)
+    steps.push(
+      `check the release of ${serverNames(unreadable.map(({ id }) => id))}, and see "Upgrading" in the manual`,
+    );
   if (failed.length > 0)
     steps.push(`look at the log of ${serverNames(failed.map(({ id }) => id))} and restart it`);
   if (replaced.length > 0)

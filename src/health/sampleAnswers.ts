@@ -1,5 +1,5 @@
 // Reads the answers of servers to a health check, whether a peer or a command has asked.
-import type { ServerSample } from '../protocol/sample.js';
+import { NO_SAMPLE, type ServerSample } from '../protocol/sample.js';
 import { XmlRpcFault, XmlRpcTransportError, type ParsedValue } from '../wire/xmlrpc/index.js';
 
 /** Timeout of a request for a sample or a status. */
@@ -42,6 +42,6 @@ export function readSample(value: ParsedValue, server: number | undefined): Serv
     typeof sample.role === 'string' &&
     typeof sample.lifecycle === 'string' &&
     (server === undefined || sample.id === server);
-  if (!isSample) throw new Error('its response is not a status sample: is it another version?');
+  if (!isSample) throw new Error(NO_SAMPLE);
   return sample as unknown as ServerSample;
 }

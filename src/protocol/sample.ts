@@ -415,3 +415,6 @@ export const PEER_RPC_BUDGET = 10;
 /** The fault injection actions that the dashboard's buttons trigger. */
 export const faultActions = ['crash', 'restore', 'isolate', 'heal'] as const;
 export type FaultAction = (typeof faultActions)[number];
+
+/** The `failure` of a server that answers, but with something other than its sample. */
+export const NO_SAMPLE = 'its response is not a status sample: is it another version?';

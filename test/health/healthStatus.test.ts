@@ -1,11 +1,12 @@
 import { expect } from 'chai';
 import { describeFencing } from '../../src/protocol/levels.js';
 import { serversToHeal, healthOfCluster, healthOfServer } from '../../src/health/healthStatus.js';
-import type {
-  ClusterElection,
-  AlertConditions,
-  ServerView,
-  HealthStatus,
+import {
+  NO_SAMPLE,
+  type ClusterElection,
+  type AlertConditions,
+  type ServerView,
+  type HealthStatus,
 } from '../../src/protocol/sample.js';
 import { crashed, emptyHeap, fiveServers, gone, noConcerns, viewOf } from '../server/dashboard/samples.js';
 
@@ -153,6 +154,16 @@ describe('the health status', () => {
       headline: 'degraded: server 2 leads in term 7, 4 of 5 answer, one cannot be judged',
       next: `get access to server 0: ${failure}`,
     });
+  });
+
+  it('does not call a cluster down whose other servers may serve with an older release', () => {
+    const older = (id: number): ServerView => viewOf(id, {}, { sample: null, failure: NO_SAMPLE });
+    expect(verdict([viewOf(0, { leader: null }), older(1), older(2)])).to.include({
+      level: 'unknown',
+      headline: 'not judged: the leader may be servers 1 and 2, which cannot be asked',
+      next: 'check the release of servers 1 and 2, and see "Upgrading" in the manual',
+    });
+    expect(verdict([gone(0), gone(1), older(2)]).level).to.equal('down');
   });
 
   it('does not take a leader that no majority answers for one', () => {
