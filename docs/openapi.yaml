@@ -1227,12 +1227,12 @@ paths:
       parameters:
         - name: level_max
           in: query
-          description: The highest feature level whose backups the caller reads. A backup that needs more gets 400.
+          description: The highest feature level whose backups the caller reads. A backup has the form of level 5, so a lower value gets 400.
           schema:
             type: integer
-            minimum: 0
+            minimum: 5
             maximum: 1000
-            default: 2
+            default: 5
         - name: timeout_ms
           in: query
           description: How long the server looks for a majority.
@@ -1408,13 +1408,13 @@ components:
     IfMatch:
       name: If-Match
       in: header
-      description: Write only if the key has this `ETag`, such as `"12"`. Needs feature level 2.
+      description: Write only if the key has this `ETag`, such as `"12"`.
       schema:
         type: string
     IfNoneMatch:
       name: If-None-Match
       in: header
-      description: Write only if the key does not exist. Needs feature level 2.
+      description: Write only if the key does not exist.
       schema:
         type: string
         enum: ['*']

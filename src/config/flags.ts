@@ -211,7 +211,7 @@ export const serverFlags = {
     kind: 'number',
     default: 3600,
     min: 0,
-    text: 'seconds for which all servers must have run this version before its features are used; after that, a downgrade is impossible',
+    text: 'for a release that adds a feature level: seconds for which all servers must have run it before the level rises, which rules out a downgrade',
   },
   snapshotEntries: {
     kind: 'number',
