@@ -27,7 +27,7 @@ export interface OwnCaseSettings extends RoundSettings {
   readonly bothSecure?: boolean;
   /** Whether both builds run with tokens and TLS, and the token of this build is limited to prefixes. */
   readonly limited?: boolean;
-  /** Whether this build reaches feature level 2 in memory too, and maintains the indexes of its change feeds. */
+  /** Whether this build serves listings first, so that it maintains the indexes of its change feeds. */
   readonly revisions?: boolean;
   readonly cpuProfile?: string;
 }

@@ -58,7 +58,10 @@ const program = new Command('bench')
   )
   .option('--all-addresses', 'spread the clients over all servers, for the calls that every server answers')
   .option('--round-trip-ms <ms>', 'put a relay with this round trip between the servers', wholeNumber)
-  .option('--revisions', 'this build serves listings first, so that it maintains revisions and their indexes')
+  .option(
+    '--revisions',
+    'this build serves listings first, so that it maintains the indexes of its change feeds',
+  )
   .option('--cpu-profile <dir>', 'write CPU profiles of the servers there')
   .option('--open-loop <rate>', 'calls per second; latencies are counted from when a call was due', Number)
   .addOption(

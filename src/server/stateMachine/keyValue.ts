@@ -105,7 +105,7 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
     return this.keys.binaryValues > 0;
   }
 
-  get sorted(): Pick<SortedKeys, 'range' | 'count' | 'hasBinaryNames' | 'secondFormBytes'> {
+  get sorted(): Pick<SortedKeys, 'range' | 'count' | 'secondFormBytes'> {
     return this.keys.sorted;
   }
 

@@ -43,10 +43,6 @@ export class SortedKeys {
   private readonly bytesByName = new Map<string, ByteString>();
   private readonly nameByBytes = new Map<ByteString, string>();
 
-  get hasBinaryNames(): boolean {
-    return this.binaries.first !== undefined;
-  }
-
   add(key: string, bytes = bytesOfName(key)): void {
     const kept = bytes === key ? key : (this.bytesByName.get(key) ?? this.addSecondForm(key, bytes));
     this.setOf(key, kept).add(kept);
@@ -103,7 +99,7 @@ export class SortedKeys {
   /** Includes binary names. The set must not change during the iteration. */
   range(range: NameRange, isReversed = false): Names {
     const texts = itemsIn(this.texts, range, isReversed);
-    if (!this.hasBinaryNames) return this.namesAt(texts);
+    if (this.binaries.first === undefined) return this.namesAt(texts);
     return this.namesAt(mergedNames(texts, itemsIn(this.binaries, range, isReversed), isReversed, String));
   }
 

@@ -15,7 +15,6 @@ describe('an upload to /files that has waited for memory', () => {
   for (const bytes of [5_000, 100_000])
     it(`is written only if its client is still there, with ${bytes} bytes`, async () => {
       const service = await Service.leading({ blockBytesMax: 100_000 });
-      await service.node.propose(JSON.stringify({ type: 'raiseLevel', level: 3, historyBytes: 0 })).promise;
       const budgets = createBudgets({ bodies: new BodyBudget(1_000_000) });
       const port = await listen(
         listenerOf({ budgets, routes: [new ContentHttp(service.services, 100_000)] }),
@@ -47,7 +46,6 @@ describe('an upload to /files that has waited for a majority', () => {
 
   it('is not written if its client has left meanwhile', async () => {
     const service = await Service.leading({ blockBytesMax: 300_000 });
-    await service.node.propose(JSON.stringify({ type: 'raiseLevel', level: 3, historyBytes: 0 })).promise;
     const { contents } = service.services;
     const find = contents.find.bind(contents);
     const write = contents.write.bind(contents);

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { LEVEL } from '../../../src/protocol/levels.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { MeteredServer, stopServers } from './meteredServer.js';
@@ -16,7 +17,7 @@ describe('the metrics of history and leases', () => {
 
   beforeEach(async () => {
     server = await MeteredServer.leading();
-    await commit({ type: 'raiseLevel', level: 3, historyBytes: 2_000 });
+    await commit({ type: 'raiseLevel', level: LEVEL, historyBytes: 2_000 });
   });
   afterEach(stopServers);
 
