@@ -55,7 +55,7 @@ export function versionServingAt(
       raft: {
         ...raft,
         level: levels.highest,
-        openingCommand: levels.openingCommand,
+        openingCommands: levels.openingCommands,
         hasFixedMembers: lowest < CONFIGURATION_LEVEL,
       },
       transport: levels.watching(transport),

@@ -3,6 +3,8 @@ import type { NamedRecord } from './records.js';
 
 /** The budget that a new durable cluster has for the history of files, and again for that of keys. */
 export const HISTORY_BYTES = 16 * 1024 * 1024;
+/** The retention time of files in a new durable cluster. */
+export const FILES_FOR_MS = 30 * 24 * 60 * 60 * 1000;
 export const HISTORY_BYTES_MAX = 1024 * 1024 * 1024;
 
 /** The most keys that one entry may remove, and so the most keys of a lease. */

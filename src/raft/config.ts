@@ -21,10 +21,10 @@ export interface RaftConfig {
   /** The feature level of this binary, which is sent with every message. Raft itself does not use it. */
   readonly level?: number;
   /**
-   * A command that must precede all proposals of a new leader's term, if any. It takes the place of the no-op.
+   * The commands that must precede all proposals of a new leader's term. If there are any, they take the place of the no-op.
    * @param isNewCluster whether the log holds nothing but the configuration of a bootstrap
    */
-  readonly openingCommand?: (isNewCluster: boolean) => string | undefined;
+  readonly openingCommands?: (isNewCluster: boolean) => readonly string[];
   /** Whether the storage outlives the process, so that the server has an identity which can be lost. */
   readonly hasDirectory: boolean;
   /**

@@ -137,9 +137,9 @@ export class Roles {
     if (bootstrap !== undefined) this.leader.append(...bootstrap);
     // The successor of a leader that failed during the bootstrap may have received the first entry alone.
     const isNewCluster = state.log.lastIndex === 1 && membership.isConfigured && state.snapshot === null;
-    const command = state.config.openingCommand?.(isNewCluster);
-    if (command !== undefined) this.leader.append('command', command);
-    else if (bootstrap === undefined) this.leader.append('noop', '');
+    const commands = state.config.openingCommands?.(isNewCluster) ?? [];
+    for (const command of commands) this.leader.append('command', command);
+    if (bootstrap === undefined && commands.length === 0) this.leader.append('noop', '');
   }
 
   private enter(role: Role, leaderId: NodeId | null): void {

@@ -145,7 +145,7 @@ export function buildReplica(
   const wallClock = new WallClock();
   const reports = peerReportsOf(state, checksums, elections, slowDisks, wallClock, memory);
   const node = new RaftNode<CommandResult>({
-    raft: { ...raft, level: levels.highest, openingCommand: levels.openingCommand },
+    raft: { ...raft, level: levels.highest, openingCommands: levels.openingCommands },
     storage: stored.storage,
     transport: levels.watching(peers.guard.sending(reports.sending(peers.transport))),
     cutLinks: peers.cutLinks,

@@ -1,6 +1,6 @@
 import type { Receive, Transport } from '../../driver/transport.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { HISTORY_BYTES } from '../../protocol/history.js';
+import { FILES_FOR_MS, HISTORY_BYTES } from '../../protocol/history.js';
 import { describeFencing, LEVEL, LEVEL_MIN } from '../../protocol/levels.js';
 import type { RaftConfig } from '../../raft/config.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
@@ -51,18 +51,19 @@ export class Levels {
   }
 
   /**
-   * See `RaftConfig.openingCommand`. If the log already holds such an entry that is not applied yet, this one has no
+   * See `RaftConfig.openingCommands`. If the log already holds such an entry that is not applied yet, this one has no
    * effect. Only a new durable cluster keeps a history by default: elsewhere, users may rely on an overwritten secret
    * being gone, or may have chosen their own budget.
    */
-  readonly openingCommand = (isNewCluster: boolean): string | undefined =>
-    this.options.level.current >= this.lowest
-      ? undefined
-      : encodeCommand({
-          type: 'raiseLevel',
-          level: this.lowest,
-          ...(isNewCluster && { historyBytes: HISTORY_BYTES }),
-        });
+  readonly openingCommands = (isNewCluster: boolean): string[] => {
+    const { lowest: level } = this;
+    if (this.options.level.current >= level) return [];
+    if (!isNewCluster) return [encodeCommand({ type: 'raiseLevel', level })];
+    return [
+      encodeCommand({ type: 'raiseLevel', level, historyBytes: HISTORY_BYTES }),
+      encodeCommand({ type: 'keepHistory', files_for_ms: FILES_FOR_MS }),
+    ];
+  };
 
   /** The peers whose messages are refused, because their release lacks the cluster's feature level. */
   get fencedPeers(): readonly NodeId[] {

@@ -202,7 +202,7 @@ export class Service {
         ...defaultRaftConfig,
         id: 0,
         servers: servers.slice(0, size).map(({ id }) => id),
-        openingCommand: levelsOf(this.state).openingCommand,
+        openingCommands: levelsOf(this.state).openingCommands,
       },
       storage: this.storage,
       transport: this.peers,

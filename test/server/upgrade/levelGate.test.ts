@@ -79,7 +79,7 @@ class Leader {
       });
     this.storage = storage ?? new MemoryStorage();
     this.node = new RaftNode({
-      raft: { ...raft, openingCommand: levels.openingCommand },
+      raft: { ...raft, openingCommands: levels.openingCommands },
       ...{ storage: this.storage, stateMachine: state, ticker: new ManualTicker(), generateId },
       transport: levels.watching({ send, disconnect: () => undefined, close: () => undefined }),
       snapshots: { entriesMax: 1_000, bytesMax: 1_000_000, chunkChars: 1_000 },
@@ -131,13 +131,13 @@ describe('the first entry of a term', () => {
 
   it('gives a new durable cluster a history', async () => {
     const leader = await Leader.elected({ hasDirectory: true });
-    expect((await leader.outcomeOf(grant))[1].slice(1)).to.deep.equal(['level 6', 'lease']);
+    expect((await leader.outcomeOf(grant))[1].slice(1)).to.deep.equal(['level 6', 'history', 'lease']);
     expect(leader.budgets).to.deep.equal([HISTORY_BYTES, HISTORY_BYTES]);
   });
 
   it('gives it one too if the first leader has stored only the configuration', async () => {
     const leader = await Leader.elected({ hasDirectory: true, storage: await Leader.diskOf({ lowest: 0 }) });
-    expect((await leader.outcomeOf(grant))[1].slice(1)).to.deep.equal(['level 6', 'lease']);
+    expect((await leader.outcomeOf(grant))[1].slice(1)).to.deep.equal(['level 6', 'history', 'lease']);
     expect(leader.budgets).to.deep.equal([HISTORY_BYTES, HISTORY_BYTES]);
   });
 
@@ -146,7 +146,10 @@ describe('the first entry of a term', () => {
     const leader = await Leader.elected({ hasDirectory: true, storage });
     const [result, log] = await leader.outcomeOf(grant);
     // The first grant was refused at its level, or the second one would find the lease.
-    expect([result, log.slice(1)]).to.deep.equal(['applied', ['level 2', 'lease', 'level 6', 'lease']]);
+    expect([result, log.slice(1)]).to.deep.equal([
+      'applied',
+      ['level 2', 'history', 'lease', 'level 6', 'lease'],
+    ]);
     expect(leader.budgets).to.deep.equal([0, 0]);
   });
 
@@ -159,7 +162,7 @@ describe('the first entry of a term', () => {
       await leader.outcomeOf(encodePut('k', 3));
       const { state, budgets } = leader;
       expect([state.level.current, ...budgets]).to.deep.equal([LEVEL, bytes, bytes]);
-      const versions = [4, 5].map((revision) => versionAt(state, 'keys', 'k', revision).record());
+      const versions = [5, 6].map((revision) => versionAt(state, 'keys', 'k', revision).record());
       expect(versions.map((version) => version.value)).to.deep.equal([1, 2]);
     });
 
