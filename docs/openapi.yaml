@@ -892,8 +892,8 @@ paths:
       operationId: putBlock
       summary: Stores a block on a majority of the servers
       description: |
-        The answer carries `Surfstore-Copies`: on how many servers the block lies now. One is enough for success, when
-        other servers are down.
+        The answer carries `Surfstore-Copies`: on how many servers the block lies now. With data directories, success
+        needs a majority of the voters; in memory, one is enough.
       requestBody:
         required: true
         content:
@@ -984,7 +984,12 @@ paths:
     post:
       tags: [blocks]
       operationId: storedBlocks
-      summary: Which of these blocks are stored, on whichever server
+      summary: Which of these blocks have as many copies as an upload needs
+      parameters:
+        - name: any
+          in: query
+          description: With 1, one copy is enough, as for a download.
+          schema: { type: string, enum: ['1'] }
       requestBody:
         required: true
         content:

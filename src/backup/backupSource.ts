@@ -215,7 +215,7 @@ export class BackupSource {
     hashes: readonly string[],
   ): Promise<{ stored: ReadonlySet<unknown>; epoch: unknown } | undefined> {
     return this.aboutBlocks(async (server) => {
-      const answer = await this.ask(questionTo(server, '/blocks/stored', { hashes }));
+      const answer = await this.ask(questionTo(server, '/blocks/stored?any=1', { hashes }));
       const { stored, epoch } = answer instanceof HttpError ? {} : membersOf(answer);
       return Array.isArray(stored) ? { stored: new Set<unknown>(stored), epoch } : failureOf(answer);
     });

@@ -57,6 +57,8 @@ export class PeersSilentError extends BlocksUnavailableError {
 /** This server's contact with its cluster. */
 export interface Contact {
   readonly hasLeader: boolean;
+  /** The fewest copies with which a block counts as stored. */
+  readonly copiesMin: number;
   /**
    * Resolves once the placement is known to be current. A server that was removed without learning of it must not tell
    * a client that a block is stored, because no member would ever look for the block there.
@@ -66,7 +68,7 @@ export interface Contact {
   confirmMembers(reachesMajority: boolean): Promise<void>;
 }
 
-const fixedMembers: Contact = { hasLeader: true, confirmMembers: () => Promise.resolve() };
+const fixedMembers: Contact = { hasLeader: true, copiesMin: 1, confirmMembers: () => Promise.resolve() };
 
 /** Receives the events of blocks, for metrics and the log; must not throw. */
 export interface BlockEvents {
@@ -137,7 +139,7 @@ export class ClusterBlocks {
   }
 
   /**
-   * Stores a block on a majority of the servers, or on as many as are up; one confirmed member is enough for success.
+   * Stores a block on a majority of the servers, or on as many as accept it. Success needs {@link Contact.copiesMin}.
    *
    * @throws BlockTooLargeError, BlockStoreFullError, BlocksUnavailableError, ServiceError
    */
@@ -159,17 +161,19 @@ export class ClusterBlocks {
   }
 
   /**
-   * The hashes whose block is stored on a member that answers, in the order given.
+   * The hashes whose block has as many copies as {@link put} requires, in the order given. A client skips their upload.
+   * @param isOneEnough for a client that will download them
    * @throws BlocksUnavailableError
    */
-  async has(hashes: readonly string[]): Promise<string[]> {
+  async has(hashes: readonly string[], isOneEnough = false): Promise<string[]> {
     const keys = hashes.filter(isKey);
     if (keys.length === 0) return [];
     const held = await this.heldBy(keys);
     const answering = [...held.keys()].filter((server) => held.get(server) !== undefined);
     if (answering.every((server) => held.get(server)?.length === 0)) return [];
-    const stored = new Set((await this.membersAmong(answering)).flatMap((server) => held.get(server) ?? []));
-    return keys.filter((hash) => stored.has(hash));
+    const stores = (await this.membersAmong(answering)).map((server) => new Set(held.get(server)));
+    const copiesMin = isOneEnough ? 1 : this.copiesMin;
+    return keys.filter((hash) => stores.filter((store) => store.has(hash)).length >= copiesMin);
   }
 
   /**
@@ -217,6 +221,10 @@ export class ClusterBlocks {
     return this.localStore.isShared;
   }
 
+  private get copiesMin(): number {
+    return this.isShared ? 1 : this.clusterContact.copiesMin;
+  }
+
   private get otherHolders(): number[] {
     return this.placement.holders.filter((server) => server !== this.self);
   }
@@ -239,10 +247,11 @@ export class ClusterBlocks {
       put: (server, onSilent) => this.putOn(server, block, hash, onSilent),
       isCutOff: () => !this.clusterContact.hasLeader,
     });
-    if (stored.length === 0) throw whyNotStored(errors);
-    const { length: copies } = await this.membersAmong(stored);
-    if (copies === 0)
-      throw new BlocksUnavailableError('the servers that took the block were removed; send it again');
+    const copies = stored.length === 0 ? 0 : (await this.membersAmong(stored)).length;
+    if (copies < this.copiesMin)
+      throw copies < stored.length
+        ? new BlocksUnavailableError('servers that took the block were removed; send it again')
+        : whyNotStored(errors, copies, this.copiesMin);
     this.events.stored(block.byteLength, copies);
     return { hash, isNew, copies };
   }
@@ -347,11 +356,16 @@ async function inTurn<Result>(budget: Budget, work: () => Promise<Result>): Prom
 }
 
 /** A full store is the reason only if no other server might have taken the block. */
-function whyNotStored(errors: readonly unknown[]): unknown {
-  const other = errors.find((error) => !(error instanceof BlockStoreFullError));
-  return other instanceof PeerUnavailableError
-    ? new BlocksUnavailableError(`no server could store the block: ${errors.map(messageOf).join('; ')}`)
-    : (other ?? errors[0]);
+function whyNotStored(errors: readonly unknown[], copies: number, copiesMin: number): unknown {
+  const reason = errors.find((error) => !(error instanceof BlockStoreFullError)) ?? errors[0];
+  if (reason !== undefined && !(reason instanceof PeerUnavailableError)) return reason;
+  const shortfall =
+    copies === 0
+      ? 'no server could store the block'
+      : `the block needs ${copiesMin} copies, and has ${copies}; start the servers that are down, or make room on those that are full`;
+  return new BlocksUnavailableError(
+    `${shortfall}: ${errors.map(messageOf).join('; ') || 'the others are silent'}`,
+  );
 }
 
 /** Maps a block store error to its kind in the error table. */

@@ -18,7 +18,7 @@ interface Copies {
 /**
  * Sends a block to servers until enough of them have it, or none is left. The next server stands in for one that fails
  * or is silent. A silent server may only be behind a slow link, so it is waited for while its copy is needed, unless
- * this server is cut off and already has a copy to report.
+ * this server is cut off and already has a copy, which leaves the decision to the caller.
  */
 export function storeCopies({ servers, copies, put, isCutOff }: CopyPlan): Promise<Copies> {
   const waiting = [...servers];

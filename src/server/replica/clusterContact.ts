@@ -1,4 +1,5 @@
 import { Deadline } from '../../driver/deadline.js';
+import { majorityOf } from '../../raft/config.js';
 import { messageOf } from '../../util/errors.js';
 import type { Replica } from './replica.js';
 import { BlocksUnavailableError, type Contact } from '../blocks/clusterBlocks.js';
@@ -18,6 +19,12 @@ export class ClusterContact implements Contact {
   get hasLeader(): boolean {
     const { node } = this.replica;
     return node.isLeader ? node.status.core.hasQuorum : node.knownLeader !== null;
+  }
+
+  /** A durable cluster keeps a block on as many disks as the entry that refers to it. */
+  get copiesMin(): number {
+    const { members } = this.replica.status.members.configuration;
+    return this.hasDataDirectory ? majorityOf(members.filter(({ isVoter }) => isVoter).length) : 1;
   }
 
   /** For a linearizable read that should fail early on a server without a leader. */

@@ -77,11 +77,13 @@ export class BlockService {
     hashes: readonly string[],
     scope: BlockScope,
     context: RequestContext,
+    isOneCopyEnough = false,
   ): Promise<{ readonly epoch: number; readonly stored: readonly string[] }> {
     this.admit('read', context);
     // Read the epoch before querying the stores, so that a collection that begins meanwhile invalidates the answer.
     const epoch = this.replica.state.epoch.current;
-    return { epoch, stored: await (scope === 'local' ? this.localStore : this.blocks).has(hashes) };
+    const stored = scope === 'local' ? this.localStore.has(hashes) : this.blocks.has(hashes, isOneCopyEnough);
+    return { epoch, stored: await stored };
   }
 
   /** As {@link get}, but the block does not count. */

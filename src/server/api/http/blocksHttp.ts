@@ -169,7 +169,7 @@ export class BlocksHttp implements Route {
     context: RequestContext,
   ): Promise<void> {
     this.blocks.admit('read', context);
-    const answer = await this.blocks.stored(hashesIn(text), scope, context);
+    const answer = await this.blocks.stored(hashesIn(text), scope, context, queryOf(call).get('any') === '1');
     this.blocks.admit('read', context);
     sendJson(call, 200, answer);
   }
