@@ -1112,6 +1112,9 @@ paths:
                   type: integer
                 dry_run:
                   type: boolean
+                discard_versions:
+                  type: boolean
+                  description: Lets a sweep discard the old versions of files that have no retention time; otherwise 400.
       responses:
         '200':
           description: The epoch; after a sweep, what was found.

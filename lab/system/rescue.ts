@@ -96,7 +96,7 @@ export class Rescue {
 
   private async collect(retention: string): Promise<void> {
     await succeeds(this.start('history', 'keep', '--files-for', retention));
-    await succeeds(this.start('blocks', 'gc', '--grace', '0s'));
+    await succeeds(this.start('blocks', 'gc', '--grace', '0s', '--discard-versions'));
   }
 
   /** The replaced version of a file must lose its block, and must no longer be listed. */

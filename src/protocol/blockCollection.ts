@@ -8,6 +8,11 @@ import type { NamedChange } from './records.js';
  */
 export const GRACE_MS = 24 * 60 * 60 * 1000;
 
+/** Why a collection is refused in a cluster that keeps a history of files without a retention time. */
+export const NO_RETENTION =
+  'files have no retention time, so blocks gc would discard all their old versions; nothing was changed. ' +
+  'Add --discard-versions, or first run: surfstore history keep --files-for 30d';
+
 /** The result of a garbage collection in one store. */
 export interface SweepResult {
   readonly blocks: number;

@@ -8,6 +8,7 @@ import { FakeS3 } from '../support/fakeS3.js';
 import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { DescribedApi } from '../support/describedApi.js';
 import { callSurfstore } from '../../lab/cluster/inProcess.js';
+import { toXmlRpc } from '../compat/release.js';
 
 const hashOf = (block: Uint8Array): string => createHash('sha256').update(block).digest('hex');
 
@@ -53,6 +54,7 @@ describe('surfstore blocks', () => {
     join(cluster.dataDir(server), 'blocks', hash.slice(0, 2), hash);
 
   it('gc removes what no file needs, and refuses updates of clients that asked before', async () => {
+    await cluster.call(leader, 'keephistory', [toXmlRpc({ files_bytes: 0 })]);
     const needed = await store('needed');
     const inBase64 = await store('needed, too');
     const replaced = await store('an old version');

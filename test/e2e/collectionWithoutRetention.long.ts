@@ -58,7 +58,8 @@ async function absentBlocks(cluster: Cluster): Promise<string> {
 
 async function freedBlocks(cluster: Cluster): Promise<string> {
   expect(await absentBlocks(cluster)).to.equal('');
-  await run('blocks', 'gc', cluster.configFile, '--grace', '0s');
+  await run('history', 'keep', cluster.configFile, '--files-for', '0s');
+  await run('blocks', 'gc', cluster.configFile, '--grace', '0s', '--discard-versions');
   return absentBlocks(cluster);
 }
 

@@ -221,11 +221,11 @@ describe('history, leases and plain bytes on a follower of a new durable cluster
     expect(await command('blocks gc --grace 0s')).to.include({ status: 0, stderr: '' });
     expect(await told('GET', `/files/collected?at=${at}`)).to.equal('200 the old content');
     await post('/history/keep', { files_for_ms: 0 });
-    const dry = await command('blocks gc --grace 0s --dry-run');
-    expect(dry.stderr).to.match(/would discard 1 old version .*--files-for/);
+    const dry = await command('blocks gc --grace 0s --discard-versions --dry-run');
+    expect(dry.stdout).to.include('would discard 1 old version');
     expect(await versions('files', 'collected')).to.have.length(2);
-    const { stdout, stderr } = await command('blocks gc --grace 0s');
-    expect(stderr).to.include('discarded 1 old version');
+    const { stdout } = await command('blocks gc --grace 0s --discard-versions');
+    expect(stdout).to.include('discarded 1 old version');
     expect(stdout).to.include(/\d+ copies of blocks, \d+ bytes/.exec(dry.stdout)?.[0]);
     expect(await told('GET', block)).to.match(/^404/);
     expect(await versions('files', 'collected')).to.have.length(1);
@@ -255,7 +255,9 @@ describe('history, leases and plain bytes on a follower of a new durable cluster
     const at = await put('/files/held', 'before');
     await put('/files/held', 'after');
     await post('/history/hold', { of: 'files', name: 'held', at });
-    expect((await command('blocks gc --grace 0s')).stderr).to.include('a recent revert keeps old versions');
+    expect((await command('blocks gc --grace 0s --discard-versions')).stderr).to.include(
+      'a recent revert keeps old versions',
+    );
     expect(await told('GET', `/files/held?at=${at}`)).to.equal('200 before');
   });
 

@@ -100,15 +100,14 @@ describe('a retention time', function () {
     expect((await versions()).slice(1)).to.deep.equal(before);
   });
 
-  it('is not shortened by the command that blocks gc recommends', async () => {
+  it('lets blocks gc discard the versions that are older, without a flag or a warning', async () => {
     await start();
-    await client.keepHistory({ files_for_ms: 90 * DAY_MS });
     for (const value of ['1', '2']) await write(value);
     await serverTime(client);
-    await restartWithClock(100);
-    const { stderr } = await run('surfstore blocks gc --dry-run');
-    await run(/run: (.*)/.exec(stderr)?.[1] ?? 'false');
-    expect((await client.getHistory()).files_for_ms).to.equal(180 * DAY_MS);
+    await restartWithClock(31);
+    const { stdout, stderr } = await run('surfstore blocks gc');
+    expect(stdout).to.include('discarded 1 old version');
+    expect(stderr).to.equal('');
   });
 
   it('survives one server of three whose clock is 60 days ahead from its start', async () => {

@@ -6,11 +6,11 @@ export const collection: Fault = {
     say('without a grace period');
     if (operator.disturbance !== undefined) {
       const { disturbance } = operator;
-      if ((await operator.attempt('blocks gc', '--grace', '0s')) === undefined) return;
+      if ((await operator.attempt('blocks gc', '--grace', '0s', '--discard-versions')) === undefined) return;
       // A collection needs every server to have a leader, and a second fault ends before the election that it causes.
       await disturbance;
       await operator.untilHealthy();
     }
-    await operator.run('blocks gc', '--grace', '0s');
+    await operator.run('blocks gc', '--grace', '0s', '--discard-versions');
   },
 };

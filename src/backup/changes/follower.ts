@@ -52,7 +52,7 @@ const BASE_PAUSE_MS = { least: 1_000, most: 10 * 60 * 1000 };
 /** Always the same name, so that a killed follower leaves only one such file behind. */
 const UNFINISHED_BASE = 'unfinished-000000000000';
 const NO_RETENTION =
-  'warning: files have no retention time, so blocks gc can remove blocks before they are saved, which leaves a gap; set one with: surfstore history keep --files-for 1d';
+  'warning: files have no retention time, so blocks gc --discard-versions can remove blocks before they are saved, which leaves a gap; set one with: surfstore history keep --files-for 1d';
 
 interface FollowOptions extends Output {
   readonly baseEveryMs: number;

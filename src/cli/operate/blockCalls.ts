@@ -48,7 +48,8 @@ interface CollectionState extends PrefixSharing {
 
 /** A sweep of the store of one server, or of the store that all share, which needs no epoch. */
 type SweepStep = { readonly grace_ms: number } & (
-  { readonly dry_run: true } | { readonly collection: string; readonly epoch?: number }
+  | { readonly dry_run: true }
+  | { readonly collection: string; readonly epoch?: number; readonly discard_versions?: true }
 );
 
 /** The result of a sweep. */

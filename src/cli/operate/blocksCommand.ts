@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { ServerAddress } from '../../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../../protocol/blocks.js';
-import { GRACE_MS, sharedPrefixWarning } from '../../protocol/blockCollection.js';
+import { GRACE_MS, NO_RETENTION, sharedPrefixWarning } from '../../protocol/blockCollection.js';
 import { MetadataClient, type ServerInfo, SurfStoreClient } from '../../client/index.js';
 import { hashListToXml } from '../../protocol/hashListXml.js';
 import { CompactSet } from '../../util/compactSet.js';
@@ -42,6 +42,7 @@ type Format = 'table' | 'json';
 interface CollectFlags {
   readonly grace: number;
   readonly dryRun?: boolean;
+  readonly discardVersions?: boolean;
   readonly output: Format;
 }
 
@@ -56,7 +57,6 @@ interface VerifyFlags {
 
 /** The maximum number of files whose missing blocks are listed individually. */
 const BROKEN_SHOWN_MAX = 20;
-const DAY_MS = 24 * 60 * 60 * 1000;
 
 export function blocksCommand(program: Command): void {
   const blocks = program
@@ -70,6 +70,7 @@ export function blocksCommand(program: Command): void {
     .description('remove the blocks that no file needs, on all servers that answer')
     .argument('<config>', CLUSTER_HELP)
     .option('--dry-run', 'only count the unused blocks, and change nothing')
+    .option('--discard-versions', 'if files have no retention time, discard all their old versions')
     .addOption(
       new Option(
         '--grace <duration>',
@@ -134,8 +135,10 @@ function usageCells(usage: ServerUsage | string): string[] {
   return [String(blocks), String(bytes), String(damaged), String(missing ?? '?'), String(epoch)];
 }
 
-async function collect(config: string, { grace, dryRun = false, output }: CollectFlags): Promise<void> {
+async function collect(config: string, flags: CollectFlags): Promise<void> {
+  const { grace, dryRun = false, discardVersions = false, output } = flags;
   const { servers } = await findMembers(config, FIND_MS, { requiresAll: true });
+  if (!discardVersions) await requireRetention(servers);
   await withCalls(async (calls) => {
     const warnOfOthers = (clusters: readonly string[]): void =>
       warn(`warning: ${sharedPrefixWarning(clusters)}`);
@@ -146,39 +149,25 @@ async function collect(config: string, { grace, dryRun = false, output }: Collec
       if (result?.otherClusters !== undefined) warnOfOthers(result.otherClusters);
     if (output === 'json') print(JSON.stringify({ dryRun, servers: swept }));
     else print(`${sweptTable(swept, dryRun)}\n${sweptSummary(swept, dryRun)}`);
-    await reportVersions(servers, swept, dryRun);
+    reportHold(swept);
     if (swept.some(({ result }) => result === undefined || result.failed !== undefined))
       process.exitCode = EXIT.failure;
   });
 }
 
-async function reportVersions(
-  servers: readonly ServerAddress[],
-  swept: readonly SweepOutcome[],
-  dryRun: boolean,
-): Promise<void> {
+/** A server of release 0.9 does not refuse by itself. @throws CommandError */
+async function requireRetention(servers: readonly ServerAddress[]): Promise<void> {
+  const client = new MetadataClient({ servers });
+  const { files, files_for_ms } = await client.getHistory().finally(() => client.close());
+  if (files.bytes_max > 0 && files_for_ms === 0) throw new CommandError(NO_RETENTION);
+}
+
+function reportHold(swept: readonly SweepOutcome[]): void {
   const heldUntilMs = Math.max(0, ...swept.map(({ result }) => result?.heldUntilMs ?? 0));
   if (heldUntilMs > 0)
     warn(
       `a recent revert keeps old versions and their blocks until ${new Date(heldUntilMs).toISOString()}; collect again after that time`,
     );
-  const counts = swept.map(({ result }) => result?.droppedVersions ?? 0);
-  // In a dry run, every server counts the same versions.
-  const count = dryRun ? Math.max(0, ...counts) : counts.reduce((sum, each) => sum + each, 0);
-  if (count > 0)
-    warn(
-      `${dryRun ? 'would discard' : 'discarded'} ${counted(count, 'old version')} of files${await adviseOnRetention(servers)}`,
-    );
-}
-
-/** Empty if the present retention time is unknown, because the command might then shorten it. */
-async function adviseOnRetention(servers: readonly ServerAddress[]): Promise<string> {
-  const client = new MetadataClient({ servers, deadlineMs: FIND_MS });
-  const status = await client.getHistory().catch(() => undefined);
-  client.close();
-  if (status === undefined) return '';
-  const days = Math.max(30, 2 * Math.ceil(status.files_for_ms / DAY_MS));
-  return `; to keep such versions longer, run: surfstore history keep --files-for ${days}d`;
 }
 
 function sweptTable(swept: readonly SweepOutcome[], dryRun: boolean): string {
@@ -203,7 +192,15 @@ function sweptSummary(swept: readonly SweepOutcome[], dryRun: boolean): string {
       : [terminalText(`server ${server} left ${failed} alone; the first because ${failure}`)],
   );
   const fate = dryRun ? 'would be removed; nothing was changed' : 'were removed';
-  return [`${copies} copies of blocks, ${bytes} bytes, ${fate}`, ...failures].join('\n');
+  const counts = results.map(({ droppedVersions = 0 }) => droppedVersions);
+  // In a dry run, every server counts the same versions.
+  const count = dryRun ? Math.max(0, ...counts) : counts.reduce((sum, each) => sum + each, 0);
+  const versions = `${dryRun ? 'would discard' : 'discarded'} ${counted(count, 'old version')} of files`;
+  return [
+    ...(count > 0 ? [versions] : []),
+    `${copies} copies of blocks, ${bytes} bytes, ${fate}`,
+    ...failures,
+  ].join('\n');
 }
 
 async function verify(config: string, flags: VerifyFlags): Promise<void> {
@@ -235,7 +232,7 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
       else print(verifiedText(verified, options, damage));
       if (damage !== undefined)
         warn(
-          'warning: old versions of files are damaged; without a retention time, the next blocks gc discards them. ' +
+          'warning: old versions of files are damaged; without a retention time, blocks gc --discard-versions discards them. ' +
             'To repair them, run this command with --repair, and for lost blocks with --from DIR',
         );
       if (!isIntact(verified, repair)) process.exitCode = EXIT.failure;

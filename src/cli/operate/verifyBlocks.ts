@@ -276,6 +276,8 @@ export async function countGarbage(
  * based on earlier reports are refused. Finally, each server removes the blocks that no file needs and that it has not
  * recorded. A store that all servers share is collected by the first server that answers.
  *
+ * Without a retention time, this discards all old versions of files, so the caller needs the operator's consent.
+ *
  * @throws BlockCallError when no server answers, or another collection is in progress
  */
 export async function collectGarbage(
@@ -285,6 +287,7 @@ export async function collectGarbage(
   onSharedPrefix?: (otherClusters: readonly string[]) => void,
 ): Promise<SweepOutcome[]> {
   const collection = randomBytes(12).toString('base64url');
+  const sweep = { collection, grace_ms: graceMs, discard_versions: true } as const;
   const begun: ServerAddress[] = [];
   const absent: SweepOutcome[] = [];
   let epoch = 0;
@@ -292,8 +295,7 @@ export async function collectGarbage(
     try {
       const state = await calls.step(server, { step: 'begin', collection });
       if (state.otherClusters !== undefined) onSharedPrefix?.(state.otherClusters);
-      if (state.shared === true)
-        return await sweepAll([server], () => calls.sweep(server, { collection, grace_ms: graceMs }));
+      if (state.shared === true) return await sweepAll([server], () => calls.sweep(server, sweep));
       epoch = Math.max(epoch, state.epoch + 1);
       begun.push(server);
     } catch (error) {
@@ -304,9 +306,7 @@ export async function collectGarbage(
   if (first === undefined)
     throw new BlockCallError(absent.map(({ problem = '' }) => problem).join('; ') || 'there are no servers');
   await calls.step(first, { step: 'raise', epoch });
-  const swept = await sweepAll(begun, (server) =>
-    calls.sweep(server, { collection, epoch, grace_ms: graceMs }),
-  );
+  const swept = await sweepAll(begun, (server) => calls.sweep(server, { ...sweep, epoch }));
   for (const server of begun) {
     // A server that has restarted in the meantime has no collection to end.
     await calls.step(server, { step: 'end', collection }).catch(() => undefined);

@@ -156,7 +156,7 @@ function statusText(status: HistoryStatus): string {
   return [
     table(['HISTORY', 'BUDGET', 'USED', 'CHANGES', 'OLDEST REVISION', 'OLDEST TIME'], rows),
     `current revision: ${status.revision}`,
-    `retention time of files: ${retention(status.files_for_ms, 'blocks gc')}`,
+    `retention time of files: ${retention(status.files_for_ms, 'blocks gc --discard-versions')}`,
     `retention time of keys: ${retention(status.keys_for_ms ?? 0, 'etcdctl compact')}`,
   ].join('\n');
 }

@@ -37,7 +37,7 @@ export function alertConditionsOf(
     recentLeadersLost: elections.recent().filter(({ isHandedOver }) => !isHandedOver).length,
     clusterLevel: state.level.current,
     fencedPeers: levels.fencedPeers,
-    isRetentionUnmet: isRetentionUnmet(state.files.history),
+    isRetentionUnmet: isRetentionUnmet(state),
     ...(backup !== undefined && { backup }),
     retentionAtRisk: historiesAtRisk(state, diskLimit, replica.status.memory),
   };

@@ -1,3 +1,4 @@
+import { FILES_FOR_MS, HISTORY_BYTES } from '../../protocol/history.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { shareOfHistory } from '../replica/historyCompaction.js';
 import type { HistorySummary } from '../stateMachine/history.js';
@@ -11,17 +12,31 @@ export function historiesAtRisk(state: ServiceState, ...limits: readonly (Limit 
   const historyBytesMax = Math.min(...limits.map((limit) => limit?.historyBytesMax ?? Infinity));
   const hasCompacted = limits.some((limit) => limit?.hasCompacted === true);
   return (['files', 'keys'] as const).filter((of) => {
+    if (of === 'files' && hasDefaults(state)) return false;
     const { history } = state[of];
     const { bytesMax } = history.retention;
     const shareBytes = shareOfHistory(state, of, historyBytesMax);
     // A few large versions can leave most of the room unused after a compaction.
     const isCutShort = hasCompacted && shareBytes < bytesMax && isTooYoung(history);
-    return isRetentionUnmet(history) || isCutShort || fillsTooFast(history, Math.min(bytesMax, shareBytes));
+    return isCutByBudget(history) || isCutShort || fillsTooFast(history, Math.min(bytesMax, shareBytes));
   });
 }
 
-/** Whether the budget has discarded versions before their retention time. */
-export function isRetentionUnmet(history: HistorySummary): boolean {
+/** Whether the budget has discarded versions of files before a retention time that the operator relies on. */
+export function isRetentionUnmet(state: ServiceState): boolean {
+  return !hasDefaults(state) && isCutByBudget(state.files.history);
+}
+
+/**
+ * The settings of a new cluster keep as much as fits, and promise no time. The state does not record who has set them,
+ * so an operator's choice shows only in a difference.
+ */
+function hasDefaults({ files, keys }: ServiceState): boolean {
+  const { forMs, bytesMax } = files.history.retention;
+  return forMs === FILES_FOR_MS && bytesMax === HISTORY_BYTES && keys.history.retention.forMs === 0;
+}
+
+function isCutByBudget(history: HistorySummary): boolean {
   return history.retention.compactedByBudget && isTooYoung(history);
 }
 

@@ -2,7 +2,13 @@ import type { Budget } from '../../util/budget.js';
 import { BYTES_PER_MEMBER } from '../../util/compactSet.js';
 import type { Backfill } from '../blocks/backfill.js';
 import type { BlockUsage } from '../blocks/blockStore.js';
-import type { SweepResult, HistoryOutcome, ReplacedVersions } from '../../protocol/blockCollection.js';
+import {
+  NO_RETENTION,
+  type SweepResult,
+  type HistoryOutcome,
+  type ReplacedVersions,
+} from '../../protocol/blockCollection.js';
+import { InputError } from '../../protocol/inputError.js';
 import type { CollectedStore, Marks } from '../blocks/collectedStore.js';
 import { markBlocks } from '../blocks/referencedBlocks.js';
 import { versionsBefore, versionsReplacedAfter } from '../revisions/store.js';
@@ -39,6 +45,8 @@ interface Sweep {
   readonly graceMs: number;
   /** The epoch to which this collection has raised the cluster. A dry run and a shared store need none. */
   readonly epoch: number | undefined;
+  /** Consent to discard all old versions of files if they have no retention time. */
+  readonly discardsVersions?: boolean;
 }
 
 /** A dry run ignores the changes before `keptFrom`, which a real run has discarded by then. */
@@ -164,7 +172,7 @@ export class GarbageCollectionService {
   }
 
   private async compact(
-    { collection, epoch }: Sweep,
+    { collection, epoch, discardsVersions = false }: Sweep,
     context: RequestContext,
   ): Promise<{ readonly keptFrom: number; readonly droppedVersions: number }> {
     const { log, state } = this.replica;
@@ -177,7 +185,10 @@ export class GarbageCollectionService {
     );
     const droppedVersions = versionsBefore(state.files, revision);
     if (collection === undefined) return { keptFrom: revision, droppedVersions };
-    if (droppedVersions > 0) await log.proposeIdempotent({ type: 'compact', of: 'files', revision }, context);
+    if (droppedVersions > 0) {
+      if (state.files.history.retention.forMs === 0 && !discardsVersions) throw new InputError(NO_RETENTION);
+      await log.proposeIdempotent({ type: 'compact', of: 'files', revision }, context);
+    }
     // The mark relies only on what the history really holds.
     return { keptFrom: 0, droppedVersions };
   }

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { LEVEL } from '../../../src/protocol/levels.js';
+import { FILES_FOR_MS, HISTORY_BYTES } from '../../../src/protocol/history.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { MeteredServer, stopServers } from './meteredServer.js';
@@ -52,5 +53,21 @@ describe('the metrics of history and leases', () => {
     expect([await unmetWith(0), await unmetWith(1), await unmetWith(3)]).to.deep.equal([0, 0, 1]);
     await commit({ type: 'keepHistory', files_bytes: 20_000 });
     expect(await unmetWith(3)).to.equal(0);
+  });
+
+  it('do not warn of the default retention time, although the budget has discarded younger versions', async () => {
+    const alerts = async (): Promise<unknown> => [
+      await metric('history_retention_unmet'),
+      await metric('history_retention_at_risk'),
+    ];
+    const writeLargeFile: Command = {
+      type: 'transact',
+      steps: [{ file: 'large', hashlist: ['x'.repeat(HISTORY_BYTES / 16)] }],
+    };
+    await commit({ type: 'keepHistory', files_bytes: HISTORY_BYTES, files_for_ms: FILES_FOR_MS });
+    await commit(...Array<Command>(20).fill(writeLargeFile));
+    expect(await alerts()).to.deep.equal([0, 0]);
+    await commit({ type: 'retainHistory', files_for_ms: FILES_FOR_MS, keys_for_ms: FILES_FOR_MS });
+    expect(await alerts()).to.deep.equal([1, 1]);
   });
 });

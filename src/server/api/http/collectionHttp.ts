@@ -81,6 +81,7 @@ export class CollectionHttp implements Route {
           graceMs: fields['grace_ms'] === undefined ? GRACE_MS : numberIn(fields, 'grace_ms'),
           collection: isDry ? undefined : nameIn(fields),
           epoch: isDry || shared ? undefined : numberIn(fields, 'epoch'),
+          discardsVersions: fields['discard_versions'] === true,
         };
         return { ...(await service.sweep(sweep, context)), shared, ...(isDry && (await this.sharing())) };
       }
