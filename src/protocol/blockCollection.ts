@@ -47,14 +47,14 @@ export interface ReplacedVersions {
 export const MARKS_FOLDER = 'clusters/';
 
 export interface PrefixSharing {
-  /** The ids of the other clusters that have recently marked the same prefix; present only if there are any. */
+  /** The ids of the other clusters that have marked the same prefix; present only if there are any. */
   readonly otherClusters?: readonly string[];
 }
 
 export function sharedPrefixWarning(clusters: readonly string[]): string {
   return (
-    'another cluster uses the same prefix of the object store, and blocks gc in either cluster deletes the blocks of ' +
-    'the other: give each cluster its own prefix. If the other cluster no longer exists, delete its mark under the prefix: ' +
+    'another cluster uses the same prefix of the object store, so blocks gc is refused, because it would delete the ' +
+    'blocks of that cluster: give each cluster its own prefix. If the other cluster no longer exists, delete its mark under the prefix: ' +
     clusters.map((id) => MARKS_FOLDER + id).join(', ')
   );
 }

@@ -185,7 +185,7 @@ function openPrefixMarks({ options, log }: ServerSetup, { node }: Replica): Pref
     // The id of a bootstrap that is not committed may still be replaced.
     return commitIndex === 0 ? undefined : (cluster ?? '');
   };
-  return new PrefixMarks(blockLocationOf(options.blocks, process.env), ownId, log);
+  return new PrefixMarks(blockLocationOf(options.blocks, process.env), ownId, log, options.dataDir);
 }
 
 function evictionReport({ log }: ServerSetup, metrics: ServerMetrics): (eviction: Eviction) => void {

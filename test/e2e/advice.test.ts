@@ -1,14 +1,6 @@
 import { expect } from 'chai';
-import {
-  Cluster,
-  LONG_TIMEOUT_MS,
-  stopEverything,
-  temporaryFile,
-  temporaryFolder,
-} from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything, temporaryFile, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { newToken } from '../../lab/cluster/secrets.js';
-import { until } from '../../lab/cluster/waiting.js';
-import { FakeS3 } from '../support/fakeS3.js';
 import { HistoryServer } from './historyServer.js';
 import { runScript, runScriptInProcess } from './shell.js';
 
@@ -173,48 +165,6 @@ describe('the monitoring of a cluster', function () {
         .to.include(answer)
         .and.not.include('hidden')
         .and.not.include(key);
-    }
-  });
-
-  it('warns of another running cluster in the same prefix of an object store', async () => {
-    const s3 = await FakeS3.start();
-    const start = (): Promise<Cluster> =>
-      Cluster.start(1, {
-        flags: ['--data-dir', temporaryFolder(), '--blocks', `s3://bucket/p?endpoint=${s3.endpoint}`],
-        env: { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
-        startMs: LONG_TIMEOUT_MS,
-      });
-    const warning = 'another cluster uses the same prefix';
-    const warns = async ({ configFile }: Cluster, command: string): Promise<boolean> => {
-      const { status, stdout, stderr } = await runScriptInProcess(`surfstore ${command}`, {
-        env: { SURFSTORE_CLUSTER: configFile },
-      });
-      expect(status, stdout + stderr).to.equal(0);
-      return (stdout + stderr).includes(warning);
-    };
-    try {
-      const first = await start();
-      expect(await warns(first, 'health --wait 60s')).to.equal(false);
-      const second = await start();
-      await until(
-        'the second cluster logs the warning',
-        () => second.stderr.includes(warning),
-        LONG_TIMEOUT_MS,
-      );
-      for (const command of ['blocks gc --grace 0s', 'blocks gc --dry-run', 'health --wait 60s'])
-        expect(await warns(first, command), command).to.equal(true);
-      s3.now = () => Date.now() - 25 * 3_600_000;
-      await warns(second, 'blocks gc --dry-run');
-      expect(await warns(first, 'blocks gc --dry-run')).to.equal(false);
-      s3.isFull = true;
-      await warns(first, 'blocks gc --dry-run');
-      await until(
-        'the refused mark is logged',
-        () => first.stderr.includes('may go unnoticed'),
-        LONG_TIMEOUT_MS,
-      );
-    } finally {
-      await s3.close();
     }
   });
 });

@@ -140,13 +140,10 @@ async function collect(config: string, flags: CollectFlags): Promise<void> {
   const { servers } = await findMembers(config, FIND_MS, { requiresAll: true });
   if (!discardVersions) await requireRetention(servers);
   await withCalls(async (calls) => {
-    const warnOfOthers = (clusters: readonly string[]): void =>
-      warn(`warning: ${sharedPrefixWarning(clusters)}`);
-    const swept = await (dryRun
-      ? countGarbage(calls, servers, grace)
-      : collectGarbage(calls, servers, grace, warnOfOthers));
+    const swept = await (dryRun ? countGarbage : collectGarbage)(calls, servers, grace);
     for (const { result } of swept)
-      if (result?.otherClusters !== undefined) warnOfOthers(result.otherClusters);
+      if (result?.otherClusters !== undefined)
+        throw new CommandError(sharedPrefixWarning(result.otherClusters));
     if (output === 'json') print(JSON.stringify({ dryRun, servers: swept }));
     else print(`${sweptTable(swept, dryRun)}\n${sweptSummary(swept, dryRun)}`);
     reportHold(swept);

@@ -7,6 +7,7 @@ import { recoveryOf } from '../../backup/recovery.js';
 import { serverOf } from '../../config/clusterFile.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import type { StoredState } from '../../driver/storage.js';
+import { retireMark } from '../../server/blocks/prefixMarks.js';
 import { openDirectory } from '../../server/storage/dataDirectory.js';
 import { explained, firstRevisionOption } from './backupCommand.js';
 import { readCluster } from '../shared/clusterArgument.js';
@@ -67,6 +68,8 @@ async function run(
     const members = withoutPlaceholders(cluster.servers).map(({ id }) => id);
     const recovery = await recoveryOf(stored, server.id, members, { firstRevision, reader: storage.reader });
     await writeFirstSnapshot(storage, recovery.snapshot, recovery.identity);
+    const former = stored.identity?.cluster;
+    if (typeof former === 'string') await retireMark(dataDir, former);
     print(describeTimeline(recovery.firstRevision));
     print(withCluster(whatToDo(server.id, members.length)));
   } finally {

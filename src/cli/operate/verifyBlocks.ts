@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { sharedPrefixWarning } from '../../protocol/blockCollection.js';
 import { CompactSet } from '../../util/compactSet.js';
 import { forEachOf, type Progress } from '../../util/concurrency.js';
 import { keyOf, keysIn } from '../../protocol/blocks.js';
@@ -249,6 +250,9 @@ class Copies {
   }
 }
 
+/** Another cluster has marked the prefix of the object store. Nothing was changed. */
+class SharedPrefixError extends BlockCallError {}
+
 /** The calls of a collection. */
 type CollectionCalls = Pick<BlockCalls, 'step' | 'sweep'>;
 
@@ -278,13 +282,12 @@ export async function countGarbage(
  *
  * Without a retention time, this discards all old versions of files, so the caller needs the operator's consent.
  *
- * @throws BlockCallError when no server answers, or another collection is in progress
+ * @throws BlockCallError when no server answers, another collection is in progress, or the prefix is shared
  */
 export async function collectGarbage(
   calls: CollectionCalls,
   servers: readonly ServerAddress[],
   graceMs: number,
-  onSharedPrefix?: (otherClusters: readonly string[]) => void,
 ): Promise<SweepOutcome[]> {
   const collection = randomBytes(12).toString('base64url');
   const sweep = { collection, grace_ms: graceMs, discard_versions: true } as const;
@@ -294,11 +297,14 @@ export async function collectGarbage(
   for (const server of servers) {
     try {
       const state = await calls.step(server, { step: 'begin', collection });
-      if (state.otherClusters !== undefined) onSharedPrefix?.(state.otherClusters);
+      // A server of release 0.9 reports them, but does not refuse the sweep.
+      if (state.otherClusters !== undefined)
+        throw new SharedPrefixError(sharedPrefixWarning(state.otherClusters));
       if (state.shared === true) return await sweepAll([server], () => calls.sweep(server, sweep));
       epoch = Math.max(epoch, state.epoch + 1);
       begun.push(server);
     } catch (error) {
+      if (error instanceof SharedPrefixError) throw error;
       absent.push({ server: server.id, result: undefined, problem: messageOf(error) });
     }
   }

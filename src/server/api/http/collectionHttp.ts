@@ -24,7 +24,7 @@ export class CollectionHttp implements Route {
 
   constructor(
     private readonly service: GarbageCollectionService,
-    private readonly marks?: Pick<PrefixMarks, 'check'>,
+    private readonly marks?: Pick<PrefixMarks, 'check' | 'requireAlone'>,
   ) {}
 
   matches(path: string): boolean {
@@ -83,6 +83,7 @@ export class CollectionHttp implements Route {
           epoch: isDry || shared ? undefined : numberIn(fields, 'epoch'),
           discardsVersions: fields['discard_versions'] === true,
         };
+        if (!isDry) await this.marks?.requireAlone();
         return { ...(await service.sweep(sweep, context)), shared, ...(isDry && (await this.sharing())) };
       }
       case 'end':
