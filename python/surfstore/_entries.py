@@ -155,9 +155,9 @@ def encode_step(step: Json) -> Json:
 
 
 def _require_exact(digits: str) -> None:
-    """The servers keep a double. They print its shortest digits, and from 1e21 on an exponent."""
+    """The servers keep a double. They print its shortest digits, and from 1e21 on as a float."""
     double = float(digits)
-    if int(digits) != (int(Decimal(repr(double))) if abs(double) < 1e21 else double):
+    if Decimal(digits) != Decimal(repr(double)) or (abs(double) >= 1e21 and int(digits) != double):
         raise ValueError(
             f"the integer {digits} would be rounded; store the value as JSON text, with json.dumps()"
         )

@@ -48,9 +48,11 @@ export function checkValue(value: unknown): JsonValue {
 
 /** One pass that allocates nothing: a value may have millions of parts. @throws InputError */
 function checkParts(value: unknown, levels: number): void {
-  // JSON can hold numbers that become infinite when they are read.
+  // JSON can hold numbers that become infinite when they are read, and `exposeRounding` adds more.
   if (typeof value === 'number' && !Number.isFinite(value))
-    throw new InputError('a number in the value is larger than any that can be kept');
+    throw new InputError(
+      'a number in the value is too large, and would be rounded: put it in quotes, or store the value as text',
+    );
   if (typeof value !== 'object' || value === null) return;
   if (levels === 0) throw new InputError(`the value is nested more than ${DEPTH_MAX} lists or objects deep`);
   if (Array.isArray(value)) value.forEach((item) => checkParts(item, levels - 1));

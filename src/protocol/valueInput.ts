@@ -49,3 +49,27 @@ const JSON_MISTAKES = [
 export function outsideStrings(json: string): string {
   return json.replaceAll(/\\./g, '  ').replaceAll(/"[^"]*"?/g, (text) => '"'.padEnd(text.length - 1) + '"');
 }
+
+/** The integers of a JSON text that would be printed back as another number, such as most 64-bit ids. */
+export function findRoundedIntegers(json: string): { readonly digits: string; readonly index: number }[] {
+  if (json.startsWith('"') || !/(?:^|[\s:,[-])\d{16}/.test(json)) return [];
+  return [...outsideStrings(json).matchAll(/(?<![\d.eE+-])-?[1-9]\d{15,}(?![\d.eE])/g)]
+    .map(({ 0: digits, index }) => ({ digits, index }))
+    .filter(({ digits }) => {
+      // Like JSON.stringify, this gives the fewest digits that identify the double.
+      const [mantissa = '', exponent] = Number(digits).toExponential().split('e');
+      const length = Number(exponent) + (digits.startsWith('-') ? 2 : 1);
+      return mantissa.replace('.', '').padEnd(length, '0') !== digits;
+    });
+}
+
+/**
+ * Makes each integer that would be rounded infinite. Parsing would hide the rounding, whereas `checkValue` refuses an
+ * infinite number, and a member that nobody reads stays legal. Positions stay the same.
+ */
+export function exposeRounding(json: string): string {
+  let exposed = '';
+  for (const { digits, index } of findRoundedIntegers(json))
+    exposed += json.slice(exposed.length, index) + '1e999'.padEnd(digits.length);
+  return exposed + json.slice(exposed.length);
+}

@@ -43,12 +43,12 @@ def test_a_child_does_not_report_the_loss_of_an_inherited_lease():
 
 
 def test_a_value_that_would_change_is_refused():
-    for number in (1798894783123456789, 2**53 + 1, -(2**60), 10**23, 10**400):
+    for number in (1798894783123456789, 2**53 + 1, -(2**60), 2**80, 10**23, 10**400):
         for step in ({"key": "n", "value": {"ns": (number,)}}, {"file": "n", "hashlist": [number]}):
             assert "JSON text" in str(raises(ValueError, client.transact, [step]))
     assert client.keys.get("n") is None
     raises(ValueError, client.transact, [{"key": "n", "value": {1: "a", "1": "b"}}])
-    for number in (2**53, 2**53 + 2, 10**18, 1798894783123456800, 10**21, 2**80, 1e300, True):
+    for number in (2**53, 2**53 + 2, 10**18, 1798894783123456800, 10**21, 1e300, True):
         client.transact([{"key": "n", "value": {1: number}}])
         assert client.keys.get_json("n") == {"1": number}
 

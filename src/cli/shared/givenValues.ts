@@ -1,4 +1,4 @@
-import { notJson, outsideStrings, valueOfBytes } from '../../protocol/valueInput.js';
+import { findRoundedIntegers, notJson, outsideStrings, valueOfBytes } from '../../protocol/valueInput.js';
 import type { JsonValue, KeyStep } from '../../client/index.js';
 import { UsageError } from './command.js';
 import { nameOf, readBytes, readInput } from './inputFile.js';
@@ -135,12 +135,11 @@ function parsed(text: string, name: string): JsonValue {
  * @throws CommandError
  */
 export function requireExactNumbers(json: string, name: string): void {
-  const text = outsideStrings(json);
-  for (const { 0: digits, index } of text.matchAll(/(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/g))
-    if (Number(digits).toLocaleString('en', { useGrouping: false }) !== digits)
-      throw new UsageError(
-        `${name} has an integer at position ${index} that would be rounded: put it in quotes, or store the text with kv set`,
-      );
+  const [rounded] = findRoundedIntegers(json);
+  if (rounded !== undefined)
+    throw new UsageError(
+      `${name} has an integer at position ${rounded.index} that would be rounded: put it in quotes, or store the text with kv set`,
+    );
 }
 
 /**

@@ -22,18 +22,23 @@ const DEPTH_MAX = 256;
 /**
  * `JSON.parse` in slices: the same value, or the same error.
  *
+ * @param prepare rewrites each part, which is JSON itself, just before it is parsed
  * @throws SyntaxError
  */
-export function* parseJson(text: string): Sliced<unknown> {
+export function* parseJson(text: string, prepare = unchanged): Sliced<unknown> {
   if (text.length > SLICE_CHARS) {
     try {
-      return yield* new LongJson(text).read();
+      return yield* new LongJson(text, prepare).read();
     } catch {
       // Only parsing the whole text gives the position of the error.
       yield;
     }
   }
-  return JSON.parse(text) as unknown;
+  return JSON.parse(prepare(text)) as unknown;
+}
+
+function unchanged(part: string): string {
+  return part;
 }
 
 /**
@@ -43,7 +48,10 @@ export function* parseJson(text: string): Sliced<unknown> {
 export class LongJson {
   private at = 0;
 
-  constructor(protected readonly text: string) {}
+  constructor(
+    protected readonly text: string,
+    private readonly prepare = unchanged,
+  ) {}
 
   *read(): Sliced<unknown> {
     const value = yield* this.value(0);
@@ -52,7 +60,7 @@ export class LongJson {
   }
 
   protected parse(part: string): unknown {
-    return JSON.parse(part);
+    return JSON.parse(this.prepare(part));
   }
 
   private *value(depth: number): Sliced<unknown> {
@@ -62,7 +70,7 @@ export class LongJson {
     if (first === '[') return yield* this.list(depth + 1);
     if (first === '{') return yield* this.object(depth + 1);
     this.at -= 1;
-    return JSON.parse(this.skip(SCALAR)) as unknown;
+    return JSON.parse(this.prepare(this.skip(SCALAR))) as unknown;
   }
 
   /** After the opening quote. */

@@ -92,6 +92,33 @@ describe('api: JSON messages', () => {
     });
   });
 
+  it('refuses an integer in a value that would come back as another number', async () => {
+    const messages = await Messages.leading();
+    const send = (value: string): Promise<unknown> =>
+      messages.send(`{"type":"put","sent_ns":1234567890123456789,"payload":{"key":"k","value":${value}}}`);
+    const long = `"${'x'.repeat(70_000)}"`;
+    for (const value of [
+      '{"id":1234567890123456789}',
+      '-9007199254740993',
+      `[${long},9007199254740993]`,
+      `[9007199254740993,${long}]`,
+    ])
+      expect(JSON.stringify(await send(value))).to.include('would be rounded: put it in quotes');
+    expect(await messages.send(get('k'))).to.nested.include({ 'payload.error': 'notFound' });
+    for (const value of [
+      '1234567890123456800',
+      '-9007199254740992',
+      `1${'0'.repeat(23)}`,
+      '0.12345678901234567891',
+      '["\\" 1234567890123456789"]',
+    ]) {
+      expect(await send(value), value).to.deep.equal(success);
+      expect(await messages.send(get('k'))).to.deep.nested.include({
+        'payload.value': JSON.parse(value) as unknown,
+      });
+    }
+  });
+
   it('takes the type in any letter case, and null for a member that is not set', async () => {
     const messages = await Messages.leading();
     const message = { type: 'PUT', payload: { key: 'k', value: null }, request: null, timeout_ms: null };

@@ -14,7 +14,7 @@ import { jsonPieces } from '../../../util/slices/writeJson.js';
 import { BlockTooLargeError } from '../../blocks/blockStore.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
 import { requestIdFromHeader, checkTimeout } from '../../service/argumentChecks.js';
-import { notJson } from '../../../protocol/valueInput.js';
+import { exposeRounding, notJson } from '../../../protocol/valueInput.js';
 import { PermissionError } from '../../service/permissions.js';
 import { refuse } from '../access.js';
 
@@ -56,7 +56,7 @@ export function readJson(call: HttpCall, bytesMax: number, done: (text: string) 
 export function* jsonObjectOf(text: string, example: string): Sliced<Readonly<Record<string, unknown>>> {
   let body: unknown;
   try {
-    body = yield* parseJson(text);
+    body = yield* parseJson(text, exposeRounding);
   } catch (error) {
     throw new InputError(notJson('the body', text, error));
   }

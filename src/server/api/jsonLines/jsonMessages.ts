@@ -16,7 +16,7 @@ import { whenElsewhereOf } from '../forwarding.js';
 import { jsonLine, readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
 import { checkKey, checkValue } from '../../../protocol/keyInput.js';
 import { checkKeyQuery, checkTimeout, requestIdFrom } from '../../service/argumentChecks.js';
-import { notJson } from '../../../protocol/valueInput.js';
+import { exposeRounding, notJson } from '../../../protocol/valueInput.js';
 import { deadlineOf } from '../../service/context.js';
 import { optional } from '../../service/revisionInput.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
@@ -274,7 +274,7 @@ function requestOf(within: unknown, beside: RequestId | undefined): RequestId | 
 function* parsed(text: string): Sliced<Fields> {
   let value: unknown;
   try {
-    value = yield* parseJson(text);
+    value = yield* parseJson(text, exposeRounding);
   } catch (error) {
     throw new NoMessageError(notJson('the message', text, error));
   }

@@ -6,7 +6,7 @@ import { parseJson } from '../../../util/slices/parseJson.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import type { ParsedValue, XmlRpcValue } from '../../../wire/xmlrpc/index.js';
 import { KEY_BYTES_MAX } from '../../../protocol/keyInput.js';
-import { notJson } from '../../../protocol/valueInput.js';
+import { exposeRounding, notJson } from '../../../protocol/valueInput.js';
 import { type JsonOperation, runOperation } from '../jsonOperations.js';
 import { hashListFromXml } from './fileXml.js';
 import { method, type Method } from './method.js';
@@ -69,7 +69,7 @@ function* valueIn(given: ParsedValue): Sliced<unknown> {
   if (!isText) throw new InputError('value must be a string of JSON text, such as "[1, 2]"');
   const text = nameText('value', given);
   try {
-    return yield* parseJson(text);
+    return yield* parseJson(text, exposeRounding);
   } catch (error) {
     throw new InputError(notJson('value', text, error));
   }
