@@ -5,6 +5,7 @@ import type { HttpCall } from '../../../wire/http/httpCall.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import type { KeyStep } from '../../../protocol/records.js';
 import { deadlineOf, type RequestContext } from '../../service/context.js';
+import { refuseForeignOptions } from '../foreignOptions.js';
 import { noteOf } from '../notes.js';
 import { entityTag, conditionOf } from './conditions.js';
 import {
@@ -133,7 +134,7 @@ export class KeyValueHttp implements Route {
   }
 
   private async openSession(call: HttpCall, principal: Principal, query: string): Promise<void> {
-    const clientId = await this.service.openSession(contextOf(call, principal, new URLSearchParams(query)));
+    const clientId = await this.service.openSession(contextOf(call, principal, checkQuery(query)));
     sendJson(call, 201, { clientId });
   }
 
@@ -178,7 +179,14 @@ export class KeyValueHttp implements Route {
 /** @throws InputError */
 function targetOf({ request: { url = '' } }: HttpCall): { key: string; query: URLSearchParams } {
   const [path, query] = splitOnce(url, '?');
-  return { key: checkKey(decoded(path.slice(PREFIX.length), 'the key')), query: new URLSearchParams(query) };
+  return { key: checkKey(decoded(path.slice(PREFIX.length), 'the key')), query: checkQuery(query) };
+}
+
+/** @throws InputError */
+function checkQuery(text: string): URLSearchParams {
+  const query = new URLSearchParams(text);
+  if (text !== '') refuseForeignOptions(Object.fromEntries(query), ['timeout_ms', 'consistency']);
+  return query;
 }
 
 /**
@@ -217,7 +225,9 @@ function isLocal(query: URLSearchParams): boolean {
 
 /** @throws InputError */
 function* changeOf(text: string): Sliced<Change> {
-  const { type, value } = yield* jsonObjectOf(text, '{"type": "PUT", "value": ["cat", "dog"]}');
+  const body = yield* jsonObjectOf(text, '{"type": "PUT", "value": ["cat", "dog"]}');
+  refuseForeignOptions(body);
+  const { type, value } = body;
   const wanted = typeof type === 'string' ? type.toUpperCase() : '';
   if (wanted === 'PUT') {
     if (!isListOfStrings(value))

@@ -12,6 +12,7 @@ import { type JsonValue, type KeyPage, type RequestId } from '../../../protocol/
 import type { KeyQuery } from '../../stateMachine/sortedKeys.js';
 import type { Members } from '../../peers/members.js';
 import { type Access, type Needs, refuse } from '../access.js';
+import { refuseForeignOptions } from '../foreignOptions.js';
 import { whenElsewhereOf } from '../forwarding.js';
 import { jsonLine, readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
 import { checkKey, checkValue } from '../../../protocol/keyInput.js';
@@ -234,6 +235,7 @@ function outcomeOf(reply: JsonReply): string {
  */
 function* messageOf(text: string, named: () => RequestId | undefined = () => undefined): Sliced<Message> {
   const fields = yield* parsed(text);
+  refuseForeignOptions(fields, ['request', 'timeout_ms']);
   const type = typeof fields['type'] === 'string' ? fields['type'].toLowerCase() : undefined;
   if (type === 'opensession')
     return { type: 'openSession', timeoutMs: optional(fields['timeout_ms'], checkTimeout) };
@@ -247,6 +249,7 @@ function* messageOf(text: string, named: () => RequestId | undefined = () => und
     };
   if (type !== 'get' && type !== 'put' && type !== 'append' && type !== 'delete')
     throw new InputError('type must be "get", "put", "append", "delete", "list" or "openSession"');
+  refuseForeignOptions(payload);
   const common = {
     key: checkKey(payload['key']),
     timeoutMs: optional(fields['timeout_ms'], checkTimeout),
