@@ -1,3 +1,4 @@
+import { Deadline } from '../../driver/deadline.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { isLeaseId } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
@@ -29,6 +30,9 @@ import {
 
 /** The budget for the history of keys, unless the operator has chosen one. */
 const HISTORY_BYTES = 64 * 1024 * 1024;
+
+/** How long a serializable read waits for a revision that this server has not applied. */
+const FUTURE_WAIT_MS = 1_000;
 
 interface ReadOptions {
   /** Reads this server's state without asking a majority, so the answer may be stale. */
@@ -99,13 +103,30 @@ export class KeyRangeService {
     if (this.replica.state.revisions.current < this.answered) await this.log.linearizableRead(context);
   }
 
+  /**
+   * A client may have its revision from a server that has applied more, and with the early commit a follower can even be
+   * ahead of the leader. Without a majority, the read goes on with this server's state.
+   */
+  private async readSerializable(revision: number, context: RequestContext): Promise<void> {
+    await this.readOwnWrites(context);
+    if (revision <= this.revision) return;
+    try {
+      await this.log.linearizableRead({ ...context, deadline: new Deadline(FUTURE_WAIT_MS) });
+    } catch (error) {
+      if (!(error instanceof ServiceError)) throw error;
+      this.replica.node.requireRunning();
+    }
+  }
+
   async read(
     query: RangeQuery,
     context: RequestContext,
     { serializable = false }: ReadOptions = {},
   ): Promise<ActionAnswer> {
     requireRange(context, 'read', query);
-    await (serializable ? this.readOwnWrites(context) : this.log.linearizableRead(context));
+    await (serializable
+      ? this.readSerializable(query.revision, context)
+      : this.log.linearizableRead(context));
     const { state } = this.replica;
     return this.referTo(
       context,
@@ -124,7 +145,11 @@ export class KeyRangeService {
     const parts = partsOfTxn(txn);
     if (!permits(context.principal, 'write', 'keys', '')) await this.authorize(parts, context);
     if (!parts.some((part) => 'put' in part || 'delete' in part)) {
-      await (serializable ? this.readOwnWrites(context) : log.linearizableRead(context));
+      const revision = parts.reduce(
+        (most, part) => Math.max(most, 'read' in part ? part.read.revision : 0),
+        0,
+      );
+      await (serializable ? this.readSerializable(revision, context) : log.linearizableRead(context));
       return this.referTo(
         context,
         await buildAnswer(context.caller, (reserve) => state.reading(readTxn(state, txn, reserve))),
